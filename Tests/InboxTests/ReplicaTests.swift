@@ -301,7 +301,7 @@ struct ReplicaTests {
         case .limits(let one): return has(one.session.clientID) ? command : nil
         case .forgetSources(let one): return has(one.session.clientID) ? command : nil
         case .defineStream, .purgeStream, .feed, .declareGroup, .delay, .cancelDelayed, .audit,
-            .markStreamLoss, .keepReplays:
+            .markStreamLoss, .keepReplays, .groupRemove, .eraseStream:
             return nil
         case .pageIn(let one): return has(one.session.clientID) ? command : nil
         case .groupPresence(let one): return has(one.group.clientID) ? command : nil
