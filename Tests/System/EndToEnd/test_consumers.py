@@ -21,8 +21,9 @@ def crash_member(node, subscription, poison):
 
 class ConsumerTest(harness.ClusterTest):
     def listed(self, node=None, key=None, **query):
-        response = (node or self.nodes[-1]).api(
-            "GET", "/consumers?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote), key=key)
+        node = node or self.nodes[-1]
+        response = node.api(
+            "GET", "/consumers?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote), key=key or node.key)
         self.assertEqual(response.status, 200, response)
         return response.json
 

@@ -2,6 +2,7 @@
 
 import { get } from "./api.js";
 import { tenantColumns } from "./columns.js";
+import { el } from "./dom.js";
 import { compact, count, duration, words } from "./format.js";
 import { switcher } from "./forms.js";
 import { live, slowRefreshMilliseconds } from "./live.js";
@@ -33,8 +34,8 @@ function nameCell({ kind, tenant, name, stream, filter, retentionPercent }) {
   if (kind === "sink") return link("sink", { tenant, role: "sink", name }, mono(name));
   const client = link("client", { tenant, client: name }, mono(name));
   return kind === "session" ? client : annotated(client, [
-    link("stream", { tenant, name: stream }, stream), " ", mono(filter),
-    Boolean(retentionPercent) && `, ${retentionPercent} % of its keep is unread`,
+    el("div", {}, link("stream", { tenant, name: stream }, mono(filter))),
+    Boolean(retentionPercent) && `${retentionPercent} % of the stream's keep is unread.`,
   ]);
 }
 
@@ -49,7 +50,7 @@ const columns = () => [
   ["Dead letters", (one) => count(one.deadLetters), "number"],
   ["Blocked by", ({ blockedBy }) => blockedBy
     && annotated(badge(blockerTone(blockedBy), words(blockedBy.code)), withCode(blockedBy.text)),
-  "long wide"],
+  "long"],
 ];
 
 /**
