@@ -108,7 +108,7 @@ class PrometheusTests(harness.ClusterTest):
         self.node.api("PUT", "/streams/any", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
         harness.wait_until(lambda: "apus_stream_partitions" in self.node.request("GET", "/metrics").text)
         self.node.api("PUT", "/groups/any", {"filter": "in"})
-        self.connect(self.node, "reader").subscribe("$replay/any/earliest/in")
+        self.connect(self.node, "reader").subscribe("$replay/any/earliest/+/in")
         for name in ["apus_group_stuck", "apus_stream_reader_retention_percent"]:
             harness.wait_until(lambda name=name: name in self.node.request("GET", "/metrics").text)
         page = self.node.request("GET", "/metrics").text
