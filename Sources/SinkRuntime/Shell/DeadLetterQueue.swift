@@ -85,7 +85,7 @@ package struct DeadLetterQueue {
         return Int(count)
     }
 
-    /// Queues up to `limit` of the oldest letters for their owner again, or publishes received ones.
+    /// Queues up to `limit` of the oldest letters again, or publishes received ones.
     package func replay(limit: Int) throws(QueueError) -> ReplayCounts {
         try makeReplay().replay(limit: limit)
     }

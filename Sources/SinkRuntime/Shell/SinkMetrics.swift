@@ -19,7 +19,7 @@ package struct SinkMetrics {
     private static let gauges = [
         ("sink_partitions", "Partitions of a sink or source that this node owns."),
         ("sink_partitions_failing", "Those of them that are retrying or blocked."),
-        ("sink_backlog_messages", "Messages in their queues."),
+        ("sink_backlog_messages", "Messages in their queues, and unread ones in their streams."),
         ("sink_backlog_bytes", "Bytes in their queues."),
         ("sink_oldest_age_seconds", "Age of the oldest message in their queues."),
         ("sink_dead_letters", "Stored dead letters, on the owner of the first partition."),

@@ -33,7 +33,7 @@ class PurgeTests(test_streams.StreamTest):
             self.assertEqual(self.payloads(name), ["kept-1", "kept-2", "kept-3"])
             self.assertEqual(self.node.api("GET", f"/streams/{name}").json["messages"], 3)
         folder = self.cluster.directory / "backup"
-        done = self.node.ctl("backup", folder)
+        done = self.node.ctl("backup", "create", folder)
         self.assertEqual(done.returncode, 0, done.stderr)
         content = b"".join(path.read_bytes() for path in [folder, *folder.rglob("*")] if path.is_file())
         self.assertEqual((b"kept-3" in content, b"confidential" in content), (True, False))

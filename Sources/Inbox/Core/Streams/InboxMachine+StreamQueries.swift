@@ -18,7 +18,9 @@ extension InboxMachine {
             {
                 writer.append(bigEndian: field)
             }
-            guard version >= .definitions, log.erasedEnd > 0 || log.deletingAt != nil else {
+            let isDeleting =
+                log.deletingAt != nil && output.sendBuffer.versions.active >= .definitions
+            guard log.erasedEnd > 0 || isDeleting else {
                 return
             }
             writer.append(bigEndian: log.erasedEnd)

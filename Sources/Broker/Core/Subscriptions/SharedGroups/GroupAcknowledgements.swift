@@ -46,7 +46,7 @@ struct GroupAcknowledgements {
         // An acknowledged sequence stays in `held` until the group has committed the
         // acknowledgement, because a new leader may lease it again.
         if kind == .acknowledged {
-            membership.newestAcknowledged = sequence
+            membership.leader.recordAcknowledged(sequence)
         } else {
             membership.held.remove(sequence)
         }

@@ -51,14 +51,7 @@ final class GroupMembership {
     /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
     var isGranted = false
     var restriction = MemberRestriction()
-    /// The newest term in which a leader of the group's inbox has pushed to this member.
-    private var leaderTerm: UInt64 = 0
-    /// The newest term whose leader was told what the member holds.
-    var claimedTerm: UInt64 = 0
-    /// The newest lease that the client has acknowledged, or 0.
-    var newestAcknowledged: UInt64 = 0
-    /// The group gives it nothing more until it has acknowledged its latest lease.
-    var isIsolating = false
+    var leader = GroupLeaderView()
     var deadline = AcknowledgementDeadline()
     /// That of `group`.
     let routingKey: [UInt8]
@@ -105,18 +98,10 @@ final class GroupMembership {
     /// What a new leader is told. With the strategy `single`, an acknowledged lease shows it which
     /// member was active.
     func claims(_ options: WorkerOptions) -> [UInt64] {
-        guard held.isEmpty, newestAcknowledged > 0, declaration(options)?.strategy == .single else {
-            return held.sorted()
-        }
-        return [newestAcknowledged]
-    }
-
-    /// Returns false for the push of a former leader whose successor has pushed already. That one
-    /// leases the stored messages again, and these copies would arrive behind newer messages.
-    func acceptsPush(in term: UInt64?) -> Bool {
-        guard let term else { return true }
-        leaderTerm = max(leaderTerm, term)
-        return term == leaderTerm
+        guard held.isEmpty, let newest = leader.newestAcknowledged,
+            declaration(options)?.strategy == .single
+        else { return held.sorted() }
+        return [newest]
     }
 
     /// Sets the credit to the number of messages that the member completed since the last credit
@@ -132,7 +117,7 @@ final class GroupMembership {
     /// the group's queue.
     func mayHoldAcknowledgements(receiveMaximum: Int, _ limits: QueueLimits) -> Bool {
         finished.messages == acknowledgements.count && !acknowledgements.isEmpty && !isLeaving
-            && !isIsolating && held.count <= min(receiveMaximum, creditMax) / 2
+            && !leader.awaitsAcknowledgement && held.count <= min(receiveMaximum, creditMax) / 2
             && HeldAcknowledgements.mayHold(finished, in: limits)
     }
 

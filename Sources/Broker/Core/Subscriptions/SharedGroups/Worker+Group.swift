@@ -291,7 +291,7 @@ extension Worker {
         for session in groupMembers.all(in: sessions) {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
-                membership.claimedTerm = max(membership.claimedTerm, wanted.term)
+                membership.leader.recordClaim(in: wanted.term)
                 guard membership.isGranted, !membership.claims(options).isEmpty else { continue }
                 grantGroupCredit(membership, session, claimsLeases: true)
             }

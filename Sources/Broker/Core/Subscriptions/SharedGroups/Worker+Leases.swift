@@ -42,12 +42,12 @@ extension Worker {
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }
             metrics.groupPushes &+= UInt64(push.entries.count)
-            guard membership.acceptsPush(in: push.term) else {
+            guard membership.leader.acceptsPush(in: push.term) else {
                 metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
                 return
             }
             for entry in push.entries
-            where entry.sequence == 0 || push.term ?? .max >= membership.claimedTerm {
+            where entry.sequence == 0 || push.term ?? .max >= membership.leader.claimedTerm {
                 receiveLease(entry, push.incarnation, membership, share, session)
                 guard session.pointee.phase == .live else { return }
             }
@@ -87,7 +87,7 @@ extension Worker {
             return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
-        membership.isIsolating = entry.flags.isRedelivery
+        membership.leader.recordLease(isAlone: entry.flags.isRedelivery)
         let lease = GroupLease(
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
