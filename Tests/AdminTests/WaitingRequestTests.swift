@@ -73,7 +73,7 @@ struct WaitingRequestTests {
         let device = rig.client("device")
         device.subscribe("ask")
         let waiting = (0..<3).map { _ in
-            ask(rig, device, payload: String(repeating: "x", count: 3_950))
+            ask(rig, device, payload: String(repeating: "x", count: 4_000))
         }
         #expect(status(rig, tenant: "default") == 503)
         #expect(status(rig, tenant: "other") == 504)
