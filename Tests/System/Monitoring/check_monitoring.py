@@ -101,17 +101,21 @@ class PrometheusTests(harness.ClusterTest):
         for node in self.nodes:
             promtool("check", "metrics", stdin=node.request("GET", "/metrics").text)
 
+    def pages(self):
+        """Only the node with the lowest ID reports the gauges of streams and groups."""
+        return "".join(node.request("GET", "/metrics").text for node in self.nodes)
+
     def test_alerts_use_only_existing_metrics_and_reasons(self):
         self.node.api("PUT", "/sinks/any", {"topics": ["in"], "republish": {"topic": "out"}})
         self.addCleanup(self.node.api, "DELETE", "/sinks/any")
-        harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
+        harness.wait_until(lambda: "apus_sink_messages_total" in self.pages())
         self.node.api("PUT", "/streams/any", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
-        harness.wait_until(lambda: "apus_stream_partitions" in self.node.request("GET", "/metrics").text)
+        harness.wait_until(lambda: "apus_stream_partitions" in self.pages())
         self.node.api("PUT", "/groups/any", {"filter": "in"})
         self.connect(self.node, "reader").subscribe("$replay/any/earliest/+/in")
         for name in ["apus_group_stuck", "apus_stream_reader_retention_percent"]:
-            harness.wait_until(lambda name=name: name in self.node.request("GET", "/metrics").text)
-        page = self.node.request("GET", "/metrics").text
+            harness.wait_until(lambda name=name: name in self.pages())
+        page = self.pages()
         for name in set(re.findall(r"\bapus_\w+", ALERTS.read_text())):
             self.assertIn(f"# TYPE {name.removesuffix('_bucket').removesuffix('_sum')} ", page)
         reference = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()
