@@ -134,11 +134,3 @@ class ReplyTests(RequestTest):
         node.stop()
         self.assertEqual(node.process.returncode, 0)
         self.assertEqual({self.response(connection)[0] for connection in connections}, {504})
-
-
-class NewNodeTests(unittest.TestCase):
-    def test_a_new_node_that_is_ready_has_its_version(self):
-        for count in (1, 1, 1, 3):
-            with harness.Cluster() as cluster:
-                for node in reversed(cluster.start(count, {"loops": 2})):
-                    self.assertEqual(node.api("PUT", f"/groups/g{node.name}", {"filter": "a"}).status, 201)

@@ -401,9 +401,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }
         options.beats?.beat(withLoop { $0.worker })
-        if !isReady, worker.isReady, !worker.awaitsFirstVersion,
-            options.configurationStore.isCurrent
-        {
+        if !isReady, worker.isReady, options.configurationStore.isCurrent {
             isReady = true
             worker.isStarting = false
             options.readiness?.pass()

@@ -12,15 +12,6 @@ extension Worker {
         cluster.isRegisteringVersions = isProposed
     }
 
-    /// Whether a new cluster is about to choose its first version. Until then, every feature of a
-    /// later version is refused. A member that is down delays the choice, but not the readiness.
-    package var awaitsFirstVersion: Bool {
-        let registry = host.nodeRegistry
-        guard options.versions != nil, registry.activeVersion == nil else { return false }
-        return !options.isClustered
-            || registry.nodes.values.allSatisfy { $0.standing == .gone || !$0.isOver }
-    }
-
     /// A standalone node has no record. It registers only to choose its first version.
     private var needsToRegisterVersions: Bool {
         let registry = host.nodeRegistry

@@ -28,7 +28,6 @@ extension Worker {
         } else if now >= routeLease.expiresAt {
             obstacles.append("a lease on the routes")
         }
-        if awaitsFirstVersion { obstacles.append("the cluster to choose its version") }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if let roleObstacle { obstacles.append(roleObstacle) }
         return obstacles
