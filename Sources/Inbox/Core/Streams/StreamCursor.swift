@@ -14,8 +14,8 @@ package struct StreamCursor: Equatable, Sendable {
     package internal(set) var offsets: [UInt64]
     /// Bit n is set if the next message of partition n follows a gap.
     package internal(set) var gaps: UInt64 = 0
-    /// Only release 0.6.0 gives this a meaning. It is kept as it was stored, because all replicas
-    /// must compare and write cursors alike.
+    /// Release 0.6.0 has a bit for each partition here. It is kept as it was stored, because all
+    /// replicas must compare and write cursors alike. See `hasLongPositions`.
     private var atOldest: UInt64 = 0
     package internal(set) var search: Search?
 
@@ -35,6 +35,13 @@ package struct StreamCursor: Equatable, Sendable {
     package init(beginningOf layout: StreamLayout, followsGap: Bool) {
         self.init(layout, offsets: Array(repeating: 1, count: layout.partitions))
         gaps = followsGap ? .max : 0
+    }
+
+    /// Whether its positions name all partitions. That is set for a replay that begins under
+    /// `ClusterVersion.definitions`; an earlier one keeps the form that its client knows.
+    package var hasLongPositions: Bool {
+        get { atOldest == .max }
+        set { if newValue { atOldest = .max } }
     }
 
     /// Whether it is behind a cursor of the same stream in any of these partitions.

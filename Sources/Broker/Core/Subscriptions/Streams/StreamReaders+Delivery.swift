@@ -119,7 +119,7 @@ extension StreamReaders {
         (message.publisher, message.qos, message.retain) = (publisher, options.maximumQoS, false)
         let hasProperties =
             session.pointee.windows.version == .v5 || session.pointee.windows.isStored
-        let withOthers = worker.sendBuffer.versions.active >= .definitions
+        let withOthers = subscription.stored.cursor.hasLongPositions
         guard
             filter.rewrite(
                 &message, item, keyLevel: subscription.stored.cursor.layout.keyLevel,

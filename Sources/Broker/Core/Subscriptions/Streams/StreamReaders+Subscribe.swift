@@ -95,6 +95,7 @@ extension StreamReaders {
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
         request.cursor = request.bounds.cursor
+        request.cursor?.hasLongPositions = worker.sendBuffer.versions.active >= .definitions
         if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(
                 .topicFilterInvalid, "after= names a position that the stream has not reached")
@@ -226,7 +227,8 @@ extension StreamReaders {
             return true
         }
         guard stream.layout != subscription.stored.cursor.layout else { return false }
-        let cursor = StreamCursor(beginningOf: stream.layout, followsGap: true)
+        var cursor = StreamCursor(beginningOf: stream.layout, followsGap: true)
+        cursor.hasLongPositions = subscription.stored.cursor.hasLongPositions
         let replay = StoredReplay(subscription.stored.subscription, cursor)
         propose(.open, replay, session, .rebind(subscription))
         return true
