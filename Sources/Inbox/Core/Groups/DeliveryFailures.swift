@@ -83,11 +83,20 @@ struct DeliveryFailures {
         if deliveriesMax > 0 { rejected.insert(sequence) }
     }
 
-    mutating func memberConnected() { shortenWaits(by: Self.waitRounds) }
+    /// Members that keep crashing end no round, so this also bounds the table.
+    mutating func memberConnected(isQueued: (UInt64) -> Bool) {
+        shortenWaits(by: Self.waitRounds)
+        if returns.count > 2 * InboxLimits.residentEntriesConnected { forgetRemoved(isQueued) }
+    }
 
-    /// Called about once in `InboxLimits.groupCreditSeconds`. Expiry removes entries unannounced.
+    /// Called about once in `InboxLimits.groupCreditSeconds`.
     mutating func roundEnded(isQueued: (UInt64) -> Bool) {
         shortenWaits(by: 1)
+        forgetRemoved(isQueued)
+    }
+
+    /// Expiry removes entries unannounced.
+    private mutating func forgetRemoved(_ isQueued: (UInt64) -> Bool) {
         for sequence in returns.keys.filter({ !isQueued($0) }) { _ = forget(sequence) }
     }
 

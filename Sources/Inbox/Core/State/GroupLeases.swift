@@ -205,7 +205,7 @@ final class GroupLeases {
             if ownerEpoch < members[at].ownerEpoch { return }
             remove(name)
         }
-        failures.memberConnected()
+        failures.memberConnected(isQueued: isQueued)
         membersChanged()
         positions[name] = members.count
         lastSerial += 1
