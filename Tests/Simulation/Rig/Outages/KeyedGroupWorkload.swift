@@ -44,6 +44,8 @@ final class KeyedGroupWorkload {
     /// Each of these strategies keeps a topic together. The cluster must be whole.
     func declare(_ choice: Int, ask: (NodeRequest) -> AdminResponse?) {
         record.strategy = [.topic, .level(1), .topic, .level(1), .single][choice % 5]
+        // No message fails this often, but one that has returned twice is delivered alone.
+        record.deliveriesMax = choice % 2 == 0 ? 1_000 : 0
         // As in the API, the record tells the members' nodes that the group has keys.
         guard let put = try? StoredChange.put(record, if: .always) else { return }
         _ = ask(.changeConfiguration([put]))
