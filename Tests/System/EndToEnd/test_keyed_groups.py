@@ -1,6 +1,7 @@
 """A thousand keys and five members on three nodes, through joins and failures."""
 
 import collections
+import os
 import select
 import signal
 import struct
@@ -113,12 +114,15 @@ class PausedNodeTests(harness.ClusterTest):
         for one in self.node.api("GET", "/cluster/ranges").json["ranges"]:
             path = f"/cluster/ranges/{one['id']}/transfer"
             harness.wait_until(lambda path=path: self.node.api("POST", path, {"node": own}).status == 200)
-        self.node.api("PUT", "/groups/keyed", {"filter": "d/#", "strategy": "topic"})
+        self.assertEqual(self.node.api("PUT", "/groups/keyed", {"filter": "d/#", "strategy": "topic"}).status, 201)
         paused = self.nodes[2]
+        harness.wait_until(lambda: paused.api("GET", "/groups/keyed").status == 200, "the node has the declaration")
         old, new, sender = (self.connect(node, timeout=harness.PATIENCE_SECONDS) for node in self.nodes[::-1])
         old.subscribe(FILTER), new.subscribe(FILTER)
         paused.process.send_signal(signal.SIGSTOP)
         self.addCleanup(paused.process.send_signal, signal.SIGCONT)
+        # Other threads run on until one has been scheduled to take the signal.
+        os.waitid(os.P_PID, paused.process.pid, os.WSTOPPED | os.WNOWAIT)
         for key in range(30):
             sender.publish(f"d/{key}")
         topics = set()
