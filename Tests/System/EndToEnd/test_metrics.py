@@ -94,11 +94,15 @@ class MetricsTests(harness.ClusterTest):
         harness.wait_until(lambda: "apus_sink_messages_total" in self.node.request("GET", "/metrics").text)
         self.node.api("PUT", "/streams/any", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
         self.addCleanup(self.node.api, "DELETE", "/streams/any")
+        self.node.api("PUT", "/groups/any", {"filter": "in"})
+        self.addCleanup(self.node.api, "DELETE", "/groups/any")
+        self.connect(self.node).subscribe("$stream/any")
 
         def pages():
-            # Only one node reports the streams.
+            # Only one node reports the streams and the consumers.
             text = "".join(node.request("GET", "/metrics").text for node in self.nodes)
-            return "apus_stream_messages" in text and text
+            names = ("apus_stream_messages", "apus_group_stuck", "apus_stream_reader_retention_percent")
+            return all(name in text for name in names) and text
         served = set(re.findall(r"^# TYPE (\w+)", harness.wait_until(pages), re.M))
         manual = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()
         self.assertEqual(served, set(re.findall(r"^\| `(apus_\w+)` \| (?:counter|gauge|histogram) ", manual, re.M)))

@@ -38,6 +38,7 @@ class TransferTests(harness.ClusterTest):
 
     def test_only_the_cluster_administrator_imports_the_stamps_of_retained_messages(self):
         secret = self.ctl(self.old, "users", "generate", "stamped/ann").stdout.strip()
+        self.addCleanup(self.ctl, self.old, "users", "delete", "stamped/ann")
         self.connect(self.old, "pump", user="stamped/ann", password=secret).publish("a", "1", retain=True)
         exported = self.round_trip("retained", "--tenant", "stamped")
         stamps = json.loads(exported)["userProperties"]

@@ -116,7 +116,8 @@ function askForStream(tenant, old) {
       input("Keep at most", "bytes", { value: keep.bytes, required: true }),
       !old && [
         input("Key", "key", { value: "topic" }, "topic[1] indexes the second level."),
-        input("Partitions", "partitions", {}, "Each holds up to 4 GiB. By default, as many as the size needs."),
+        input("Partitions", "partitions", {},
+          "Each holds up to 4 GiB. By default, as many as the size needs."),
       ]),
   ], async (values) => {
     const { name, tenant: owner } = old ?? values;
