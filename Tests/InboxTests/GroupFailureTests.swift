@@ -61,6 +61,18 @@ struct GroupFailureTests {
         #expect(model.state.failed == [.init(1, .returned, deliveries: limit)])
     }
 
+    @Test("a message is not blamed for a crash beside that of another subscription")
+    func company() throws {
+        let model = GroupModel(.topic, deliveriesMax: 2)
+        model.connect()
+        model.publish(key: 0)
+        for _ in 0..<10 {
+            model.disconnect(try #require(model.holder(of: 1)), hasCompany: true)
+            model.connect()
+        }
+        #expect(model.state.failed == [])
+    }
+
     @Test("a rolling deployment blames no job that outlasts it", arguments: strategies)
     func deployment(strategy: GroupStrategy) {
         let model = GroupModel(strategy, deliveriesMax: 2, credit: 1)

@@ -87,7 +87,11 @@ final class GroupModel {
         sendCredit(of: member)
     }
 
-    func disconnect(_ index: Int) {
+    /// With `hasCompany`, the connection also has a message of another subscription in flight.
+    func disconnect(_ index: Int, hasCompany: Bool = false) {
+        if members[index].held.count == 1, !hasCompany {
+            acknowledge(members[index].held[0], .failedAlone)
+        }
         let member = members.remove(at: index)
         host.apply(.groupLeave(GroupLeaveCommand(group: group, member: member.name)))
         receive()
@@ -106,7 +110,7 @@ final class GroupModel {
 
     func acknowledge(_ sequence: UInt64, _ kind: AcknowledgementKind = .acknowledged) {
         guard let index = holder(of: sequence) else { return }
-        members[index].held.removeAll { $0 == sequence }
+        if kind != .failedAlone { members[index].held.removeAll { $0 == sequence } }
         if kind == .acknowledged { processed.insert(sequence) }
         let item = AcknowledgeCommand.Item(
             group: group.clientID, memberToken: members[index].token,

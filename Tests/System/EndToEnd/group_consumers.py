@@ -5,7 +5,7 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from mqtt_client import PUBACK, Client
+from mqtt_client import PUBACK, SUBSCRIBE, Client, prefixed
 
 POISON = b"poison"
 RESTART_SECONDS = 0.2
@@ -14,13 +14,14 @@ RESTART_SECONDS = 0.2
 class Consumers:
     """Each runs in a thread until `stop`. `connect` gets a consumer's number. Other payloads are numbers."""
 
-    def __init__(self, connect: Callable[[int], Client], subscription: str, count: int = 3) -> None:
+    def __init__(self, connect: Callable[[int], Client], subscription: str | list[str], count: int = 3) -> None:
         self.is_fixed = False
         self.crashes = 0
         # By topic, in the order in which they were first processed.
         self.processed: dict[str, list[bytes]] = collections.defaultdict(list)
         self._lock, self._stopped = threading.Lock(), threading.Event()
-        self._threads = [threading.Thread(target=self._run, args=(connect, number, subscription), daemon=True)
+        filters = [subscription] if isinstance(subscription, str) else subscription
+        self._threads = [threading.Thread(target=self._run, args=(connect, number, filters), daemon=True)
                          for number in range(count)]
         for thread in self._threads:
             thread.start()
@@ -41,10 +42,13 @@ class Consumers:
         for thread in self._threads:
             thread.join()
 
-    def _run(self, connect: Callable[[int], Client], number: int, subscription: str) -> None:
+    def _run(self, connect: Callable[[int], Client], number: int, filters: list[str]) -> None:
         while not self._stopped.wait(RESTART_SECONDS):
             with contextlib.suppress(OSError), contextlib.closing(connect(number)) as client:
-                if client.code == 0 and (client.session_present or client.subscribe(subscription) == 1):
+                if client.code == 0:
+                    # Waiting for SUBACK would acknowledge the messages that arrive before it.
+                    body = b"".join(prefixed(one) + b"\1" for one in filters)
+                    client.send(SUBSCRIBE, b"\0\1\0" + body, 2)
                     self._consume(client)
 
     def _consume(self, client: Client) -> None:

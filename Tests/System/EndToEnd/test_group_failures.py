@@ -70,6 +70,19 @@ class GroupFailureTests(harness.ClusterTest):
     def test_persistent_members_lose_only_the_poison(self):
         self.check_poison(clean=False)
 
+    def test_a_poison_of_another_group_blames_nothing(self):
+        self.declare("--max-deliveries", "3")
+        other = {"filter": "other/#", "strategy": "topic", "keepWithoutMembers": True, "maxDeliveries": 9}
+        self.assertEqual(self.node.api("PUT", "/groups/other", other).status, 201)
+        self.connect(self.node, timeout=harness.PATIENCE_SECONDS).publish("other/1", POISON)
+        self.publish(*((number % 10, str(number)) for number in range(100)))
+        consumers = Consumers(lambda _: self.node.connect(timeout=harness.PATIENCE_SECONDS),
+                              ["$share/other/other/#", self.subscription], count=1)
+        self.addCleanup(consumers.stop)
+        harness.wait_until(lambda: self.node.api("GET", "/groups/other/dead-letters").json["items"])
+        harness.wait_until(lambda: self.status()["queuedMessages"] == 0)
+        self.assertEqual((self.letters(), consumers.count), ([], 100))
+
     def test_without_a_limit_the_message_is_named_and_can_be_skipped(self):
         self.declare()
         self.assertEqual(self.node.api("POST", self.path + "/skip").status, 409)

@@ -363,6 +363,9 @@ package enum AcknowledgementKind: UInt8, Sendable, CaseIterable {
     /// Group inboxes only: a member has sent PUBACK with a failure code. The entry stays until it
     /// is a dead letter. From `ClusterVersion.definitions` on.
     case rejected = 3
+    /// Group inboxes only: the member's connection ends, and had no other message in flight. The
+    /// lease ends with the member. From `ClusterVersion.definitions` on.
+    case failedAlone = 4
 }
 
 /// Acknowledgements of entries of several sessions of one tenant.
@@ -405,7 +408,9 @@ package struct AcknowledgeCommand: Equatable, Sendable {
         self.items = items
     }
 
-    var hasRejection: Bool { items.contains { $0.entries.contains { $0.kind == .rejected } } }
+    var reportsFailure: Bool {
+        items.contains { $0.entries.contains { $0.kind == .rejected || $0.kind == .failedAlone } }
+    }
 
     func encode(into writer: inout ByteWriter) {
         writer.append(lengthPrefixed16: tenant)

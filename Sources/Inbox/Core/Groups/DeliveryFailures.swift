@@ -10,7 +10,8 @@ import Base
 ///     --> waiting for a new connection --> last delivery, alone --> failed
 /// ```
 /// The last delivery goes to the newest member. A deployment ends only old connections, while a
-/// message that crashes its consumer ends new ones too.
+/// message that crashes its consumer ends new ones too. Only that member's worker can fail the
+/// entry: it alone knows that the entry was sent, and that the connection had nothing from others.
 ///
 /// Owned by `GroupLeases`, so a new leader counts from zero. Bounded by the queue's entries in
 /// memory. Invariant: a key has at most one entry with a stage, and its later entries follow that
@@ -69,13 +70,16 @@ struct DeliveryFailures {
     /// Records that a connection has ended without acknowledging the entry.
     mutating func recordReturn(_ sequence: UInt64, key: MemberTag, wasAlone: Bool) {
         returns[sequence, default: 0] += 1
-        guard deliveriesMax > 0, wasAlone else { return }
-        if let known = stages[sequence] {
-            if known.stage == .lastDelivery { stages[sequence]?.stage = .failed }
-        } else if returns[sequence] ?? 0 >= deliveriesMax - 1, stagedKeys[key] == nil {
-            stages[sequence] = (.waiting(rounds: Self.waitRounds), key)
-            if key.isKey { stagedKeys[key] = sequence }
-        }
+        guard deliveriesMax > 0, wasAlone, returns[sequence] ?? 0 >= deliveriesMax - 1,
+            stages[sequence] == nil, stagedKeys[key] == nil
+        else { return }
+        stages[sequence] = (.waiting(rounds: Self.waitRounds), key)
+        if key.isKey { stagedKeys[key] = sequence }
+    }
+
+    /// See `AcknowledgementKind.failedAlone`.
+    mutating func confirmFailure(of sequence: UInt64) {
+        if stages[sequence]?.stage == .lastDelivery { stages[sequence]?.stage = .failed }
     }
 
     mutating func recordRejection(_ sequence: UInt64) {

@@ -6,7 +6,7 @@ extension InboxMachine {
     func acknowledge(
         _ command: AcknowledgeCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard version >= .definitions || !command.hasRejection else {
+        guard version >= .definitions || !command.reportsFailure else {
             return output.result.append(status: .malformed)
         }
         var result = BatchResult(statuses: [])
@@ -42,6 +42,7 @@ extension InboxMachine {
                 }
             case .released: if isGroup { returnEntry(index, at, output) }
             case .rejected: session.pointee.leases?.reject(entry.sequence)
+            case .failedAlone: session.pointee.leases?.confirmFailure(of: entry.sequence)
             }
         }
         resumeDelivery(index, output)
@@ -56,7 +57,7 @@ extension InboxMachine {
     private func endLeases(_ item: AcknowledgeCommand.Item, _ index: Int32) {
         guard let leases = sessions[index].pointee.leases else { return }
         let sender = sessions[index].pointee.hasKeys ? item.memberToken : nil
-        for entry in item.entries {
+        for entry in item.entries where entry.kind != .failedAlone {
             if entry.kind == .acknowledged { leases.forgetFailures(of: entry.sequence) }
             if let sender, let holder = leases.holder(of: entry.sequence), holder.token != sender {
                 continue

@@ -468,6 +468,8 @@ final class GroupLeases {
         if failures.deliveriesMax == 0 { nextUnleased = min(nextUnleased, sequence) }
     }
 
+    func confirmFailure(of sequence: UInt64) { failures.confirmFailure(of: sequence) }
+
     /// Call it for an entry that leaves the queue.
     func forgetFailures(of sequence: UInt64) {
         if !failures.isEmpty, failures.forget(sequence) { examineAllAgain() }

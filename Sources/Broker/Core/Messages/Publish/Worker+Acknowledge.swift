@@ -180,7 +180,11 @@ extension Worker {
             }
             resumeReplays(session)
         }
-        if let stored = session.pointee.stored, stored.hasWaiting {
+        // With a window of one, a busy queue would never let a group's isolated message pass.
+        if let stored = session.pointee.stored, stored.hasWaiting,
+            session.pointee.windows.queue.isEmpty
+                || session.pointee.cold?.share?.isolationTicks ?? 0 == 0
+        {
             sendWaiting(stored, session)
             guard stored.waiting.isEmpty else { return }
         }

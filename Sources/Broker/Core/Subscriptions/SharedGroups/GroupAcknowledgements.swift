@@ -45,11 +45,8 @@ struct GroupAcknowledgements {
     ) {
         // An acknowledged sequence stays in `held` until the group has committed the
         // acknowledgement, because a new leader may lease it again.
-        if kind == .acknowledged {
-            membership.leader.recordAcknowledged(sequence)
-        } else {
-            membership.held.remove(sequence)
-        }
+        if kind != .acknowledged { membership.held.remove(sequence) }
+        membership.leader.recordEnd(of: sequence, isAcknowledged: kind == .acknowledged)
         membership.acknowledgements.append(
             AcknowledgeCommand.Entry(sequence: sequence, kind: kind))
         mark(membership)

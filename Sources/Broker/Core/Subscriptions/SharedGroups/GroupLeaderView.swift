@@ -9,6 +9,8 @@ struct GroupLeaderView {
     private(set) var newestAcknowledged: UInt64?
     /// The leader gives the member nothing more until it has acknowledged its latest lease.
     private(set) var awaitsAcknowledgement = false
+    /// That lease, until it has ended. It should be the connection's only message in flight.
+    private(set) var isolated: UInt64?
 
     /// Returns false for the push of a former leader whose successor has pushed already. That one
     /// leases the stored messages again, and these copies would arrive behind newer messages.
@@ -19,6 +21,14 @@ struct GroupLeaderView {
     }
 
     mutating func recordClaim(in term: UInt64) { claimedTerm = max(claimedTerm, term) }
-    mutating func recordLease(isAlone: Bool) { awaitsAcknowledgement = isAlone }
-    mutating func recordAcknowledged(_ sequence: UInt64) { newestAcknowledged = sequence }
+
+    mutating func recordLease(_ sequence: UInt64, isAlone: Bool) {
+        awaitsAcknowledgement = isAlone
+        isolated = isAlone ? sequence : nil
+    }
+
+    mutating func recordEnd(of sequence: UInt64, isAcknowledged: Bool) {
+        if isAcknowledged { newestAcknowledged = sequence }
+        if sequence == isolated { isolated = nil }
+    }
 }

@@ -339,6 +339,11 @@ final class ShareState {
     var backlog = MemberBacklog()
     /// Whether a timer of the kind `groupDeadline` is set for the session.
     var hasDeadlineTimer = false
+    /// For how many more credit timers the connection has one message in flight at a time; see
+    /// `Worker.beginIsolation`.
+    var isolationTicks = 0
+    /// The number of entries that have left `leased`.
+    var finishedLeaseCount: UInt64 = 0
 
     deinit {
         for run in takeRuns() { run.block.release() }

@@ -152,6 +152,7 @@ extension Worker {
     func leaveGroups(_ session: SessionHandle) {
         guard let share = session.pointee.cold?.share else { return }
         groupMembers.remove(session.ref)
+        if session.pointee.windows.openCount == 1 { reportIsolatedLeases(share) }
         announceRoom(share)
         announce(.backlogEnded, to: share.backlog.takeNotified())
         // Return the messages in the order in which they were sent.
@@ -270,6 +271,7 @@ extension Worker {
                 if isTimer, let stored = session.pointee.stored, stored.isIdle {
                     groupAcknowledgements.addTransferred(stored)
                 }
+                if isTimer { reviewIsolation(session, elapsedTicks: 1) }
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }
@@ -312,7 +314,7 @@ extension Worker {
         _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false,
         claimsLeases: Bool = false
     ) {
-        let credit = min(Int(session.pointee.windows.receiveMaximum), membership.creditMax)
+        let credit = min(Int(sendWindow(of: session)), membership.creditMax)
         let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
         sendGroupCredit(membership, session, UInt32(credit), access, claimsLeases: claimsLeases)
         watchDeadline(of: membership, session)
@@ -529,6 +531,7 @@ extension Worker {
             let flight = share.leased.removeValue(forKey: packetID)
         else { return false }
         session.pointee.windows.leasedCount -= 1
+        share.finishedLeaseCount &+= 1
         session.pointee.windows.recordFinished(1, now: now)
         flight.membership.finishedCount += 1
         if flight.sequence != 0 {

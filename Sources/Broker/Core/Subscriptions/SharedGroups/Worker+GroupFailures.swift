@@ -33,13 +33,21 @@ extension Worker {
         let isRead =
             !session.pointee.pause.isFor(.delaysAcknowledgements)
             && now >= timeoutsDeferredUntil
+        let windows = (
+            open: session.pointee.windows.openCount, queued: session.pointee.windows.queue.count,
+            finished: session.pointee.windows.outbound.next
+                &- UInt64(session.pointee.windows.outbound.inFlight)
+        )
         var next: Duration?
         for membership in share.memberships {
             guard let group = membership.declaration(options), group.acknowledgementTimeout > .zero
             else { continue }
             let oldest = isRead ? share.oldestLease(of: membership) : nil
-            if membership.deadline.sample(oldest: oldest, now: now) >= group.acknowledgementTimeout
-            {
+            let waited = membership.deadline.sample(
+                oldest: oldest, unfinished: windows.open + windows.queued,
+                finishedTotal: windows.finished &+ share.finishedLeaseCount, now: now)
+            if waited >= group.acknowledgementTimeout {
+                reportIsolatedLease(of: membership, share)
                 let text = "it has not acknowledged a message within the ackTimeout of the "
                 return disconnectSlowConsumer(session, because: EventCause(text + group.subject))
             }
@@ -48,6 +56,48 @@ extension Worker {
         }
         if let next { setDeadlineTimer(in: next, share, session) }
     }
+
+    // MARK: Messages that are delivered alone
+
+    /// A slow message holds up the client's other subscriptions for at most this many credit timers.
+    private static var isolationTicksMax: Int { 2 }
+
+    /// Narrows the send window to one message, until the lease that has just arrived is finished.
+    /// Otherwise a message of another subscription could be the one that crashes the client.
+    func beginIsolation(_ share: ShareState, _ session: SessionHandle) {
+        share.isolationTicks = Self.isolationTicksMax
+        session.pointee.windows.receiveMaximum = 1
+    }
+
+    func reviewIsolation(_ session: SessionHandle, elapsedTicks: Int = 0) {
+        guard let share = session.pointee.cold?.share, share.isolationTicks > 0 else { return }
+        let isNeeded = share.memberships.contains { $0.leader.isolated != nil }
+        share.isolationTicks = isNeeded ? share.isolationTicks - elapsedTicks : 0
+        guard share.isolationTicks == 0, session.pointee.phase != .closing else { return }
+        session.pointee.windows.receiveMaximum = sendWindow(of: session)
+        sendQueued(session)
+    }
+
+    /// The send window of a connection that is not isolating a message.
+    func sendWindow(of session: SessionHandle) -> UInt16 {
+        let most = tenants[session.pointee.tenant].pointee.settings.sendWindowMax
+        return min(session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: most))
+    }
+
+    /// Call this when a connection ends with one message in flight.
+    func reportIsolatedLeases(_ share: ShareState) {
+        for membership in share.memberships { reportIsolatedLease(of: membership, share) }
+    }
+
+    private func reportIsolatedLease(of membership: GroupMembership, _ share: ShareState) {
+        guard let sequence = membership.leader.isolated else { return }
+        let isSent = (Array(share.flights.values) + share.leased.values).contains {
+            $0.membership === membership && $0.sequence == sequence
+        }
+        if isSent { groupAcknowledgements.add(membership, sequence, .failedAlone) }
+    }
+
+    // MARK: Rejected messages
 
     /// Ends the lease of a message that the client has acknowledged with a failure code. Its group
     /// makes a dead letter of it if it limits deliveries. Otherwise it is dropped [MQTT-4.8.2-6].

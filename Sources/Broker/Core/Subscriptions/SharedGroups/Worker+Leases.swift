@@ -87,7 +87,8 @@ extension Worker {
             return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
-        membership.leader.recordLease(isAlone: entry.flags.isRedelivery)
+        membership.leader.recordLease(entry.sequence, isAlone: entry.flags.isRedelivery)
+        if entry.flags.isRedelivery, delivery.qos == .atLeastOnce { beginIsolation(share, session) }
         let lease = GroupLease(
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
@@ -303,6 +304,9 @@ extension Worker {
             membership.marks.remove(.due)
             if !holdAcknowledgements(of: membership) { flushAcknowledgements(of: membership) }
             updateCredit(membership)
+            if membership.leader.awaitsAcknowledgement {
+                withSession(membership.session) { reviewIsolation($0) }
+            }
         }
     }
 

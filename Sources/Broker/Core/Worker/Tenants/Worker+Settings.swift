@@ -74,9 +74,7 @@ extension Worker {
         }
         guard applyQueueLimits(session) else { return false }
         refreshMeters(session)
-        session.pointee.windows.receiveMaximum = min(
-            session.pointee.agreed.clientReceiveMaximum,
-            UInt16(clamping: tenant.pointee.settings.sendWindowMax))
+        session.pointee.windows.receiveMaximum = sendWindow(of: session)
         session.pointee.setPacing(windowMin: tenant.pointee.settings.sendWindowMin)
         return true
     }
