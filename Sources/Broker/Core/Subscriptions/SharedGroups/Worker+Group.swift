@@ -34,6 +34,8 @@ extension Worker {
             task.entries[position].code = .implementationSpecificError
             return
         } else {
+            // A failing initializer would allocate the object first.
+            guard SharedName(entry.filter) != nil else { return }
             let membership = GroupMembership(
                 session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,
                 filter: entry.filter, slot: slot, options: options,
