@@ -32,7 +32,8 @@ struct AdminResponder: Sendable {
     ) async throws {
         let deadline = NIODeadline.now() + .nanoseconds(options.requestTime.nanoseconds)
         let replyTime =
-            request.uri.path == RequestEndpoint.path ? Int64(RequestEndpoint.timeoutSecondsMax) : 0
+            request.uri.path == RequestEndpoint.path
+            ? Int64(state.requests.limits.timeoutSecondsMax) : 0
         // Close the connection if anything hangs past the deadline, including a client that
         // trickles its body.
         let timeoutTask = channel.eventLoop.scheduleTask(

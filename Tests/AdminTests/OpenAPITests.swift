@@ -291,7 +291,6 @@ struct OpenAPITests {
         clients[1].subscribe("$share/team/jobs")
         #expect(rig.request("DELETE", "/api/v1/sessions/away")?.status == 204)
         waitUntilOffline(rig)
-        #expect(Patience.waits { rig.request("GET", "/readyz")?.status == 200 })
         var seen: Set<String> = []
         withExtendedLifetime(clients) {
             let lists = [

@@ -9,8 +9,15 @@ import Testing
 
 @Suite("Requests that wait for a reply", .serialized, .ownThreads)
 struct WaitingRequestTests {
-    private func rig(_ change: (inout RequestLimits) -> Void = { _ in }) throws -> AdminRig {
+    /// Other tests can keep the server's tasks waiting for minutes.
+    private static var patientLimits: RequestLimits {
         var limits = RequestLimits()
+        limits.timeoutSecondsMax = 3_600
+        return limits
+    }
+
+    private func rig(_ change: (inout RequestLimits) -> Void = { _ in }) throws -> AdminRig {
+        var limits = Self.patientLimits
         change(&limits)
         return try AdminRig(requestLimits: limits) {
             $0.connectionsMax = 4
@@ -25,7 +32,7 @@ struct WaitingRequestTests {
     {
         let json =
             #"{"topic": "ask", "qos": 0, "payload": "\#(payload)", "responseTopic": "back", "#
-            + #""timeoutSeconds": 60}"#
+            + #""timeoutSeconds": \#(Int(Self.patientLimits.timeoutSecondsMax))}"#
         let connection = HTTPConnection(port: rig.httpPort)
         connection.send(
             "POST /api/v1/request HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
@@ -84,7 +91,7 @@ struct WaitingRequestTests {
     }
 
     private static var littleMemory: RequestLimits {
-        var limits = RequestLimits()
+        var limits = Self.patientLimits
         limits.requestBytesMax = 32 << 10
         limits.replyBytesMax = 1
         return limits

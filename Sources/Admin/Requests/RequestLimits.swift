@@ -1,5 +1,7 @@
 /// The limits of the requests that wait for the reply of a device.
 package struct RequestLimits: Sendable {
+    /// A request holds an HTTP connection and an entry of the table while it waits.
+    package var timeoutSecondsMax = 60.0
     /// The entries of the table. Each has a connection.
     package var entriesMax = 16_384
     /// The entries that need no descriptors of clients, because the node's reserve covers them.

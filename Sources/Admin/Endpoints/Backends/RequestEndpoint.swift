@@ -10,8 +10,6 @@ import Sinks
 /// device may be on any node.
 enum RequestEndpoint {
     static let path = "/api/v1/request"
-    /// A request holds an HTTP connection and an entry of the `RequestTable` while it waits.
-    static let timeoutSecondsMax = 60.0
     static let routes = [Route("POST", path, role: .operator, scope: .tenant, send)]
 
     /// Long enough for a device that is online to reply.
@@ -67,6 +65,7 @@ enum RequestEndpoint {
     private static func command(of request: AdminRequest) throws(Problem) -> Command {
         var body = try request.decode(PublishBody.self)
         let seconds = body.timeoutSeconds.take() ?? timeoutSecondsDefault
+        let timeoutSecondsMax = request.admin.requests.limits.timeoutSecondsMax
         guard seconds > 0, seconds <= timeoutSecondsMax else {
             throw .member(
                 "timeoutSeconds", "a number above 0, and at most \(Int(timeoutSecondsMax))")
