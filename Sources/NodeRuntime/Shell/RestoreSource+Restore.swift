@@ -33,7 +33,7 @@ extension RestoreSource {
         }
     }
 
-    /// Returns the origins of the sinks, sources and streams; see `SinkQueueID`.
+    /// Returns the origins of the sinks, sources, streams and groups; see `SinkQueueID`.
     private func loadConfiguration(_ loader: StateLoader) throws(StoreError) -> Set<
         ArraySlice<UInt8>
     > {
@@ -50,6 +50,9 @@ extension RestoreSource {
             if let stream = ConfigurationRows.record(StoredStream.self, key: pair.key, value: value)
             {
                 origins.insert(stream.layout.origin[...])
+            }
+            if let group = ConfigurationRows.record(StoredGroup.self, key: pair.key, value: value) {
+                origins.insert(SinkQueueID.origin(ofGroup: group.name)[...])
             }
             try loader.put(.system, key: pair.key, value: value)
         }

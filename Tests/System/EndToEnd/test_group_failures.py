@@ -98,6 +98,19 @@ class GroupFailureTests(harness.ClusterTest):
         self.declare()
         self.assertEqual(self.letters(), [])
 
+    def test_dead_letters_survive_a_restore(self):
+        self.declare()
+        self.publish((1, "kept"))
+        self.ctl("skip", "--sequence", 1)
+        backup = self.cluster.directory / "backup"
+        self.assertEqual(self.node.ctl("backup", "create", backup).returncode, 0)
+        with harness.Cluster() as restored:
+            node = restored.add_node()
+            self.assertEqual(harness.apus("restore", backup, "--data", node.data).returncode, 0)
+            node.start()
+            letters = node.api("GET", self.path + "/dead-letters").json["items"]
+        self.assertEqual([one["payload"] for one in letters], ["kept"])
+
     def test_an_acknowledged_message_is_not_skipped(self):
         self.declare()
         self.publish((1, "1"))

@@ -25,8 +25,8 @@ package enum SinkQueueID {
     package static func deadLetters(origin: [UInt8]) -> [UInt8] { origin + "/dead".utf8 }
 
     /// A declared group keeps its dead letters as a sink does, under a name that no sink can have.
-    package static func deadLetters(ofGroup name: String) -> [UInt8] {
-        deadLetters(origin: origin(name: "$group.\(name)", number: 0))
+    package static func origin(ofGroup name: String) -> [UInt8] {
+        origin(name: "$group.\(name)", number: 0)
     }
 
     /// Whether this partition is the only one of its sink, and so takes every topic.

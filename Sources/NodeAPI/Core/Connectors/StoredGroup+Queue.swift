@@ -8,7 +8,9 @@ extension StoredGroup {
     }
 
     package var deadLetterQueue: AdminSessionName {
-        AdminSessionName(tenant: tenant, clientID: SinkQueueID.deadLetters(ofGroup: name))
+        AdminSessionName(
+            tenant: tenant,
+            clientID: SinkQueueID.deadLetters(origin: SinkQueueID.origin(ofGroup: name)))
     }
 
     package func command(revision: UInt64) -> InboxCommand {
