@@ -1,8 +1,10 @@
 """Messages that hold a declared group up: limits on deliveries and time, `skip`, and dead letters."""
 
+import time
+
 import harness
 from group_consumers import POISON, Consumers
-from mqtt_client import PUBACK, Message
+from mqtt_client import DISCONNECT, PUBACK, SUBSCRIBE, Message, prefixed
 
 
 class GroupFailureTests(harness.ClusterTest):
@@ -82,6 +84,26 @@ class GroupFailureTests(harness.ClusterTest):
         harness.wait_until(lambda: self.node.api("GET", "/groups/other/dead-letters").json["items"])
         harness.wait_until(lambda: self.status()["queuedMessages"] == 0)
         self.assertEqual((self.letters(), consumers.count), ([], 100))
+
+    def test_workers_that_leave_after_one_message_make_no_letters(self):
+        self.declare("--max-deliveries", "2")
+        self.publish(*((number, str(number)) for number in range(20)))
+        done = set()
+
+        def work():
+            with self.node.connect(timeout=harness.PATIENCE_SECONDS) as member:
+                member.send(SUBSCRIBE, b"\0\1\0" + prefixed(self.subscription) + b"\1", 2)
+                _, packet_id, payload = harness.wait_until(lambda: next(member.unacknowledged(), None))
+                member.send(PUBACK, packet_id)
+                done.add(bytes(payload))
+                # The next message is on its way when the member leaves.
+                time.sleep(0.05)
+                member.send(DISCONNECT)
+                with self.assertRaises(ConnectionError):
+                    harness.wait_until(lambda: list(member.unacknowledged()) is None)
+            return len(done) == 20
+        harness.wait_until(work)
+        self.assertEqual(self.letters(), [])
 
     def test_without_a_limit_the_message_is_named_and_can_be_skipped(self):
         self.declare()

@@ -154,7 +154,7 @@ extension Worker {
     func leaveGroups(_ session: SessionHandle) {
         guard let share = session.pointee.cold?.share else { return }
         groupMembers.remove(session.ref)
-        if session.pointee.windows.openCount == 1 { reportIsolatedLeases(share) }
+        reportIsolatedLeases(share, session)
         announceRoom(share)
         announce(.backlogEnded, to: share.backlog.takeNotified())
         // Return the messages in the order in which they were sent.

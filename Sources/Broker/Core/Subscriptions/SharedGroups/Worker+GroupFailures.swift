@@ -84,9 +84,17 @@ extension Worker {
         return min(session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: most))
     }
 
-    /// Call this when a connection ends with one message in flight.
-    func reportIsolatedLeases(_ share: ShareState) {
-        for membership in share.memberships { reportIsolatedLease(of: membership, share) }
+    /// Call this when a connection ends.
+    ///
+    /// A client that finishes some messages and then sends DISCONNECT has not failed at the next
+    /// one. Libraries also send DISCONNECT after an exception, so that counts for a first message.
+    func reportIsolatedLeases(_ share: ShareState, _ session: SessionHandle) {
+        guard session.pointee.windows.openCount == 1 else { return }
+        let isOrderly = session.pointee.flags.contains(.willDiscarded)
+        for membership in share.memberships
+        where !isOrderly || membership.leader.newestAcknowledged == nil {
+            reportIsolatedLease(of: membership, share)
+        }
     }
 
     private func reportIsolatedLease(of membership: GroupMembership, _ share: ShareState) {
