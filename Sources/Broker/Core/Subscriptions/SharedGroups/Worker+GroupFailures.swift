@@ -59,7 +59,8 @@ extension Worker {
 
     // MARK: Messages that are delivered alone
 
-    /// A slow message holds up the client's other subscriptions for at most this many credit timers.
+    /// A slow message holds up the client's other subscriptions for at most this many credit
+    /// timers.
     private static var isolationTicksMax: Int { 2 }
 
     /// Narrows the send window to one message, until the lease that has just arrived is finished.
