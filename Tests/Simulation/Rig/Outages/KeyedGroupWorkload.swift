@@ -72,12 +72,11 @@ final class KeyedGroupWorkload {
             sender.actor.publish(
                 "keyed/\(random.below(6))", .atLeastOnce, rig.milliseconds, &journal)
         }
+        // A closed connection got its last messages before they moved on to other members.
+        for member in members where !member.client.isConnected { read(member, &journal) }
         for (number, member) in members.enumerated() {
             let client = member.client
-            client.receive()
-            for message in client.received[member.readCount...] {
-                check(message, at: member, &journal)
-            }
+            read(member, &journal)
             if !client.isConnected || !sender.actor.isSettled { activeAt = rig.now }
             if client.link == nil, rig.now >= member.connectsAt {
                 (member.held, member.request, member.connectsAt) = (
@@ -98,6 +97,13 @@ final class KeyedGroupWorkload {
                 client.sendDeferred(count)
                 member.held.removeFirst(count)
             }
+        }
+    }
+
+    private func read(_ member: Member, _ journal: inout Journal) {
+        member.client.receive()
+        for message in member.client.received[member.readCount...] {
+            check(message, at: member, &journal)
         }
     }
 
