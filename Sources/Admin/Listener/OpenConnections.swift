@@ -87,7 +87,7 @@ final class OpenConnections: Sendable {
         admin = state
     }
 
-    /// Whether the listener may accept. If not, it is told to read once it may.
+    /// Whether the listener may accept. If not, it resumes reading when there is room.
     func accepts(on listener: any Channel) -> Bool {
         state.withLock { state in
             let hasRoom = state.hasRoom(options)

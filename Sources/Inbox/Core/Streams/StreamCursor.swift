@@ -30,8 +30,8 @@ package struct StreamCursor: Equatable, Sendable {
         self = cursor
     }
 
-    /// Before the first message that a stream has ever had. With `followsGap`, the reader is told
-    /// that it has lost the rest of an earlier stream.
+    /// Before the first message that a stream has ever had. With `followsGap`, the reader gets
+    /// a gap notice for the rest of an earlier stream.
     package init(beginningOf layout: StreamLayout, followsGap: Bool) {
         self.init(layout, offsets: Array(repeating: 1, count: layout.partitions))
         gaps = followsGap ? .max : 0

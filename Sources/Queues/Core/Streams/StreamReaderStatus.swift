@@ -3,7 +3,7 @@ import Inbox
 
 /// One reader of a stream, and how far behind it is.
 package struct StreamReaderStatus: Sendable {
-    /// Who reads.
+    /// The type of reader.
     package enum Kind: String, Sendable {
         case cleanSession, persistentSession, sink
     }

@@ -95,8 +95,8 @@ final class GroupMembership {
         return filter.elementsEqual(record.subscription.utf8) ? record : nil
     }
 
-    /// What a new leader is told. With the strategy `single`, an acknowledged lease shows it which
-    /// member was active.
+    /// The leases to report to a new leader. With the strategy `single`, an acknowledged lease
+    /// shows which member was active.
     func claims(_ options: WorkerOptions) -> [UInt64] {
         guard held.isEmpty, let newest = leader.newestAcknowledged,
             declaration(options)?.strategy == .single
