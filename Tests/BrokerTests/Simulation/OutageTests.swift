@@ -10,10 +10,18 @@ import Testing
     }
 
     @Test(
-        "a limping machine costs no more than a dead one",
+        "nothing is lost through a fault of a disk, a clock or a link",
         arguments: MachineRun.Fault.allCases.indices)
     func machines(seed: Int) {
         let report = MachineRun(seed: UInt64(seed)).run()
         #expect(report.failures.isEmpty, "simulate machines \(seed)\n\(report.text)")
+    }
+
+    @Test(
+        "the clients of healthy nodes fare no worse with a faulty node than with a dead one",
+        arguments: ComparisonRun.Fault.allCases.indices)
+    func comparison(seed: Int) {
+        let report = ComparisonRun(seed: UInt64(seed)).run()
+        #expect(report.failures.isEmpty, "simulate comparison \(seed)\n\(report.text)")
     }
 }

@@ -31,8 +31,12 @@ enum NodeFault: String, CaseIterable {
     case frontRestarts = "restart loops"
     /// A node changes between `full` and `store`, or trades its role with a front node.
     case roleChange = "role changes"
-    /// Injected together with any other fault.
+    /// Like `frontRestarts`, for any node.
+    case crashLoop = "crash loops"
+    /// Injected together with any other fault, like the following ones.
     case slowDisk = "slow disks"
+    case stallingDisk = "stalling disks"
+    case fullDisk = "full disks"
     case clockJump = "clock jumps"
 }
 
@@ -63,6 +67,9 @@ final class FaultInjector {
         case pause([Int])
         case slow([Int], Duration)
         case slowDisk(Int, Duration)
+        /// The disk stalls for this long, works for as long, and so on. Zero ends that.
+        case stallDisk(Int, Duration)
+        case fillDisk(Int, isFull: Bool)
         case heal
         case remove(NodeID)
         case join(Int)
@@ -78,6 +85,7 @@ final class FaultInjector {
         .partition, .partition,
         .oneWayPartition, .oneWayPartition, .bridgedPartition, .bridgedPartition, .pause, .pause,
         .slowLinks, .rollingRestart, .replacement, .voterChange, .voterChange, .brokenLink,
+        .crashLoop,
     ]
     private static let roleFaults: [NodeFault] = [
         .frontsCrash, .frontRestarts, .roleChange, .roleChange,
@@ -89,6 +97,7 @@ final class FaultInjector {
     /// The number of steps between retries of a request to the cluster.
     private static let repeatSteps = 100
     private static let latencyMillisecondsMax = 250
+    private static let stallMillisecondsMax = 3_000
     private static let jumpMillisecondsMax = 600_000
 
     private let rig: Rig
@@ -134,7 +143,7 @@ final class FaultInjector {
             case .sever(let ways):
                 history.append("\(step) sever \(ways.map { "\($0.from)>\($0.to)" }.sorted())")
             case .beginShutdown, .kill, .revive, .pause, .slow, .heal, .remove, .join,
-                .awaitPlacement, .setVoters, .setRole, .slowDisk:
+                .awaitPlacement, .setVoters, .setRole, .slowDisk, .stallDisk, .fillDisk:
                 history.append("\(step) \(action)")
             }
             script.removeFirst()
@@ -159,13 +168,25 @@ final class FaultInjector {
             counts[.slowLinks, default: 0] += 1
             script = [.slow([nodes[count]], latency())] + script + [.heal]
         }
-        if random.chance(percent: 25) {
-            counts[.slowDisk, default: 0] += 1
-            let node = nodes[random.below(2)]
-            script =
-                [.slowDisk(node, latency()), .wait(steps: 300)] + script + [.slowDisk(node, .zero)]
-        }
+        addDiskFault(on: nodes[random.below(2)])
         script += [.wait(steps: restSteps), .awaitServing]
+    }
+
+    /// Surrounds half of the scripts with a fault of the node's disk.
+    private func addDiskFault(on node: Int) {
+        let fault: (kind: NodeFault, begin: Action, end: Action)
+        switch random.below(8) {
+        case 0, 1: fault = (.slowDisk, .slowDisk(node, latency()), .slowDisk(node, .zero))
+        case 2:
+            let length = Duration.milliseconds(100 + random.below(Self.stallMillisecondsMax))
+            fault = (.stallingDisk, .stallDisk(node, length), .stallDisk(node, .zero))
+        case 3: fault = (.fullDisk, .fillDisk(node, isFull: true), .fillDisk(node, isFull: false))
+        default: return
+        }
+        counts[fault.kind, default: 0] += 1
+        // The free space is measured once a second.
+        let steps = fault.kind == .fullDisk ? 1_300 : 300
+        script = [fault.begin, .wait(steps: steps)] + script + [fault.end]
     }
 
     private func setClock(_ step: Int) {
@@ -212,11 +233,16 @@ final class FaultInjector {
             return fronts.map(Action.kill) + [wait] + fronts.map(Action.revive)
         case .frontRestarts:
             guard let node = rig.roles?.fronts.randomElement(using: &random) else { return [] }
-            return (0..<5).flatMap { _ -> [Action] in
-                [.kill(node), .revive(node), .wait(steps: random.below(2 * Self.handOverStepsMax))]
-            }
+            return crashLoop(of: node)
+        case .crashLoop: return crashLoop(of: few[0])
         case .roleChange: return roleChange()
-        case .clockJump, .slowDisk: return []
+        case .clockJump, .slowDisk, .stallingDisk, .fullDisk: return []
+        }
+    }
+
+    private func crashLoop(of node: Int) -> [Action] {
+        (0..<5).flatMap { _ -> [Action] in
+            [.kill(node), .revive(node), .wait(steps: random.below(2 * Self.handOverStepsMax))]
         }
     }
 
@@ -284,6 +310,11 @@ final class FaultInjector {
             for node in nodes { rig.latencies[node] = latency }
             tell(.separated)
         case .slowDisk(let node, let time): rig.disks[node].syncTime = time
+        case .stallDisk(let node, let length):
+            rig.disks[node].stalls =
+                length == .zero
+                ? nil : StallCycle(start: rig.now, length: length, period: length * 2)
+        case .fillDisk(let node, let isFull): rig.disks[node].isFull = isFull
         case .heal:
             (rig.severed, rig.paused, rig.latencies) = ([], [], [:])
             tell(.healed)

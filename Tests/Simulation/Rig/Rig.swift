@@ -58,7 +58,8 @@ package final class Rig {
     package let options: RigOptions
     /// Nil unless the options name roles.
     package let roles: RigRoles?
-    /// The tenants' resource usage.
+    private let monitor: RigMonitor?
+    /// The tenants' resource usage, unless each process has its own.
     package let accounts: TenantAccountTable
     /// The mail in flight, by receiving loop.
     private let mail: [RigMailbox]
@@ -130,6 +131,7 @@ package final class Rig {
         random = SeededRandom(seed: seed)
         self.options = options
         roles = options.roles.isEmpty ? nil : RigRoles(options.roles)
+        monitor = options.measuresDisks ? RigMonitor() : nil
         let hasDisks = options.nodes > 1 || options.hasDisk
         let loops = options.nodes * options.workers + (hasDisks ? options.nodes : 0)
         mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
@@ -209,6 +211,10 @@ package final class Rig {
             disk, stage, options, settings.consensus, seed: random.next(), now: now)
         nodes[node].configuration = ConfigurationStore(tenants: options.tenants)
         settings.configurationStore = nodes[node].configuration
+        if let process = monitor?.start(node, as: disk.node, isFront: settings.consensus.isFront) {
+            settings.load = process.load
+            settings.accounts = TenantAccountTable()
+        }
         settings.node = disk.node
         settings.epoch = disk.epoch
         settings.role = roles?.configured[node] ?? .full
@@ -537,6 +543,7 @@ package final class Rig {
         for index in consensus.indices where nodes[index].isRunning { turnConsensus(index) }
         steps += 1
         roles?.act(self)
+        monitor?.act(self)
     }
 
     /// Steps until `condition` holds. Returns false if it does not hold within `limit` steps.

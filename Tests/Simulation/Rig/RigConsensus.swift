@@ -36,8 +36,10 @@ final class RigConsensus {
         sendBuffer.buffers = BufferExchange(bytesMin: 256)
     }
 
+    private var syncEnds: Instant { disk.end(ofSyncFrom: syncBegan) }
+
     var nextDeadline: Instant {
-        let logDue = log.isIdle ? .distantFuture : log.isSyncing ? syncBegan + disk.syncTime : .zero
+        let logDue = log.isIdle ? .distantFuture : log.isSyncing ? syncEnds : .zero
         return snapshots.isIdle ? min(nextTick, machine.nextDeadline, logDue) : .zero
     }
 
@@ -60,7 +62,7 @@ final class RigConsensus {
             nextTick = now + machine.options.tick
         }
         do throws(StoreError) {
-            if !log.isSyncing || now >= syncBegan + disk.syncTime {
+            if !log.isSyncing || now >= syncEnds {
                 try log.work(at: step, latency: 1)
                 syncBegan = now
             }

@@ -4,6 +4,10 @@ import RangeSimulation
 
 /// The durable state of a rig's node: its log, its state store and its epoch.
 final class RigDisk: RangeSource {
+    /// `limits.diskReserve` in a rig that measures its disks.
+    static let reserve = 256 << 20
+    private static let size: UInt64 = 64 << 30
+
     let node: NodeID
     let store = MemoryStateStore()
     private let disk: SimulatedDisk
@@ -12,6 +16,9 @@ final class RigDisk: RangeSource {
     var clockRecord: ClockRecord?
     /// How long a sync takes beyond the usual step.
     var syncTime = Duration.zero
+    var stalls: StallCycle?
+    /// Whether another program has left less free space than the reserve. Writes still succeed.
+    var isFull = false
     private var isDamaged = false
 
     init(_ node: NodeID, _ ranges: [RangeDescriptor], seed: UInt64, firstEpoch: UInt64 = 1) {
@@ -25,6 +32,15 @@ final class RigDisk: RangeSource {
     var states: [AppliedState] { store.states }
     func load(_ applied: AppliedState, into machine: any RangeMachine) {
         store.load(applied, into: machine)
+    }
+
+    var space: Directory.Space {
+        Directory.Space(
+            available: isFull ? UInt64(Self.reserve / 2) : Self.size / 2, total: Self.size)
+    }
+
+    func end(ofSyncFrom began: Instant) -> Instant {
+        (stalls?.end(ofStallAt: began) ?? began) + syncTime
     }
 
     /// Loses or tears the unsynced writes.

@@ -50,7 +50,11 @@ package struct RigOptions: Sendable {
     /// Whether events are built and collected in `Rig.events`.
     package var keepsEvents = false
     package var limits = NodeLimitStore()
+    /// All nodes share it, unless `measuresDisks` is set.
     package var load = NodeLoad()
+    /// Whether each process has its own load, accounts and peer directory, which a `RigMonitor`
+    /// keeps current.
+    private(set) var measuresDisks = false
     package var fanOut = FanOutLimits()
     /// If nil, no load is measured, and ranges change only when the test changes them.
     package var balancer: BalancerOptions?
@@ -60,6 +64,15 @@ package struct RigOptions: Sendable {
     package var throttler: (any Throttler)?
 
     package init() {}
+
+    /// Sets `measuresDisks` and the limits that it needs. For rigs of several nodes.
+    package mutating func measureDisks(queueBudget: Int? = nil) {
+        measuresDisks = true
+        var wanted = limits.current
+        wanted.diskReserve = RigDisk.reserve
+        wanted.queuedBytesMax = queueBudget
+        limits = NodeLimitStore(wanted)
+    }
 
     /// Whether two worker indices belong to the same node.
     func isSameNode(_ left: Int, _ right: Int) -> Bool { left / workers == right / workers }

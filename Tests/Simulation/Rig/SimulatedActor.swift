@@ -79,6 +79,11 @@ package final class SimulatedActor {
             && (kind == .publisher || subscribedSince != nil)
     }
 
+    /// The step in which each payload first arrived.
+    var firstArrivals: [String: Int] {
+        Dictionary(zip(client.received.map(\.payload), receivedAt), uniquingKeysWith: min)
+    }
+
     func wasSubscribed(from first: Int, through last: Int) -> Bool {
         firstSubscribed.contains { $0.value < first && last < lastOpen[$0.key] ?? 0 }
     }

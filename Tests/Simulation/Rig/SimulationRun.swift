@@ -72,6 +72,7 @@ package final class SimulationRun {
         parts.votersMax = options.votersMax
         parts.copiesMax = options.copiesMax
         parts.mimicsShell = options.nodes > 1
+        if options.stepsBetweenDeaths > 0 { parts.measureDisks() }
         parts.workers = options.workers
         if options.hasBalancer { parts.balancer = .eager() }
         if seed % 2 == 1 { parts.verifyInterval = .seconds(1) }

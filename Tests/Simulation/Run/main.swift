@@ -6,7 +6,7 @@ import Simulation
 //   simulate SEED [COUNT]  Runs COUNT seeds (default 1), starting at SEED.
 //   simulate cluster SEED [COUNT [NODES [STEPS]]]
 //                          The same with NODES nodes (default 3) and the faults of `NodeFault`.
-//                          Without STEPS, each seed's outages, machine fault and
+//                          Without STEPS, each seed's outages, machine fault, comparison and
 //                          definitions follow.
 //   simulate roles SEED [COUNT [NODES [STEPS]]]
 //                          NODES nodes that store data, and front nodes. No outages follow.
@@ -14,6 +14,8 @@ import Simulation
 //                          Only the long outages of `OutageRun`.
 //   simulate machines SEED [COUNT]
 //                          Only the faults of `MachineRun`.
+//   simulate comparison SEED [COUNT]
+//                          Only `ComparisonRun`: a faulty node against a dead one.
 //   simulate definitions SEED [COUNT]
 //                          Only the changes of `DefinitionRun`.
 //   simulate rebalance SEED [COUNT]
@@ -48,7 +50,7 @@ for seed in first..<(first + count) {
     var results: [Bool] = []
     if mode == "rebalance" {
         results.append(passes("rebalance \(seed)") { RebalanceSimulation(seed: seed).run() })
-    } else if mode != "outages", mode != "machines", mode != "definitions" {
+    } else if mode != "outages", mode != "machines", mode != "comparison", mode != "definitions" {
         let name = options.hasRoles ? "roles" : "cluster"
         let command = isCluster ? "\(name) \(seed) 1 \(options.nodes) \(options.steps)" : "\(seed)"
         results.append(passes(command) { SimulationRun(seed: seed, options).run() })
@@ -60,6 +62,9 @@ for seed in first..<(first + count) {
     }
     if mode == "machines" || mode == "cluster" && arguments.count < 4 {
         results.append(passes("machines \(seed)") { MachineRun(seed: seed).run() })
+    }
+    if mode == "comparison" || mode == "cluster" && arguments.count < 4 {
+        results.append(passes("comparison \(seed)") { ComparisonRun(seed: seed).run() })
     }
     if mode == "definitions" || mode == "cluster" && arguments.count < 4 {
         results.append(passes("definitions \(seed)") { DefinitionRun(seed: seed).run() })

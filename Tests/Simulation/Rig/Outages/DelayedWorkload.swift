@@ -39,9 +39,7 @@ final class DelayedWorkload {
     func verify(_ journal: inout Journal) {
         journal.recordAcknowledged(sender.actor)
         journal.checkReceived(receiver.actor)
-        let times = Dictionary(
-            zip(receiver.client.received.map(\.payload), receiver.actor.receivedAt),
-            uniquingKeysWith: min)
+        let times = receiver.actor.firstArrivals
         for message in journal.acknowledged(Self.topic)
         where times[message.payload] ?? 0 < message.step + Self.seconds * 1_000 {
             let outcome = times[message.payload].map { "came at \($0)" } ?? "is lost"

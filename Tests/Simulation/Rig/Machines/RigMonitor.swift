@@ -1,0 +1,85 @@
+import Base
+import Broker
+import NodeAPI
+
+/// Does for the nodes of a rig what the shell does about once a second: it measures each node's
+/// disk, and gossips the result.
+///
+/// Owned by a `Rig` with `RigOptions.measuresDisks`. Bounded by the rig's nodes.
+final class RigMonitor {
+    /// What the loops of one process share.
+    struct Process {
+        let isFront: Bool
+        let load = NodeLoad()
+        let peers = PeerDirectory()
+        fileprivate var heardAt: [NodeID: Instant] = [:]
+    }
+
+    private static let interval = Duration.seconds(1)
+    /// Gossip declares a node dead after about this long.
+    private static let silenceMax = Duration.seconds(5)
+
+    private var processes: [Int: Process] = [:]
+    private var due = Instant.zero
+
+    /// Forgets what the node's previous process knew.
+    func start(_ node: Int, as id: NodeID, isFront: Bool) -> Process {
+        let process = Process(isFront: isFront)
+        process.peers[id] = PeerDirectory.Node()
+        if isFront { process.load.relyOnPeerStorage() }
+        processes[node] = process
+        due = .zero
+        return process
+    }
+
+    /// Called after each step.
+    func act(_ rig: Rig) {
+        guard rig.now >= due else { return }
+        due = rig.now + Self.interval
+        let running = rig.disks.indices.filter {
+            !rig.dead.contains($0) && !rig.paused.contains($0)
+        }
+        for node in running { measure(node, rig) }
+        for node in running {
+            gossip(to: node, from: running.filter { rig.areLinked(node, $0) }, rig)
+        }
+    }
+
+    private func measure(_ node: Int, _ rig: Rig) {
+        guard let process = processes[node] else { return }
+        let workers = rig.workers(of: node)
+        process.peers.follow(rig.host(of: node).nodeRegistry)
+        guard !process.isFront else { return }
+        let space = rig.disks[node].space
+        process.load.recordDiskSpace(space)
+        rig.beginTurn(workers.lowerBound)
+        rig.rigWorkers[workers.lowerBound].worker.recordFreeDisk(free: space.available)
+        for one in rig.rigWorkers[workers] {
+            one.storePort?.isDiskFull = process.load.isOwnDiskFull
+        }
+    }
+
+    private func gossip(to node: Int, from senders: [Int], _ rig: Rig) {
+        guard var process = processes[node] else { return }
+        for sender in senders {
+            process.peers[rig.id(of: sender)] = metadata(of: sender, rig)
+            process.heardAt[rig.id(of: sender)] = rig.now
+        }
+        for (id, heardAt) in process.heardAt where rig.now >= heardAt + Self.silenceMax {
+            process.peers[id]?.isAlive = false
+            if !rig.disks.contains(where: { $0.node == id }) { process.peers[id] = nil }
+        }
+        process.peers.reportDisks(to: process.load)
+        processes[node] = process
+    }
+
+    private func metadata(of node: Int, _ rig: Rig) -> PeerDirectory.Node {
+        var own = PeerDirectory.Node()
+        guard let process = processes[node], !process.isFront else { return own }
+        own.isDiskFull = process.load.isOwnDiskFull
+        if process.peers.hasFrontNodes {
+            own.storage = process.load.storage(rig.options.limits.current)
+        }
+        return own
+    }
+}
