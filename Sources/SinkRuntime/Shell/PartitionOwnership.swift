@@ -149,6 +149,9 @@ final class PartitionOwnership {
         guard queue.channel.complete(reconciler, until: deadline)?.isSuperseded == false else {
             throw .lost
         }
+        // A thread that is stopping still works with the earlier definition, and may move its
+        // position. The change is in force only when the next run has settled that position.
+        guard run.record.definition == record.definition else { return }
         try settlePosition(of: run)
         do {
             // `start: latest` begins before the change is confirmed.
