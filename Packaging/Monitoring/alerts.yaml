@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports that one more failure would lose a quorum."
           action: Bring back the missing node, or add one.
+      - alert: ApusZoneFailureNotTolerated
+        expr: apus_cluster_zones_needed > 0 and apus_cluster_zones > 1 and apus_cluster_tolerated_failures > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that the failure of one zone would stop the cluster."
+          action: Run storing nodes in three zones. `apus ctl cluster status` names the zone.
       - alert: ApusReplicaLagging
         # Without `instance`, so that a change of leader does not restart the alert.
         expr: max by (job, store, range) (apus_range_lag_entries) > 10000

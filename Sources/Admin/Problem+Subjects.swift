@@ -59,7 +59,7 @@ extension Problem {
             "node \(node.rawValue)"
         case .publish, .retainedList, .storedSessions, .connectedSessions, .snapshot, .health,
             .nodes, .ranges, .clusterInit, .recover, .changeRange, .balancer, .pauseBalancer,
-            .replicaCounts, .verifyRange, .setVoters, .changeConfiguration:
+            .replicaCounts, .zones, .verifyRange, .setVoters, .changeConfiguration:
             nil
         }
     }

@@ -39,6 +39,7 @@ struct ClusterCommand: ParsableCommand {
             let count = response.cell("toleratedFailures")
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
+            summary += Self.zoneLines(response, nodes)
             let running = nodes.filter { $0["isReachable"]?.flag != false }
             if running.allSatisfy({ $0["role"] == "store" }) {
                 summary += "\nNo node accepts clients: start one with cluster.role front or full."
@@ -55,6 +56,19 @@ struct ClusterCommand: ParsableCommand {
             }
             return CtlReport(
                 json: response, text: CtlReport.table([head] + rows) + "\n\n" + summary)
+        }
+
+        /// A node of an earlier release lists no zones.
+        private static func zoneLines(_ response: JSONValue, _ nodes: [JSONValue]) -> String {
+            ((try? response.items("zones")) ?? []).map { zone in
+                let names = nodes.filter { $0["zone"] == zone["name"] }.map {
+                    $0["name"] == "" ? $0.cell("id") : $0.cell("name")
+                }
+                let verdict =
+                    zone["mayFail"]?.flag == true
+                    ? "may fail" : "must not fail: the cluster would stop"
+                return "\nZone \(zone.cell("name")) (\(names.joined(separator: ", "))) \(verdict)."
+            }.joined()
         }
 
         private static func state(of node: JSONValue) -> String {

@@ -18,13 +18,15 @@ enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery()
         guard case .nodes(let nodes) = try await request.client.queryOrThrow(.nodes),
-            case .health(let health) = try await request.client.queryOrThrow(.health)
+            case .health(let health) = try await request.client.queryOrThrow(.health),
+            case .zones(let zones) = try await request.client.queryOrThrow(.zones)
         else {
             throw Problem(.unavailable)
         }
         return .json(
             NodeList(
-                nodes: nodes.map { NodeSummary($0, health) },
+                nodes: nodes.map { NodeSummary($0, health, zones) },
+                zones: zones.map(ZoneSummary.init),
                 toleratedFailures: health.toleratedFailures,
                 brokenLinks: health.view.brokenLinks.map {
                     ["from": $0.from.rawValue, "to": $0.to.rawValue]
@@ -81,18 +83,31 @@ enum ClusterEndpoint {
 
 private struct NodeList: Encodable {
     let nodes: [NodeSummary]
+    let zones: [ZoneSummary]
     let toleratedFailures: Int
     let brokenLinks: [[String: UInt64]]
 }
 
+private struct ZoneSummary: Encodable {
+    let name: String
+    let nodes: [UInt64]
+    let mayFail: Bool
+
+    init(_ zone: AdminZone) {
+        name = zone.name
+        nodes = zone.nodes.map(\.rawValue)
+        mayFail = zone.mayFail
+    }
+}
+
 private struct NodeSummary: Encodable {
     let id: UInt64
-    let name, address, role, state, version, clientAddress: String
+    let name, address, role, state, version, clientAddress, zone: String
     let isAnswering, isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
     let isSelf, isJoining: Bool
     let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
 
-    init(_ node: AdminNode, _ health: WorkerHealth) {
+    init(_ node: AdminNode, _ health: WorkerHealth, _ zones: [AdminZone]) {
         id = node.node.rawValue
         name = node.name
         address = node.address
@@ -100,6 +115,7 @@ private struct NodeSummary: Encodable {
         state = "\(node.state)"
         version = node.itself.version
         clientAddress = node.itself.clientAddress
+        zone = zones.first { $0.nodes.contains(node.node) }?.name ?? ""
         isSelf = node.isAnswering
         isJoining = node.isJoining
         isAnswering = node.isAnswering

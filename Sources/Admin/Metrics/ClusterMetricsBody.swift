@@ -74,8 +74,10 @@ struct ClusterMetricsBody: Encodable {
             // Each node has its own view of the cluster. Report the worst.
             let values = nodes.map { $0[metric] }
             if metric == .toleratedFailures { return values.min() ?? 0 }
-            let isView = [.rangesWithoutLeader, .nodes, .nodesUnreachable].contains(metric)
-            return isView ? values.max() ?? 0 : values.reduce(0, &+)
+            let views: [MetricID] = [
+                .rangesWithoutLeader, .nodes, .nodesUnreachable, .zones, .zonesNeeded,
+            ]
+            return views.contains(metric) ? values.max() ?? 0 : values.reduce(0, &+)
         }
     }
 }

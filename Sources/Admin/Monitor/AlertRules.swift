@@ -43,6 +43,11 @@ struct AlertRules {
                 "NoFailureTolerated", "One more failure would lose a quorum.",
                 "Bring back the missing node, or add one.")
             alerts.append((alert, nil))
+        } else if own[.zones] > 1, own[.zonesNeeded] > 0 {
+            let alert = Alert(
+                "ZoneFailureNotTolerated", "The failure of one zone would stop the cluster.",
+                "Run storing nodes in three zones. `apus ctl cluster status` names the zone.")
+            alerts.append((alert, nil))
         }
         return alerts
     }

@@ -41,6 +41,18 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_cluster_tolerated_failures{job="bad", instance="bad"}', values: 1x20}
+      - {series: 'apus_cluster_tolerated_failures{job="good", instance="good"}', values: 1x20}
+      - {series: 'apus_cluster_zones{job="bad", instance="bad"}', values: 2x20}
+      - {series: 'apus_cluster_zones{job="good", instance="good"}', values: 1x20}
+      - {series: 'apus_cluster_zones_needed{job="bad", instance="bad"}', values: 2x20}
+      - {series: 'apus_cluster_zones_needed{job="good", instance="good"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusZoneFailureNotTolerated", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_range_lag_entries{job="bad", instance="bad", store="inbox", range="1"}', values: 20000x20}
       - {series: 'apus_range_lag_entries{job="good", instance="good", store="inbox", range="1"}', values: 5x20}
     promql_expr_test:

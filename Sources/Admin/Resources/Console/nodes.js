@@ -77,7 +77,7 @@ export function nodeState(node) {
 }
 
 /** @param {NodeList} list */
-export function clusterHealth({ nodes: listed, toleratedFailures, brokenLinks }) {
+export function clusterHealth({ nodes: listed, toleratedFailures, brokenLinks, zones }) {
   const nodes = listed.filter((node) => !node.isJoining);
   const storing = nodes.filter((node) => node.role !== "front");
   const noun = storing.length < nodes.length ? "storing node" : "node";
@@ -98,6 +98,15 @@ export function clusterHealth({ nodes: listed, toleratedFailures, brokenLinks })
     return notice("warn", `No node accepts clients, because all have the role store. ${margin}`);
   }
   if (nodes.length === 1) return notice("info", "This is a single node. Its data has no replica.");
-  return notice(toleratedFailures > 0 ? "good" : "warn",
-    `All ${nodes.length} nodes are reachable. ${margin}`);
+  const needsOneOfSeveralZones = zones.length > 1 && zones.some((zone) => !zone.mayFail);
+  return notice(toleratedFailures > 0 && !needsOneOfSeveralZones ? "good" : "warn",
+    `All ${nodes.length} nodes are reachable. ${margin} ${zoneMargin(zones)}`.trim());
+}
+
+/** @param {NodeList["zones"]} zones */
+function zoneMargin(zones) {
+  if (zones.length === 0) return "";
+  const needed = zones.filter((zone) => !zone.mayFail).map((zone) => zone.name);
+  if (needed.length === 0) return `Any one of the ${zones.length} zones may fail.`;
+  return `The failure of zone ${needed.join(" or ")} would stop the cluster.`;
 }

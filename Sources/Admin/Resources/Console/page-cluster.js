@@ -135,6 +135,7 @@ function nodeCard(member) {
       Role: [node.role, muted(` (${roles[node.role]})`)],
       ID: mono(String(node.id)),
       Address: node.address ? mono(node.address) : undefined,
+      Zone: node.zone || undefined,
       Version: node.version || undefined,
       Clients: clientsOf(member),
       Ranges: node.role === "front" ? undefined

@@ -83,9 +83,10 @@ interface ClusterNode {
   id: number; name: string; address: string; version: string; state: "up" | "down" | "leaving";
   isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
   isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean;
-  isJoining: boolean; role: "full" | "front" | "store";
+  isJoining: boolean; role: "full" | "front" | "store"; zone: string;
 }
 interface NodeList {
+  zones: { name: string; nodes: number[]; mayFail: boolean }[];
   nodes: ClusterNode[]; toleratedFailures: number; brokenLinks: { from: number; to: number }[];
 }
 interface RebalancedNode extends FromNode {

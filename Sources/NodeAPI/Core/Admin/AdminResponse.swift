@@ -37,6 +37,7 @@ package enum AdminResponse: Equatable, Sendable {
     case balancer(AdminBalancerStatus)
     case versions(AdminVersions)
     case replicaCounts(AdminReplicaCounts)
+    case zones([AdminZone])
 }
 
 /// The reason why an admin request failed.
@@ -204,7 +205,7 @@ extension AdminResponse {
         case verification = 94
         case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
         case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
-        case rangeChange, balancer, replicaCounts
+        case rangeChange, balancer, replicaCounts, zones
         case configurationChanged = 100
         case bytes = 110
     }
@@ -236,6 +237,7 @@ extension AdminResponse {
         case .balancer: .balancer
         case .versions: .versions
         case .replicaCounts: .replicaCounts
+        case .zones: .zones
         }
     }
 
@@ -273,6 +275,7 @@ extension AdminResponse {
         case .balancer(let status): status.encode(into: &writer)
         case .versions(let versions): versions.encode(into: &writer)
         case .replicaCounts(let counts): counts.encode(into: &writer)
+        case .zones(let zones): writer.append(list: zones) { $1.encode(into: &$0) }
         case .snapshot(let snapshot): snapshot.encode(into: &writer)
         case .health(let health): health.encode(into: &writer)
         case .ranges(let ranges): writer.append(list: ranges) { $1.encode(into: &$0) }
@@ -337,6 +340,7 @@ extension AdminResponse {
         case .verification: return .verification(try VerificationStatus(bytes, &reader))
         case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
         case .versions: return .versions(try AdminVersions(bytes, &reader))
+        case .zones: return .zones(try AdminZone.list(bytes, &reader))
         case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))
         case .snapshot: return .snapshot(try MetricsSnapshot(bytes, &reader))
         case .health: return .health(try WorkerHealth(bytes, &reader))

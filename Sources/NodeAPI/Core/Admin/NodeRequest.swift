@@ -88,6 +88,8 @@ package enum NodeRequest: Equatable, Sendable {
     case finalize(ClusterVersion)
     /// The number of voters of each store.
     case replicaCounts
+    /// Sent only to the node's own workers.
+    case zones
     /// Changes the number of voters of each range of a store.
     case setVoters(StoreKind, Int)
 }
@@ -186,7 +188,7 @@ extension NodeRequest {
         case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
         case unsubscribeConnection, snapshot, health, nodes, nodeLeave, nodeRemove
         case ranges, nodeDrain, clusterInit, recover
-        case changeRange, balancer, pauseBalancer, replicaCounts, setVoters
+        case changeRange, balancer, pauseBalancer, replicaCounts, setVoters, zones
         case changeConfiguration = 100
         case connector = 110
         case rebalance = 120
@@ -234,6 +236,7 @@ extension NodeRequest {
         case .versions: .versions
         case .finalize: .finalize
         case .replicaCounts: .replicaCounts
+        case .zones: .zones
         case .setVoters: .setVoters
         }
     }
@@ -315,7 +318,8 @@ extension NodeRequest {
         case .setVoters(let store, let count):
             writer.append(store.rawValue)
             writer.append(amount: count)
-        case .snapshot, .health, .nodes, .ranges, .clusterInit, .balancer, .replicaCounts: break
+        case .snapshot, .health, .nodes, .ranges, .clusterInit, .balancer, .replicaCounts, .zones:
+            break
         }
     }
 
@@ -407,6 +411,7 @@ extension NodeRequest {
         case .finalize: .finalize(ClusterVersion(rawValue: try reader.readUInt8(bytes)))
         case .pauseBalancer: .pauseBalancer(try reader.flag(bytes))
         case .replicaCounts: .replicaCounts
+        case .zones: .zones
         case .setVoters: .setVoters(try reader.store(bytes), try reader.amount(bytes))
         }
     }

@@ -58,6 +58,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case streamReaders, streamMessages, streamGaps
     // More memory by owner.
     case memoryStoredParts, memoryWills, memoryMessages, memoryStoreChanges, memoryStoreCache
+    // Zones.
+    case zones, zonesNeeded
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -254,6 +256,10 @@ package enum MetricTable {
             .frontNodes, "cluster_front_nodes", .common, "Running members with the role front."),
         MetricDescriptor(
             .storeNodes, "cluster_store_nodes", .common, "Members with the role store."),
+        MetricDescriptor(.zones, "cluster_zones", .common, "Zones that the members name."),
+        MetricDescriptor(
+            .zonesNeeded, "cluster_zones_needed", .common,
+            "Zones whose failure would cost a range its quorum, or leave no node for clients."),
         MetricDescriptor(
             .snapshotsSent, "snapshots_sent", .counter, "Range snapshots sent to other nodes."),
         MetricDescriptor(

@@ -89,6 +89,9 @@ extension AdminHandler {
         snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable && !$0.isJoining })
         snapshot[.frontNodes] = UInt64(nodes.count { $0.role == .front && !$0.isJoining })
         snapshot[.storeNodes] = UInt64(nodes.count { $0.role == .store })
+        let zones = zoneList
+        snapshot[.zones] = UInt64(zones.count)
+        snapshot[.zonesNeeded] = UInt64(zones.count { !$0.mayFail })
         snapshot[.diskFree] = worker.nodeLoad.diskFree
         snapshot[.diskTotal] = worker.nodeLoad.diskTotal
         snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0

@@ -59,16 +59,32 @@ extension AdminHandler {
     /// How many more nodes, whichever they are, can fail without any range losing its quorum. It is
     /// 0 until all ranges are known.
     var toleratedFailures: Int {
-        // Without a `system` leader, node deaths are not recorded, and gossip may not be getting
-        // through.
-        guard !worker.host.isWithoutLeader(.system) else { return 0 }
-        guard StoreKind.allCases.allSatisfy({ worker.client.map.tiling($0, .all) != nil }) else {
-            return 0
-        }
+        guard knowsCluster else { return 0 }
         let dependable = dependableNodes
         return worker.client.map.all.map {
             AdminRange.toleratedFailures(
                 alive: $0.voters.count(where: dependable.contains), of: $0.voters.count)
         }.min() ?? 0
+    }
+
+    var zoneList: [AdminZone] {
+        let members = worker.host.nodeRegistry.nodes.filter { $0.value.standing != .gone }
+        guard worker.host.isClustered, members.contains(where: { !$0.value.zone.isEmpty }) else {
+            return []
+        }
+        let dependable = dependableNodes
+        return AdminZone.all(
+            of: members.map { node, known in
+                AdminZone.Member(
+                    node, zone: known.zone, isDependable: dependable.contains(node),
+                    servesClients: known.role.servesClients && known.isInService)
+            }, voters: knowsCluster ? worker.client.map.all.map { Array($0.voters) } : nil)
+    }
+
+    /// Whether all ranges are known, and `system` has a leader. Without one, node deaths are not
+    /// recorded, and gossip may not be getting through.
+    private var knowsCluster: Bool {
+        !worker.host.isWithoutLeader(.system)
+            && StoreKind.allCases.allSatisfy { worker.client.map.tiling($0, .all) != nil }
     }
 }

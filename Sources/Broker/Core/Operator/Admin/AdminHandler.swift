@@ -102,6 +102,7 @@ final class AdminHandler {
         case .pauseBalancer(let isPaused): pauseBalancer(isPaused, ticket)
         case .versions: respond(ticket, .versions(versions))
         case .finalize(let version): finalize(version, ticket)
+        case .zones: respond(ticket, .zones(zoneList))
         case .replicaCounts: respond(ticket, .replicaCounts(replicaCounts))
         case .setVoters(let store, let count): setVoters(of: store, to: count, ticket)
         }
