@@ -92,8 +92,7 @@ struct CheckCommand: ParsableCommand {
             attempt { _ = try CertificateStore([listener]) }
         }
         attempt {
-            _ = try NodeOptions.links(configuration)
-            _ = try NodeOptions.gossip(configuration)
+            _ = try NodeOptions.gossip(configuration, keyring: ClusterKeyFiles.read(configuration))
         }
         return errors
     }

@@ -1,4 +1,5 @@
 import Base
+import NodeRuntime
 import NodeSetup
 import Policy
 
@@ -7,16 +8,17 @@ import Policy
 /// The key is derived from the file's exact bytes. Cleaning them would change the key of a running
 /// cluster during a rolling upgrade, so the node only names the likely cause of a mismatch.
 enum ClusterKeyCheck {
-    private static let bytesMax = 4_096
-
     static func warnings(_ cluster: Configuration.Cluster) -> [String] {
-        guard !cluster.keyFile.isEmpty,
-            let bytes = try? FileBytes.read(cluster.keyFile, limit: bytesMax),
-            let addition = SecretFile.addition(in: bytes)
-        else { return [] }
-        return [
-            "cluster.keyFile: \(cluster.keyFile) \(addition), and every byte is part of the key; "
+        let files =
+            [("cluster.keyFile", cluster.keyFile)]
+            + cluster.acceptedKeyFiles.map { ("cluster.acceptedKeyFiles", $0) }
+        return files.compactMap { option, path in
+            guard !path.isEmpty,
+                let bytes = try? FileBytes.read(path, limit: ClusterKeyFiles.bytesMax),
+                let addition = SecretFile.addition(in: bytes)
+            else { return nil }
+            return "\(option): \(path) \(addition), and every byte is part of the key; "
                 + "check with sha256sum that all nodes have the same file"
-        ]
+        }
     }
 }

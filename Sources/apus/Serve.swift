@@ -119,7 +119,7 @@ enum Serve {
         let location = try NodeStartError.inConfiguration {
             // Check the cluster key file first, so that an invalid one aborts startup before any
             // waiting.
-            _ = try NodeOptions.links(configuration)
+            _ = try ClusterKeyFiles.read(configuration)
             for text in ClusterKeyCheck.warnings(configuration.cluster) {
                 log.write(.warning, text)
             }

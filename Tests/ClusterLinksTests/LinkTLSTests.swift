@@ -43,6 +43,19 @@ struct LinkTLSTests {
         #expect(exchangesBlocks(rig))
     }
 
+    @Test("removing a key closes the links of a node that still uses it")
+    func retirement() throws {
+        let keyring = try ClusterKeyring(secrets: [key(2), key(1)])
+        let rig = try LinkRig(.epoll, tls: [keyring.tls, LinkTLS(clusterKeys: [key(1), key(2)])]) {
+            $0.heartbeatInterval = .milliseconds(20)
+        }
+        #expect(exchangesBlocks(rig))
+        keyring.replace(with: try ClusterKeyring(secrets: [key(2)]))
+        let outdated = rig.nodes[1].handlers
+        #expect(rig.run { outdated.allSatisfy { !$0.links.isReachable(rig.nodes[0].id) } })
+        #expect(rig.run { rig.nodes[0].loops.contains { $0.tlsCounters.failed > 0 } })
+    }
+
     @Test(
         "a node with a different key or no key cannot open a link", arguments: PollerKind.backends)
     func strangers(poller: PollerKind) throws {

@@ -29,6 +29,33 @@ struct GossipCipherTests {
         _ seal: inout GossipCipher, _ bytes: [UInt8], _ carrier: GossipCarrier = .datagram
     ) -> CipherOutcome { bytes.withRawSpan { seal.open($0, from: carrier) } }
 
+    @Test("a sender that returns to an earlier key repeats no sequence number")
+    func replacedKeys() {
+        let (old, new) = (Self.key(1), Self.key(2))
+        var sender = Self.seal([old], session: 1)
+        var receiver = Self.seal([old, new], session: 2)
+        for key in [old, new, old] {
+            sender.replaceKeys(with: [key])
+            #expect(Self.open(&receiver, Self.sealed(&sender, [7])) == .message([7]))
+        }
+        receiver.replaceKeys(with: [new])
+        #expect(Self.open(&receiver, Self.sealed(&sender, [7])) == .unknownKey(old.id))
+    }
+
+    @Test("a step of a key rotation conflicts with a peer that has not taken the step before it")
+    func rotationSteps() {
+        let steps = [KeyIDs([1]), KeyIDs([1, 2]), KeyIDs([2, 1]), KeyIDs([2])]
+        for (before, after) in zip(steps, steps.dropFirst()) {
+            #expect(after.conflict(with: before, current: before) == nil)
+            #expect(before.conflict(with: KeyIDs(text: after.text), current: after) == nil)
+        }
+        #expect(steps[2].conflict(with: steps[0], current: steps[1]) == .peerRefusesOwnKey)
+        #expect(steps[3].conflict(with: steps[1], current: steps[2]) == .peerKeyIsRefused)
+        let earlierRelease = KeyIDs(text: "")
+        #expect(steps[1].conflict(with: earlierRelease, current: steps[0]) == nil)
+        #expect(steps[2].conflict(with: earlierRelease, current: steps[1]) == .peerRefusesOwnKey)
+    }
+
     @Test("an encrypted message is accepted only once, and only if it is unmodified")
     func once() {
         var (one, other) = (

@@ -36,12 +36,12 @@ struct GossipTests {
         let rig = GossipRig(poller)
         let key = try Self.key(1)
         var first = GossipRig.options(1)
-        first.keys = [key]
+        first.keys = { [key] }
         let seed = try rig.start(first)
         var others: [GossipRig.Node] = []
         for id in 2...4 as ClosedRange<UInt64> {
             var options = GossipRig.options(id)
-            options.keys = [key]
+            options.keys = { [key] }
             options.seeds = ["localhost:\(seed.port)"]
             others.append(try rig.start(options))
         }
@@ -54,7 +54,7 @@ struct GossipTests {
         rig.end(others[2])
         #expect(rig.run { seed.gossip.member(NodeID(4))?.state == .dead })
         var again = GossipRig.options(4, epoch: 2)
-        again.keys = [key]
+        again.keys = { [key] }
         again.seeds = ["127.0.0.1:\(others[0].port)"]
         let returned = try rig.start(again)
         #expect(
@@ -84,11 +84,12 @@ struct GossipTests {
     func strangers() throws {
         let rig = GossipRig(.epoll)
         var options = GossipRig.options(1)
-        options.keys = [try Self.key(1)]
+        let key = try Self.key(1)
+        options.keys = { [key] }
         let seed = try rig.start(options)
         for (id, keys) in [(2, []), (3, [try Self.key(2)])] as [(UInt64, [ClusterKey])] {
             var options = GossipRig.options(id)
-            options.keys = keys
+            options.keys = { keys }
             options.seeds = ["127.0.0.1:\(seed.port)"]
             _ = try rig.start(options)
         }

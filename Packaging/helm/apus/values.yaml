@@ -53,6 +53,8 @@ secrets:
   # keeps it. Set it if you deploy with `helm template` or Argo CD, which would generate a new key
   # every time.
   clusterKey: ""
+  # Entry `cluster.key`: a second key that the nodes only accept, while you replace the first.
+  acceptedClusterKey: ""
   # Entry `passwords`, written by `apus passwd`. Its users and the stored users can log in.
   passwords: ""
   # Entry `api-keys`, written by `apus apikey`, and optionally `admin.key`, the key that `apus ctl`

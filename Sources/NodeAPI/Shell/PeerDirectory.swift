@@ -28,6 +28,8 @@ package final class PeerDirectory: Sendable {
         /// clients.
         package var clientAddress = ""
         package var clients: UInt32 = 0
+        /// The IDs of the node's cluster keys, as it gossips them. Empty if it reports none.
+        package var keyIDs = ""
         /// Whether the node responds, as far as the other nodes know.
         package var isAlive = true
         /// Whether the node's disk is full, so that it cannot store more as a replica for other
@@ -102,6 +104,18 @@ package final class PeerDirectory: Sendable {
     package var stoppedTenants: StoppedTenants {
         members(where: \.storesData).values.filter(\.isAlive).reduce(into: StoppedTenants()) {
             $0.formUnion($1.stoppedTenants)
+        }
+    }
+
+    /// The other members that respond, each with its name for a message.
+    package func running(besides node: NodeID) -> [(name: String, node: Node)] {
+        let registry = nodeRegistry.withLock { $0 }
+        let others = members { _ in true }.filter { $0.key != node && $0.value.isAlive }
+        return others.sorted { $0.key < $1.key }.map { id, peer in
+            let name = registry[id]?.name ?? ""
+            return (
+                name.isEmpty ? "\(id.rawValue)" : "\(id.rawValue) (\(name.escapedForLog))", peer
+            )
         }
     }
 

@@ -79,9 +79,11 @@ package struct NodeOptions: Sendable {
     package var cluster: ClusterLinks?
     /// The gossip settings; nil for a standalone node.
     package var gossip: GossipOptions?
+    /// The keys of `cluster` and `gossip`; nil if they have none.
+    var keyring: ClusterKeyring?
     /// This node's own metadata. `peerDirectory` holds what is known about the other nodes.
     package var itself = PeerDirectory.Node()
-    var peerDirectory = PeerDirectory()
+    package var peerDirectory = PeerDirectory()
     /// Logs why the node is not serving yet. Called on a loop.
     package var notice: @Sendable (String) -> Void = { _ in }
     /// Logs the findings of `MachineWatch`. Called on a loop.

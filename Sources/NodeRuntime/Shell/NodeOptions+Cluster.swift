@@ -23,24 +23,19 @@ package struct ClusterError: Error, CustomStringConvertible {
 extension NodeOptions {
     /// The link settings from the configuration; nil for a standalone node.
     package static func links(
-        _ configuration: Configuration
-    ) throws(ClusterError) -> ClusterLinks? {
+        _ configuration: Configuration, keyring: ClusterKeyring?
+    ) -> ClusterLinks? {
         guard let listening = configuration.listeners.first(where: { $0.kind == .links }) else {
             return nil
         }
         var listener = ListenerOptions(address: ListenerAddress(listening.address))
-        var tls: LinkTLS?
-        if !configuration.cluster.keyFile.isEmpty {
-            let key = try secret(configuration.cluster.keyFile)
-            do { tls = try LinkTLS(clusterKeys: [key]) } catch { throw ClusterError("\(error)") }
-            listener.tls = tls?.accepting
-        }
+        listener.tls = keyring?.tls.accepting
         var links = ClusterLinks(
             node: NodeID(0), epoch: LivenessEpoch(1), cluster: .none, listener: listener, peers: [:]
         )
         links.name = listening.name
         links.options.address = configuration.nodeEndpoint?.literal
-        links.tls = tls
+        links.tls = keyring?.tls
         return links
     }
 
@@ -68,22 +63,6 @@ extension NodeOptions {
             digest[range].reduce(0) { $0 << 8 | UInt64($1) }
         }
         return ClusterID(high: part(0..<8), low: part(8..<16))
-    }
-
-    /// Reads and hashes the cluster key. The file may have any format, as long as its contents
-    /// cannot be guessed.
-    static func secret(_ path: String) throws(ClusterError) -> [UInt8] {
-        do {
-            let bytes = try FileBytes.read(path, limit: 4_096)
-            guard bytes.count >= 32 else {
-                throw ClusterError("\(path) has \(bytes.count) bytes; a key needs 32 or more")
-            }
-            return Digest.sha256(bytes)
-        } catch let error as ClusterError {
-            throw error
-        } catch {
-            throw ClusterError("\(error)")
-        }
     }
 
     /// Determines which cluster this node belongs to and which peers it knows, waiting for other

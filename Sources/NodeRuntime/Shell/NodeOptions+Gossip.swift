@@ -17,7 +17,7 @@ import NodeSetup
 extension NodeOptions {
     /// The gossip settings from the configuration; nil for a standalone node.
     package static func gossip(
-        _ configuration: Configuration
+        _ configuration: Configuration, keyring: ClusterKeyring?
     ) throws(ClusterError) -> GossipOptions? {
         guard let links = configuration.listeners.first(where: { $0.kind == .links }) else {
             return nil
@@ -32,11 +32,7 @@ extension NodeOptions {
         if options.listen.isWildcard {
             options.advertisedHost = configuration.nodeEndpoint?.literal?.ipAddress
         }
-        if !configuration.cluster.keyFile.isEmpty {
-            let secret = try secret(configuration.cluster.keyFile)
-            let key = KeyedDigest.hmacSHA256(key: secret, Array("apus gossip".utf8))
-            options.keys = ClusterKey(key).map { [$0] } ?? []
-        }
+        options.keys = { keyring?.gossipKeys ?? [] }
         options.isInsecure = configuration.cluster.isInsecure
         return options
     }
@@ -63,8 +59,9 @@ extension NodeOptions {
         options.membership.cluster = cluster.cluster
         let (id, own, load) = (node, itself, load)
         let (peerDirectory, notice) = (peerDirectory, notice)
-        options.metadata = { [limits, isFront] in
+        options.metadata = { [limits, isFront, keyring] in
             var own = own
+            own.keyIDs = keyring?.ids.text ?? ""
             if !isFront, peerDirectory.hasFrontNodes { own.storage = load.storage(limits.current) }
             own.isDiskFull = !isFront && load.isOwnDiskFull
             if !isFront { own.stoppedTenants = peerDirectory.ownStoppedTenants }
@@ -96,6 +93,7 @@ enum NodeMetadataKeys {
     private static let version = "version"
     private static let clientAddress = "clientAddress"
     private static let clients = "clients"
+    private static let keys = "keys"
     /// Present while the disk is full. A node that publishes to the sessions stored here may have
     /// no replica of them, and would otherwise not notice.
     private static let diskFull = "diskFull"
@@ -115,6 +113,7 @@ enum NodeMetadataKeys {
         [
             (version, Array(node.version.utf8)),
             (clientAddress, node.clientAddress.isEmpty ? nil : Array(node.clientAddress.utf8)),
+            (keys, node.keyIDs.isEmpty ? nil : Array(node.keyIDs.utf8)),
             (clients, Array("\(load.clients)".utf8)),
             (diskFull, node.isDiskFull ? Array("yes".utf8) : nil),
             (
@@ -133,6 +132,7 @@ enum NodeMetadataKeys {
         // Validate the address, because it is passed to clients unchanged.
         if !Configuration.Cluster.isClientAddress(node.clientAddress) { node.clientAddress = "" }
         node.clients = UInt32(text(clients)) ?? 0
+        node.keyIDs = text(keys)
         node.isAlive = member.state.isPresent
         node.isDiskFull = member.metadataEntry(diskFull) != nil
         node.stoppedTenants = StoppedTenants(text: text(stoppedTenants))

@@ -30,8 +30,9 @@ extension NodeOptions {
         let configuration = location.configuration
         listedAs = location.listedAs
         versions = .supported
-        cluster = try Self.links(configuration)
-        gossip = try Self.gossip(configuration)
+        keyring = try ClusterKeyFiles.read(configuration)
+        cluster = Self.links(configuration, keyring: keyring)
+        gossip = try Self.gossip(configuration, keyring: keyring)
         itself = PeerDirectory.Node(
             version: NodeVersion.text, clientAddress: configuration.cluster.clientAddress)
         votersMax = configuration.cluster.voters

@@ -2,4 +2,5 @@
 package enum ReloadSubject {
     package static let access = "users, rules and tenants"
     package static let certificates = "certificates"
+    package static let clusterKeys = "cluster keys"
 }

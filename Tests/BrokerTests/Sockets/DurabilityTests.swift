@@ -50,8 +50,8 @@ struct DurabilityTests {
             var configuration = Configuration()
             configuration.dataDirectory = directory.path + "/" + name
             configure(&configuration)
-            options.cluster = try NodeOptions.links(configuration)
-            options.gossip = try NodeOptions.gossip(configuration)
+            options.cluster = NodeOptions.links(configuration, keyring: nil)
+            options.gossip = try NodeOptions.gossip(configuration, keyring: nil)
             try options.openStore(configuration, process: getpid()) {
                 var now = timespec()
                 clock_gettime(CLOCK_BOOTTIME, &now)

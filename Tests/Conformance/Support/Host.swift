@@ -166,8 +166,8 @@ struct Host: Sendable, CustomStringConvertible {
         // The client IDs that a node assigns derive from this seed, so each node needs a different
         // one.
         options.seed = UInt64(number)
-        options.cluster = try NodeOptions.links(configuration)
-        options.gossip = try NodeOptions.gossip(configuration)
+        options.cluster = NodeOptions.links(configuration, keyring: nil)
+        options.gossip = try NodeOptions.gossip(configuration, keyring: nil)
         try open(&options, configuration)
         return try Node(options)
     }

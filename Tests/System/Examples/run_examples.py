@@ -46,7 +46,8 @@ from manual import REPOSITORY, Failure
 FIRST_PAGES = {"README.md", "INSTALL.md"}
 # These take long, or need more than `install-deps.sh --examples` installs.
 SLOW_PAGES = {
-    "BENCHMARKING.md", "CLIENTS.md", "LOAD-BALANCERS.md", "MONITORING.md", "RECOVERY.md", "SCALING.md", "UPGRADING.md",
+    "BENCHMARKING.md", "CLIENTS.md", "CLUSTER-KEY.md", "LOAD-BALANCERS.md", "MONITORING.md", "RECOVERY.md",
+    "SCALING.md", "UPGRADING.md",
 }
 EXAMPLE_SECONDS = 120
 # How long a command in the background may take to finish the output of an example that has returned.

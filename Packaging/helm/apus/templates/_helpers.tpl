@@ -63,6 +63,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
       "links" (dict "address" ":7947")
       "gossip" (dict "address" ":7946") }}
 {{- $config := dict "listeners" $listeners "cluster" (dict "keyFile" "/etc/apus/cluster.key") "admin" (dict "apiKeyFile" "/etc/apus/api-keys") }}
+{{- if .Values.secrets.acceptedClusterKey }}
+{{- $_ := set $config.cluster "acceptedKeyFiles" (list "/etc/apus/accepted.key") }}
+{{- end }}
 {{- if .Values.secrets.tls }}
 {{- $_ := set $listeners "tls" (dict "address" ":8883" "certificates" (list "/etc/apus/tls.crt") "keys" (list "/etc/apus/tls.key")) }}
 {{- end }}

@@ -122,6 +122,9 @@ spec:
           - secret:
               name: {{ include "apus.clusterKeySecret" . | quote }}
               items: [{key: cluster.key, path: cluster.key}]
+          {{- with .Values.secrets.acceptedClusterKey }}
+          - secret: {name: {{ quote . }}, items: [{key: cluster.key, path: accepted.key}]}
+          {{- end }}
           - secret:
               name: {{ include "apus.apiKeysSecret" . | quote }}
               items: [{key: api-keys, path: api-keys}]

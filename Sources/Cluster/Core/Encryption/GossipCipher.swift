@@ -37,8 +37,8 @@ package enum CipherOutcome: Equatable, Sendable {
 
 /// Encrypts outgoing and decrypts incoming gossip with the cluster's shared keys.
 ///
-/// Keys are rotated in three steps, each of which needs a restart of every node: add the new key
-/// after the old one, move it to the front, then remove the old one.
+/// Keys are rotated in three steps, each on every node: add the new key after the old one, move it
+/// to the front, then remove the old one.
 ///
 /// Each sequence number of a sender is accepted once (`ReplayWindow`). A restarted node has lost
 /// its windows, but a message replayed to it contains only outdated updates, which have no effect.
@@ -62,7 +62,7 @@ package struct GossipCipher {
         var session: CipherSession
     }
 
-    private let keys: [ClusterKey]
+    private var keys: [ClusterKey]
     private let session: CipherSession
     private var cipher: AuthenticatedCipher
     private var number: UInt64 = 0
@@ -80,6 +80,17 @@ package struct GossipCipher {
         self.session = session
         cipher = keys[0].cipher(for: session)
     }
+
+    /// Changes the keys. The sequence numbers continue, so no nonce repeats if a key returns.
+    package mutating func replaceKeys(with fresh: [ClusterKey]) {
+        invariant(
+            !fresh.isEmpty && fresh.count <= Self.keysMax,
+            "invalid number of cluster keys: \(fresh.count)")
+        keys = fresh
+        cipher = fresh[0].cipher(for: session)
+    }
+
+    package func hasKeys(_ others: [ClusterKey]) -> Bool { keys == others }
 
     /// Encrypts a message and appends it to `writer`.
     package mutating func seal(

@@ -41,7 +41,8 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case refused(LinkVerdict)
     /// The two nodes have no cluster version in common.
     case incompatible(own: VersionRange, peer: VersionRange)
-    /// This node closed the link because of a new address, a new node epoch or a newer connection.
+    /// This node closed the link because of a new address, a new node epoch, a newer connection or
+    /// a removed cluster key.
     case replaced
 
     private static let keyHint = "check that both nodes have the same cluster.keyFile"

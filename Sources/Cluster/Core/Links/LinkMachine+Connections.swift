@@ -135,6 +135,12 @@ extension LinkMachine {
         reportEvents()
     }
 
+    /// Closes every connection, so that each is authenticated again. Reliable blocks are sent again
+    /// on the new connections.
+    package func closeAllConnections() {
+        for slot in connectionList { hangUp(slot, .replaced) }
+    }
+
     private func isSteady(_ connection: LinkConnection) -> Bool {
         connection.phase == .open && now - connection.openedAt >= steadyTime
     }

@@ -41,12 +41,11 @@ package final class Gossip {
     package init(
         on loop: EventLoop, _ options: GossipOptions, tell: @escaping (MembershipEvent) -> Void
     ) throws(GossipError) {
-        guard !options.keys.isEmpty || options.isInsecure || options.listen.isLoopback else {
+        let keys = options.keys()
+        guard !keys.isEmpty || options.isInsecure || options.listen.isLoopback else {
             throw .unsecured(options.listen)
         }
-        guard options.keys.count <= GossipCipher.keysMax else {
-            throw .tooManyKeys(options.keys.count)
-        }
+        guard keys.count <= GossipCipher.keysMax else { throw .tooManyKeys(keys.count) }
         var seeds: [GossipSeed] = []
         for text in options.seeds {
             guard let seed = GossipSeed(text) else { throw .badSeed(text) }
@@ -67,9 +66,9 @@ package final class Gossip {
         machine = MembershipMachine(
             options: membership, now: loop.now, seed: SecureRandom.uint64())
         machine.setSeeds(lookup.addresses)
-        if !options.keys.isEmpty {
+        if !keys.isEmpty {
             let session = CipherSession(high: SecureRandom.uint64(), low: SecureRandom.uint64())
-            seal = GossipCipher(keys: options.keys, session: session)
+            seal = GossipCipher(keys: keys, session: session)
         }
         nextLookup = loop.now
         scheduleTick()
@@ -167,6 +166,7 @@ package final class Gossip {
             lookup.begin()
             nextLookup = loop.now + options.lookupInterval
         }
+        followKeys()
         if loop.now >= nextMetadata {
             setMetadata(options.metadata())
             nextMetadata = loop.now + options.metadataInterval
@@ -326,6 +326,14 @@ package final class Gossip {
     }
 
     // MARK: Encryption
+
+    /// Publishes the metadata after a change of keys, because the next node's reload waits for it.
+    private func followKeys() {
+        let keys = options.keys()
+        guard seal?.hasKeys(keys) == false else { return }
+        seal?.replaceKeys(with: keys)
+        refreshMetadata()
+    }
 
     /// Appends a message to the output, encrypted if a key is configured.
     private func put(_ message: RawSpan, _ carrier: GossipCarrier) {

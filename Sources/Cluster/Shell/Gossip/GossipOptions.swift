@@ -18,8 +18,9 @@ package struct GossipOptions: Sendable {
     /// Seeds as `host`, `host:port`, `address:port` or `[address]:port`. DNS names are resolved
     /// periodically.
     package var seeds: [String] = []
-    /// The first key encrypts. All keys are accepted for decryption.
-    package var keys: [ClusterKey] = []
+    /// The first key encrypts. All keys are accepted for decryption. Called on the loop at every
+    /// tick. The keys may change, but a node that began without one stays without.
+    package var keys: @Sendable () -> [ClusterKey] = { [] }
     /// Whether gossip may listen beyond loopback without a key.
     package var isInsecure = false
 

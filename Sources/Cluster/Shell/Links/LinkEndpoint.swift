@@ -204,8 +204,13 @@ package final class LinkEndpoint {
         machine.outputDrained(slot)
     }
 
-    /// Handles the timer `timerToken`. The work itself is done in `endTurn`.
-    package func fired() { shell.timer = .none }
+    /// Handles the timer `timerToken`. The machine's timers run in `endTurn`.
+    package func fired() {
+        shell.timer = .none
+        guard shell.takeRetiredKey() else { return }
+        beginCall()
+        machine.closeAllConnections()
+    }
 
     /// Handles mail from another loop of this node. Consumes the links' own frames, and passes the
     /// others to `rest` in order, in as few calls as possible.

@@ -13,6 +13,8 @@ final class LinkShell: LinkPort {
     let framing: LinkMailFraming
     private let options: LinkOptions
     private let tls: LinkTLS?
+    /// The `LinkTLS.generation` of the open connections.
+    private var generation: Int?
     /// The peers' listen addresses, one per peer of the machine.
     var addresses: [NodeID: ListenerAddress] = [:]
     /// The single timer. `armedFor` is its deadline.
@@ -28,6 +30,13 @@ final class LinkShell: LinkPort {
         self.framing = framing
         self.options = options
         self.tls = tls
+        generation = tls?.generation
+    }
+
+    /// Returns true once after a key that the open connections may have used was removed.
+    func takeRetiredKey() -> Bool {
+        let current = tls?.generation
+        return exchange(&generation, with: current) != current
     }
 
     /// Returns the index by which other nodes address a loop of this node.

@@ -17,6 +17,7 @@ package struct LinkTLS: Sendable {
     /// The name that every node's certificate must contain. If nil, any certificate signed by a
     /// trusted CA is accepted. Ignored if the nodes share a key.
     package var serverName: String?
+    private let closings = Guarded(0)
 
     /// Uses certificates. `accepting` must require a client certificate
     /// (`ClientCertificates.required`) and `opening` must present one; otherwise anyone can
@@ -34,6 +35,16 @@ package struct LinkTLS: Sendable {
         let keys = try Self.derive(clusterKeys)
         accepting = TLSContextStore(try TLSContext.sharing(keys, isServer: true))
         opening = TLSContextStore(try TLSContext.sharing(keys, isServer: false))
+    }
+
+    /// Rises whenever the open links must be closed. Each loop compares it when its timer fires.
+    var generation: Int { closings.withLock { $0 } }
+
+    /// Makes new links use the contexts of `other`.
+    package func replace(with other: LinkTLS, closingLinks: Bool) {
+        accepting.replace(with: other.accepting.current)
+        opening.replace(with: other.opening.current)
+        if closingLinks { closings.withLock { $0 += 1 } }
     }
 
     /// Derives an identity and a secret from each key with a single block of HKDF-Expand (RFC

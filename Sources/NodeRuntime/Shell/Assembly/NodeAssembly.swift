@@ -110,6 +110,7 @@ package final class NodeAssembly {
     /// others from reloading. Reports an event for each part, and returns those events.
     package func reload(_ configuration: Configuration, _ node: NodeHandle) -> [NodeEvent] {
         var results = [reloadCertificates(configuration, node), reloadAccess(configuration, node)]
+        if let result = reloadClusterKeys(configuration) { results.append(result) }
         for service in services {
             let subject = service.reloadSubject
             do {
@@ -135,6 +136,19 @@ package final class NodeAssembly {
             return report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
         }
         return applyCertificates(node)
+    }
+
+    /// Returns nil if the keys have not changed.
+    private func reloadClusterKeys(_ configuration: Configuration) -> NodeEvent? {
+        let subject = ReloadSubject.clusterKeys
+        let rotation = KeyRotation(
+            node: options.node, keyring: options.keyring, peers: options.peerDirectory,
+            log: environment.log)
+        do {
+            return try rotation.reload(configuration) ? report(.reloaded(subject: subject)) : nil
+        } catch {
+            return report(.reloadFailed(subject: subject, reason: "\(error)"))
+        }
     }
 
     private func reloadAccess(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent {

@@ -68,6 +68,10 @@ enum ClusterRules {
     private static func keyProblems(_ own: SeedAddress, _ configuration: Configuration) -> [Problem]
     {
         let cluster = configuration.cluster
+        if cluster.keyFile.isEmpty, !cluster.acceptedKeyFiles.isEmpty {
+            let option = "cluster.acceptedKeyFiles"
+            return [(option, "\(option): needs cluster.keyFile, the key that this node uses")]
+        }
         guard cluster.keyFile.isEmpty, !cluster.isInsecure else { return [] }
         let remedy = "create a key with 'head -c 32 /dev/urandom > FILE' and copy it to every node"
         if (cluster.nodes + cluster.join + [own]).contains(where: { $0.literal?.isLocal != true }) {

@@ -114,6 +114,8 @@ package struct Configuration: Equatable, Sendable {
         package var redirectAbovePercent = 0
         /// The path of the cluster key file, or empty if there is none.
         package var keyFile = ""
+        /// Further keys that other nodes may use, during a rotation.
+        package var acceptedKeyFiles: [String] = []
         package var isInsecure = false
         package var balancer = BalancerConfiguration()
         /// How often each range is verified. Zero disables the schedule.

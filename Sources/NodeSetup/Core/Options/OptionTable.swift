@@ -87,10 +87,15 @@ package enum OptionTable {
             "While this node has this many percent more clients than the mean, it redirects each "
                 + "new MQTT 5 client once to the `cluster.clientAddress` of an emptier node."),
         .text(
-            "cluster.keyFile", \.cluster.keyFile, "a path", .restart,
+            "cluster.keyFile", \.cluster.keyFile, "a path", .reload,
             "File with a shared secret of at least 32 random bytes, which authenticates and "
-                + "encrypts traffic between nodes."
+                + "encrypts traffic between nodes. Setting or removing the option needs a restart."
         ),
+        .list(
+            "cluster.acceptedKeyFiles", \.cluster.acceptedKeyFiles, "paths", .reload,
+            "Files with further keys that this node accepts from other nodes, but does not use "
+                + "itself. With them, you can replace the cluster key without an outage.",
+            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .flag(
             "cluster.insecure", \.cluster.isInsecure, .restart,
             "Allow unencrypted, unauthenticated traffic between nodes on different hosts."),
