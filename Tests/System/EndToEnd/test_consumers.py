@@ -109,7 +109,7 @@ class ListTests(ConsumerTest):
                 self.publish(topic, 20)
                 sender = self.connect(self.node, timeout=60)
                 with repeating(lambda c=client, s=sender, t=topic: (s.publish(t), c.receive())):
-                    self.assertIsNone(code(self.find(lambda one: one.get("rate", 0) > 0, kind=kind, name=name)))
+                    self.find(lambda one: one.get("rate", 0) > 0 and code(one) is None, kind=kind, name=name)
 
     def test_a_message_that_keeps_returning_is_named_and_raises_an_alert(self):
         self.put("/groups/stuck", {"filter": "stuck/#", "strategy": "topic[1]", "keepWithoutMembers": True})

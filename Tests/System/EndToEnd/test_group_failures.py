@@ -146,7 +146,9 @@ class GroupFailureTests(harness.ClusterTest):
         self.declare("--ack-timeout", "1s", "--max-deliveries", "2")
         self.publish((1, "slow"))
         for _ in range(2):
-            member = self.member()
+            member = self.connect(self.node, timeout=harness.PATIENCE_SECONDS)
+            # `subscribe` would acknowledge a message that overtakes its SUBACK.
+            member.send(SUBSCRIBE, b"\0\1\0" + prefixed(self.subscription) + b"\1", 2)
             with self.assertRaises(ConnectionError):
                 harness.wait_until(lambda member=member: list(member.unacknowledged()) is None)
         self.assertEqual([one["payload"] for one in harness.wait_until(self.letters)], ["slow"])
