@@ -46,8 +46,8 @@ package protocol LogDisk: AnyObject {
 
     func remove(_ segment: UInt64) throws(StoreError)
     /// A length that the log has been synced to, kept apart from the segments. It is written
-    /// without a sync, so a power failure may set it back.
-    var syncedMark: LogMark { get set }
+    /// without a sync, so a power failure may set it back. Nil if it cannot be read.
+    var syncedMark: LogMark? { get set }
 }
 
 /// The behaviour of a disk without direct writes.

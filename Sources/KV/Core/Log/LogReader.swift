@@ -20,6 +20,10 @@ struct LogReader {
     /// summary.
     private var isLost = true
 
+    /// A log of unknown length continues this many segments later, beyond any length that its peers
+    /// remember. Otherwise they would take it for an old copy at its next start.
+    private static let lostSegmentsMax: UInt64 = 1 << 16
+
     private typealias Fault = SegmentReader.Fault
 
     init(_ disk: any LogDisk, identity: LogIdentity) throws(StoreError) {
@@ -35,11 +39,17 @@ struct LogReader {
     /// A short file looks like an interrupted write, but no interruption loses what was synced.
     private mutating func checkLength() {
         recovery.end = sizes.last.map { LogMark(segment: $0.number, size: $0.size) } ?? .zero
-        let mark = disk.syncedMark
-        guard recovery.end < mark else { return }
-        let size = recovery.end.segment == mark.segment ? recovery.end.size : 0
-        report(mark.segment, size, "is missing or truncated: \(mark.size) bytes had been synced")
-        recovery.lostMark = mark
+        let end = recovery.end
+        if let mark = disk.syncedMark {
+            guard end < mark else { return }
+            let problem = "is missing or truncated: \(mark.size) bytes had been synced"
+            report(mark.segment, end.segment == mark.segment ? end.size : 0, problem)
+            recovery.lostMark = mark
+        } else {
+            guard !sizes.isEmpty else { return }
+            report(end.segment, end.size, LogRecovery.unreadableMark)
+            recovery.lostMark = LogMark(segment: end.segment + Self.lostSegmentsMax, size: 0)
+        }
         recovery.cut = nil
         isLost = true
     }

@@ -58,6 +58,8 @@ package struct LogRecovery: Sendable {
         package var byteCount: Int
     }
 
+    static let unreadableMark = "may have lost writes, because the file `synced` is unreadable"
+
     /// Sorted by range ID.
     package var ranges: [Range] = []
     /// The highest removed replica ID of each range. No ID up to it may be used again.
@@ -69,7 +71,8 @@ package struct LogRecovery: Sendable {
     package var cut: Cut?
     /// The end of the last whole group.
     package var end = LogMark.zero
-    /// Set if the log ends before this length, to which it had been synced. That is also `damage`.
+    /// Set if the log ends before this length, to which it had been synced, or if that length is
+    /// unknown. That is also `damage`.
     package var lostMark: LogMark?
 
     /// Marks every replica that has held entries as damaged, because the state that its log

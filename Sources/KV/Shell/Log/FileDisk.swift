@@ -23,8 +23,8 @@ package final class FileDisk: LogDisk {
 
     deinit { deletions.stop() }
 
-    package var syncedMark: LogMark {
-        get { marks?.mark ?? .zero }
+    package var syncedMark: LogMark? {
+        get { marks == nil ? .zero : marks?.mark }
         set { marks?.mark = newValue }
     }
 

@@ -6,7 +6,7 @@ final class ReadOnlyLogDisk: LogDisk {
     private static let ending = ".log"
     private static let digitCount = 16
     private let folder: String
-    var syncedMark = LogMark.zero
+    var syncedMark: LogMark? = .zero
 
     init(folder: String) { self.folder = folder }
 

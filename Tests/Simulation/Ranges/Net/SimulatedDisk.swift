@@ -30,7 +30,7 @@ package final class SimulatedDisk: LogDisk {
     /// The checksum of all bytes appended so far, in order.
     package private(set) var writeChecksum: UInt32 = 0
 
-    package var syncedMark = LogMark.zero
+    package var syncedMark: LogMark? = .zero
 
     package init(seed: UInt64) { random = SeededRandom(seed: seed) }
 

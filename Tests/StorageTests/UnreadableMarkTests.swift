@@ -1,0 +1,61 @@
+import Base
+import KV
+import TestKit
+import Testing
+
+@Suite("An unreadable file `synced`")
+struct UnreadableMarkTests {
+    private static let contents: [[UInt8]] = [0, 15, 16, 5_000].map {
+        Array(repeating: 0, count: $0)
+    }
+
+    /// Starts and stops a node whose only range has `nodes` voters.
+    @discardableResult
+    private static func run(_ path: String, nodes: UInt64) throws -> LogRecovery {
+        let directory = try DataDirectory(path, newNode: NodeID(1), process: 1)
+        let voters = (1...nodes).map { NodeID($0) }
+        let address = try #require(ListenAddress("127.0.0.1:1"))
+        try directory.save(Dictionary(uniqueKeysWithValues: voters.map { ($0, address) }))
+        let store = try NodeStore(NodeStoreOptions(directory: directory) { .zero }, loops: 2) {
+            var ranges = RangeMap.initialRanges(store: .inbox, count: 1, node: $0, workers: 1)
+            ranges[0].voters = voters
+            return ranges
+        }
+        store.stop()
+        return store.recovery
+    }
+
+    private static func mark(_ path: String) throws(StoreError) -> UnreadableMark? {
+        try UnreadableMark(try DataDirectory(path, newNode: NodeID(1), process: 1))
+    }
+
+    @Test("a single node starts only after the file is deleted", arguments: contents)
+    func single(content: [UInt8]) throws {
+        let folder = try TemporaryDirectory()
+        let path = folder.file("data")
+        try Self.run(path, nodes: 1)
+        #expect(try DirectoryCheck(path).faults.isEmpty)
+        try FileBytes.replace(path + "/synced", with: content)
+        #expect(try DirectoryCheck(path).faults.contains { $0.hasSuffix("`synced` is unreadable") })
+        #expect(throws: StoreError.self) { try Self.mark(path) }
+        #expect(throws: StoreError.self) { try Self.run(path, nodes: 1) }
+        try Directory.remove(file: path + "/synced")
+        #expect(try Self.run(path, nodes: 1).damage.isEmpty)
+        withExtendedLifetime(folder) {}
+    }
+
+    @Test("a member waits for all others, and then gives up its log", arguments: contents)
+    func member(content: [UInt8]) throws {
+        let folder = try TemporaryDirectory()
+        let path = folder.file("data")
+        try Self.run(path, nodes: 3)
+        #expect(try Self.mark(path) == nil)
+        try FileBytes.replace(path + "/synced", with: content)
+        #expect(try Self.mark(path)?.awaited.keys.sorted() == [NodeID(2), NodeID(3)])
+        #expect(try !Self.run(path, nodes: 3).damage.isEmpty)
+        #expect(try Self.mark(path) == nil)
+        // Its peers may remember segments that are lost.
+        #expect(try Self.run(path, nodes: 3).end.segment > 1_000)
+        withExtendedLifetime(folder) {}
+    }
+}
