@@ -107,7 +107,7 @@ struct NodeThread {
                 throw ApusNode.Failure(
                     .host,
                     "this node is no longer a member of its cluster; to join again, start with "
-                        + "an empty data directory instead of \(configuration.dataDirectory)")
+                        + "a new data directory, and keep \(configuration.dataDirectory)")
             case .requested, nil:
                 throw ApusNode.Failure(error.isInConfiguration ? .configuration : .host, "\(error)")
             }

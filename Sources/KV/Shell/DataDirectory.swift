@@ -9,7 +9,7 @@ import Base
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
 ///   disposable present if the cluster needs nothing in here; says whether the node is drained
-///   outdated   present if a peer has shown that this is an old copy
+///   outdated, forked   see `ConflictMarker`
 ///   synced     see `MarkFile`       memory      see `NodeMemory`
 ///   log/       the entry log        state/      applied state
 /// ```
@@ -56,7 +56,7 @@ package final class DataDirectory: Sendable {
         lock = try Self.takeLock(path, process: process)
         let format = try Self.checkFormat(path)
         let isNew = format == nil
-        try Self.checkCurrent(path)
+        try ConflictMarker.check(path)
         // Do this before writing anything, because the leftover files may occupy all free space.
         try RocksStateStore.clearIncoming(path + "/state")
         var identity =
@@ -99,7 +99,7 @@ package final class DataDirectory: Sendable {
             throw StoreError(
                 .foreign, path,
                 "holds data of cluster \(identity.cluster) and cannot join \(cluster); "
-                    + "to discard that data, start with an empty directory")
+                    + "keep it, and give this node a new data directory")
         }
         identity.cluster = cluster
         try Self.write(identity, path)
@@ -130,25 +130,6 @@ package final class DataDirectory: Sendable {
         identity.epoch.rawValue += 1
         try Self.write(identity, path)
         shared.withLock { $0.epoch = identity.epoch }
-    }
-
-    // MARK: Old copies
-
-    /// Keeps the directory from being started again, and returns the reason.
-    func markOutdated(by peer: NodeID) -> String {
-        try? FileBytes.replace(path + "/outdated", with: Array("\(peer.rawValue)\n".utf8))
-        return "\(path): \(Self.outdatedProblem)"
-    }
-
-    private static let outdatedProblem =
-        "is older than what other nodes have seen of this node, as after the restore of a disk "
-        + "snapshot, and must not vote. Run `apus ctl node evict` for this node, empty the "
-        + "directory, and start it with cluster.join"
-
-    static func checkCurrent(_ path: String) throws(StoreError) {
-        if FileBytes.exists(path + "/outdated") {
-            throw StoreError(.foreign, path, outdatedProblem)
-        }
     }
 
     // MARK: Front nodes
@@ -298,7 +279,7 @@ package final class DataDirectory: Sendable {
                 if let other = names.first(where: { !own.contains($0) && $0 != "lost+found" }) {
                     throw FileError(
                         path: path,
-                        problem: "holds \(other) but no format file: use an empty directory")
+                        problem: "holds \(other) but no format file: name a new directory instead")
                 }
                 return nil
             }

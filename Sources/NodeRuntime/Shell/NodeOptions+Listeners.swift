@@ -79,7 +79,7 @@ extension NodeOptions {
         storage.syncInterval = configuration.syncInterval
         storage.restart = restartAfterDamage
         storage.retire = { [log, isRemoved] reason in
-            log(.error, "DIRECTORY_OUTDATED " + reason)
+            log(.error, reason)
             isRemoved()
         }
         let opened = try NodeStore(storage, loops: workers + 1) { node in

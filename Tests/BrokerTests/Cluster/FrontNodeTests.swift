@@ -151,6 +151,34 @@ struct FrontNodeTests {
         #expect(results == [false, false, true])
     }
 
+    @Test("a front node starts again when most stores are behind it or away, and one is behind")
+    func aheadOfStores() throws {
+        let rig = Self.rig(fronts: 1)
+        try #require(rig.run(20_000) { (0..<4).allSatisfy(rig.isServing) })
+        let registry = rig.host(of: 0).nodeRegistry
+        let stores = registry.storing(.stays)
+        var (membership, view) = (FrontMembership(), ClusterView())
+        func isAhead(_ outdated: NodeID...) -> Bool {
+            membership.isAheadOfStores(registry, view, outdated: Set(outdated))
+        }
+        #expect(!isAhead(stores[0]) && isAhead(stores[0], stores[1]))
+        view.unreachable = stores
+        #expect(!isAhead())
+        membership.recordOldEpoch(of: stores[2], registry)
+        #expect(isAhead())
+        membership.recordLink(to: stores[2])
+        #expect(!isAhead())
+    }
+
+    @Test("only a front node believes what a front node says about the members")
+    func heeded() throws {
+        let rig = Self.rig(fronts: 2)
+        try #require(rig.run(20_000) { (0..<5).allSatisfy(rig.isServing) })
+        let nodes = (0..<5).map { rig.host(of: $0).address.node }
+        let (store, front) = (rig.rigWorkers[1].worker, rig.rigWorkers[3].worker)
+        #expect(store.heeds(nodes[0]) && !store.heeds(nodes[4]) && front.heeds(nodes[4]))
+    }
+
     @Test("no message is lost in a cluster with roles and faults")
     func simulated() {
         var options = SimulationOptions.dying

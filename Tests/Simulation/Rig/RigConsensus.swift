@@ -57,7 +57,8 @@ final class RigConsensus {
         step += 1
         if nextTick <= now {
             machine.tick(now: now, wallTime: wallTime())
-            precondition(machine.health.outdatedBy == nil, "an intact log counts as an old copy")
+            let conflict = machine.health.copies.conflict
+            precondition(conflict == nil, "an intact log is in conflict: \(conflict as Any)")
             machine.noteStalledPeers(isStalled)
             nextTick = now + machine.options.tick
         }

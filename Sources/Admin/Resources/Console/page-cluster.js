@@ -163,7 +163,7 @@ const actions = {
   },
   Evict: {
     method: "DELETE", path: "", role: "admin",
-    effect: "is removed for good. It can return only with an empty data folder.",
+    effect: "is removed for good. It can return only with a new data folder.",
   },
 };
 

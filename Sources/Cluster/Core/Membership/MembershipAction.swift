@@ -50,12 +50,12 @@ package enum MembershipWarning: Hashable, Sendable, CustomStringConvertible {
                 + "\(versions.newest), and this node supports none of them"
         case .duplicateNode(let node, let first, let second):
             "\(first) and \(second) both claim to be node \(node.rawValue): a data directory was "
-                + "copied. Restart one of them with an empty data directory"
+                + "copied. Stop the copy, and give it a new data directory"
         case .ownNodeTaken(let address, let isSuperseded):
             "\(address) has this node's ID: a data directory was copied. "
                 + (isSuperseded
                     ? "It started later, so this node has left the cluster"
-                    : "Restart one of them with an empty data directory")
+                    : "Stop the copy, and give it a new data directory")
         case .refused(let reason, let address):
             "\(address) rejected this node: \(reason.text)"
         case .unsealed(let fault, let address): "rejected \(address): \(fault.text)"

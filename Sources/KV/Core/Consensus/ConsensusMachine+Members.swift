@@ -224,9 +224,10 @@ extension ConsensusMachine {
 
     /// Handles the notice that a replica is gone: either the local replica or another member of its
     /// group.
-    func receiveReplicaGone(_ gone: ReplicaName) {
+    func receiveReplicaGone(_ gone: ReplicaName, from peer: NodeID) {
         guard let group = groups[gone.range] else { return }
         if group.node.id == gone.replica, gone.lastIndex < group.forcedIndex { return }
+        if detectFork(in: gone.history, upTo: gone.lastIndex, group, from: peer) { return }
         applyKnown(gone.history, upTo: gone.lastIndex, group)
         if group.node.id == gone.replica { return retire(group) }
         guard group.node.role == .leader, group.members.node(of: gone.replica) != nil else {

@@ -49,13 +49,11 @@ extension ConsensusMachine {
                 announceOwnDemotion(in: group, to: sender)
             }
             if shouldIgnore(message, group) { return }
-            if isOverruled(by: message, group) {
-                settle(group)
-                return retire(group)
-            }
+            if detectFork(in: message, group, from: sender.node) { return }
             wake(group)
             if group.node.receive(message) == .refused {
                 countDamagedFrame()
+                revealEnd(after: message, group)
                 recordLostEntries(group, message)
             }
             markDirty(group)
@@ -89,21 +87,6 @@ extension ConsensusMachine {
         // the range.
         settle(group)
         retire(group)
-    }
-
-    /// Whether a leader is overwriting an entry that was already applied here. This happens when
-    /// the voters that elected it had lost the entry, which is possible without fsync. Applied
-    /// state cannot be rolled back, so this node needs a new replica.
-    private func isOverruled(by message: RaftMessage, _ group: RangeGroup) -> Bool {
-        let applied = group.node.appliedIndex
-        guard message.kind == .append, message.index < applied, message.term >= group.node.term
-        else { return false }
-        return message.entries.contains { entry in
-            guard entry.index <= applied, let known = group.history.term(at: entry.index) else {
-                return false
-            }
-            return known != entry.term
-        }
     }
 
     /// Whether to ignore a message after losing entries. Appends from the leader that relies on

@@ -39,7 +39,11 @@ extension ConsensusMachine {
         guard let group = groups[message.range] else {
             return hasNeverHeldEntries(message.replica, of: message.range)
         }
-        guard group.node.appliedIndex >= message.part.position.index else { return true }
+        let end = message.part.position
+        guard group.node.appliedIndex >= end.index else { return true }
+        if detectFork(in: TermHistory(from: end), upTo: end.index, group, from: sender.node) {
+            return false
+        }
         say(.installed, message.range, message.replica, message.number, to: sender)
         return false
     }
@@ -65,11 +69,15 @@ extension ConsensusMachine {
             resendStatus(slot)
         case .complete(let history):
             traffic.receiving[slot].step = .installs
+            let position = traffic.receiving[slot].position
             if let group = groups[range] {
-                applyKnown(history, upTo: traffic.receiving[slot].position.index, group)
+                let leader = traffic.receiving[slot].sender.node
+                if detectFork(in: history, upTo: position.index, group, from: leader) {
+                    return endReceiving(range, .refused)
+                }
+                applyKnown(history, upTo: position.index, group)
             }
             resendStatus(slot)
-            let position = traffic.receiving[slot].position
             let home = home(of: range)
             traffic.receiving[slot].home = home
             sendBuffer.send(.snapshotReady, to: home) { writer in

@@ -165,7 +165,7 @@ package final class ConsensusMachine {
                 receive(try RecoveryMessage(body), from: sender)
             } else if sender.node == address.node {
                 try receiveFromHome(kind, body, &reader, sender)
-            } else if health.outdatedBy == nil {
+            } else if health.copies.conflict == nil {
                 // A report is also sent when a link opens, and does not show that the link works.
                 if kind != .nodeHealth { peers.hear(sender.node) }
                 try receiveFromNode(kind, body, &reader, sender)
@@ -227,7 +227,7 @@ package final class ConsensusMachine {
         } else if kind == .replicaQuery {
             respond(try ReplicaName(body, reader: &reader), to: sender)
         } else if kind == .replicaGone {
-            receiveReplicaGone(try ReplicaName(body, reader: &reader))
+            receiveReplicaGone(try ReplicaName(body, reader: &reader), from: sender.node)
         } else if kind == .relayed {
             try receiveRelayed(body, &reader)
         } else if kind == .nodeHealth {

@@ -3,14 +3,14 @@ import Base
 /// Remembers how far each peer has synced its log, so that a peer can learn that its directory is
 /// an old copy.
 ///
-/// Owned by `MachineHealth`, and saved by `NodeMemory`. One entry for each member that stores data.
+/// Owned by a `CopyCheck`, and saved by `NodeMemory`. One entry for each member that stores data.
 package struct LogWitness: Equatable, Sendable {
     /// The synced length of one node's log.
     ///
     /// ```
     ///   process u64 | `LogMark` of that process | the highest `LogMark` of its earlier processes
     /// ```
-    struct Sighting: Equatable {
+    package struct Sighting: Equatable, Sendable {
         /// A random number, because a copy of a directory repeats its epochs.
         var process: UInt64 = 0
         var synced = LogMark.zero
@@ -27,6 +27,9 @@ package struct LogWitness: Equatable, Sendable {
             earlier.encode(into: &writer)
         }
     }
+
+    /// A node's own log, and the receiver's as that node remembers it.
+    package typealias Report = (sender: Sighting, receiver: Sighting)
 
     private var sightings: [NodeID: Sighting] = [:]
 

@@ -2,7 +2,7 @@ import Base
 
 /// Judges this node's disk, clocks and log by the `HealthReport`s of its peers.
 ///
-/// Owned by a `ConsensusMachine`, and bounded by its peers. Only `outdatedBy` affects safety.
+/// Owned by a `ConsensusMachine`, and bounded by its peers. Only `copies` affects safety.
 package final class MachineHealth {
     /// The findings, for the log and the metrics.
     package struct Status: Equatable, Sendable {
@@ -22,10 +22,8 @@ package final class MachineHealth {
     private static let lateSyncTime = Duration.milliseconds(20)
 
     var clocks: PeerClocks
-    package private(set) var witness: LogWitness
+    package internal(set) var copies: CopyCheck
     package private(set) var status = Status()
-    /// A peer that has seen more of this node's log than the node found at its start.
-    package private(set) var outdatedBy: NodeID?
     private(set) var isDiskLate = false
     /// The sync time that a majority of the running nodes achieves.
     private(set) var quorumSyncTime = Duration.zero
@@ -33,23 +31,19 @@ package final class MachineHealth {
     private(set) var isEnabled: Bool
     private var disk = DiskWatch()
     private var syncTimes: [NodeID: Duration] = [:]
-    private let process: UInt64
-    /// Nil if the log was found damaged, in which case its replicas are being rebuilt already.
-    private let startMark: LogMark?
 
     init(_ options: ConsensusOptions, _ recovery: LogRecovery) {
         clocks = PeerClocks(options.clock)
-        witness = options.witness
         isEnabled = options.storedVersion >= .budgets
-        process = options.seed &+ options.epoch.rawValue
-        startMark = recovery.damage.isEmpty ? recovery.end : nil
+        let process = options.seed &+ options.epoch.rawValue
+        copies = CopyCheck(options.witness, process: process, recovery)
     }
 
     func follow(_ registry: NodeRegistry) {
         if let active = registry.activeVersion, active >= .budgets { isEnabled = true }
         for node in registry.all(.gone) {
             clocks.remove(node)
-            witness.remove(node)
+            copies.remove(node)
             syncTimes[node] = nil
         }
     }
@@ -60,18 +54,16 @@ package final class MachineHealth {
         report.wallTime = clocks.wallTime
         report.certainTime = clocks.certainTime
         report.syncTime = disk.syncTime
-        report.ownLog = LogWitness.Sighting(process: process, synced: synced)
-        report.peerLog = witness[node]
+        (report.ownLog, report.peerLog) = copies.report(for: node, synced: synced)
         return report
     }
 
     func record(_ report: HealthReport, from node: NodeID) {
         isEnabled = true
         clocks.record(report, of: node)
-        if let startMark, report.peerLog.mark(before: process) > startMark { outdatedBy = node }
+        copies.record((report.ownLog, report.peerLog), from: node)
         guard report.ownLog.synced != .zero else { return }
         syncTimes[node] = report.syncTime
-        witness.record(report.ownLog, of: node)
     }
 
     func hasLateDisk(_ node: NodeID) -> Bool { syncTimes[node] ?? .zero >= Self.lateSyncTime }

@@ -145,7 +145,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
         if gossip?.fired(token) == true { return }
         machine.tick(now: loop.now, wallTime: loop.wallTime)
-        if let peer = machine.health.outdatedBy { store.retire(outdatedBy: peer) }
+        if let conflict = machine.health.copies.conflict, !machine.options.isFront {
+            store.retire(after: conflict)
+        }
         if let links { machine.noteStalledPeers(links.awaitsHandshake) }
         if let log = store.excessLog {
             machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
@@ -159,7 +161,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     private func publishMetrics() {
         nextMetrics = loop.now + .seconds(1)
-        store.memory.review(machine.health.witness, isClustered: cluster != nil)
+        store.memory.review(machine.health.copies.witness, isClustered: cluster != nil)
+        store.record(machine.health.copies)
         store.updateMetrics(
             machine.metrics, health: machine.health.status, lag: machine.replicationLag,
             links: links?.counters)

@@ -22,7 +22,7 @@ package struct NodeStoreOptions: Sendable {
     /// Restarts the process after the state store was found damaged: see `StateRepair`.
     package var restart: (@Sendable (_ reason: String) -> Void)?
 
-    /// Stops the node, whose directory a peer has shown to be an old copy.
+    /// Stops the node after a `CopyConflict`. The reason begins with the name of the event.
     package var retire: @Sendable (_ reason: String) -> Void = { exitProcess(because: $0) }
 
     package init(directory: DataDirectory, now: @escaping @Sendable () -> Instant) {
@@ -151,7 +151,7 @@ package final class NodeStore: RangeSource, Sendable {
             throw StoreError(
                 .corruption, directory.logPath,
                 "is empty, but the state has ranges: is its volume mounted? If the log is lost, "
-                    + "start with an empty data directory (in a cluster, as a new node)")
+                    + "keep this directory, and start with a new one (in a cluster, as a new node)")
         }
         func failure(_ damage: LogRecovery.Damage, _ remedy: String = "") -> StoreError {
             StoreError(
@@ -178,11 +178,18 @@ package final class NodeStore: RangeSource, Sendable {
         "restore a backup, or delete \(path)/\(MarkFile.name) to start without the lost writes"
     }
 
-    /// Ends the node for good, because `peer` has seen a later state of it. Any thread may call
-    /// this.
-    package func retire(outdatedBy peer: NodeID) {
+    /// Ends the node, and keeps its directory from being started again. Any thread may call this.
+    package func retire(after conflict: CopyConflict) {
         guard memory.recordOutdated() else { return }
-        options.retire(directory.markOutdated(by: peer))
+        options.retire(ConflictMarker.record(conflict, in: directory.path))
+    }
+
+    /// Any thread may call this.
+    func record(_ copies: CopyCheck) {
+        sharedMetrics.withLock { metrics in
+            metrics.outdatedPeers = copies.outdatedPeers
+            metrics.hasConflict = copies.conflict != nil
+        }
     }
 
     /// Supplies the loops' handles once the loops are running.

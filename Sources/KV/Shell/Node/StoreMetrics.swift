@@ -9,6 +9,9 @@ package struct StoreMetrics: Sendable {
     /// The links of the cluster loop, which carry the Raft messages.
     package var links: LinkCounters?
     package var rocks = RocksMetrics()
+    /// See `CopyCheck`. A front node restarts because of them.
+    package var outdatedPeers: Set<NodeID> = []
+    package var hasConflict = false
     package var health = MachineHealth.Status()
 }
 

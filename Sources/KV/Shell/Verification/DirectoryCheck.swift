@@ -30,7 +30,7 @@ package struct DirectoryCheck {
         let lock = try Self.lock(path)
         try check { _ throws(StoreError) in _ = try DataDirectory.checkFormat(path) }
         try check { _ throws(StoreError) in _ = try DataDirectory.nodes(in: path) }
-        try check { _ throws(StoreError) in try DataDirectory.checkCurrent(path) }
+        try check { _ throws(StoreError) in try ConflictMarker.check(path) }
         var log: LogRecovery?
         try check { check throws(StoreError) in log = try check.readLog() }
         try check { check throws(StoreError) in try check.readState(log) }

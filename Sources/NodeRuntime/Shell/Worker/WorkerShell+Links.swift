@@ -33,6 +33,9 @@ extension WorkerShell: LinkOwner {
             worker.peerEnded(node, epoch)
         case .isHandshakeDone(let node, let address): worker.nodeAddressLearned(node, from: address)
         case .turnedAway(let hello, let verdict):
+            if verdict == .outdated, let hello {
+                worker.recordOldEpoch(of: hello.identity.address.node)
+            }
             // A joining node is always rejected at first, which is not an error.
             // Nor is a link that was meant for the previous front node at this address.
             if verdict == .wrongNode, let hello,
@@ -57,8 +60,11 @@ extension WorkerShell: LinkOwner {
         case .admissionRequested(let request, let address):
             worker.nodeRequestedJoin(.front(request), from: address)
         case .refusedBy(let node, let verdict, _):
+            guard worker.heeds(node) else { return }
             if verdict == .removed { endMembership() }
-            if verdict == .outdated, !options.isFront { options.store?.retire(outdatedBy: node) }
+            if verdict == .outdated, !options.isFront {
+                options.store?.retire(after: .outdated(by: node))
+            }
         case .unreachable(let node, let failure):
             guard loop.worker == WorkerIndex(0), failure != .replaced else { return }
             worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
@@ -132,7 +138,11 @@ extension WorkerShell: LinkOwner {
         if let plan = options.cluster {
             options.search?.setSearching(view.lacksStores(of: registry), plan, waking: loop.handle)
         }
-        if worker.shouldRejoin(registry, view, now: loop.now) {
+        if let copies = options.store?.metrics,
+            copies.hasConflict || worker.isAheadOfStores(outdated: copies.outdatedPeers)
+        {
+            options.mustRejoin("the stores have gone back to a state before this front node's")
+        } else if worker.shouldRejoin(registry, view, now: loop.now) {
             options.mustRejoin("this front node cannot reach a serving majority")
         }
     }

@@ -6,6 +6,23 @@ import Policy
 extension Worker {
     package func recordLink(to node: NodeID, _ epoch: LivenessEpoch) {
         cluster.membership.recordLink(to: node, epoch)
+        cluster.fronts.recordLink(to: node)
+    }
+
+    /// Called when a node was turned away because this node knows a later epoch of it.
+    package func recordOldEpoch(of node: NodeID) {
+        cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
+    }
+
+    /// See `FrontMembership.isAheadOfStores`.
+    package func isAheadOfStores(outdated: Set<NodeID>) -> Bool {
+        cluster.fronts.isAheadOfStores(host.nodeRegistry, host.clusterView, outdated: outdated)
+    }
+
+    /// Whether to believe what `peer` says about the cluster's members. A front node may remember a
+    /// state that the stores have lost, and must not end their epochs or their membership with it.
+    package func heeds(_ peer: NodeID) -> Bool {
+        options.role == .front || !host.nodeRegistry.isFront(peer)
     }
 
     /// Whether this front node must join its cluster again.

@@ -40,6 +40,7 @@ package enum Joiner {
 /// any node that it has a link to.
 extension Worker {
     func receiveNodeRegistry(_ body: RawSpan, from sender: WorkerAddress) {
+        guard heeds(sender.node) else { return }
         let (known, version) = (configurationDifferences, host.nodeRegistry.version)
         host.receive(.nodeRegistry, body, from: sender, now: now)
         let differences = configurationDifferences
