@@ -52,6 +52,7 @@ NIGHTLY = [
     Check("upgrade-test", limit=60, planned=17, night=2),
     Check("elastic", limit=30, planned=8, night=2),
     Check("any-node", limit=15, planned=3, night=2),
+    Check("stalling-disk", limit=15, planned=6, night=2),
 
     Check("cluster-test SEEDS={seed}", limit=60, planned=18, night=3),
     Check("partitions", limit=20, planned=7, night=3),

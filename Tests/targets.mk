@@ -96,6 +96,10 @@ connector-outages: ## run every kind of sink and source through outages and kill
 	Packaging/install-deps.sh --connectors
 	OUTAGE_SECONDS=$(or $(OUTAGE_SECONDS),60) $(MAKE) end-to-end FILTER=connector_outages.py
 
+.PHONY: stalling-disk
+stalling-disk: ## stall one of three disks for 3 s in every 7 [STALL_SECONDS=300]
+	STALL_SECONDS=$(or $(STALL_SECONDS),300) $(MAKE) end-to-end FILTER=stalling_disk.py
+
 .PHONY: real-destinations
 real-destinations: ## run the sink recipes against real databases, and compare imported bridges with mosquitto's
 	Packaging/install-deps.sh --connectors

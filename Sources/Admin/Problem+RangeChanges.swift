@@ -48,7 +48,8 @@ extension Problem {
         case .nodeUnavailable:
             self.init(
                 .conflict, "nodeUnavailable",
-                "the node cannot lead \(name), because it is down, drained or too far behind")
+                "the node cannot lead \(name), because it is down, drained, unfit or too far behind"
+            )
         case .unknown:
             self.init(
                 .gatewayTimeout, "unknown",

@@ -79,6 +79,12 @@ struct ClusterCommand: ParsableCommand {
             if node["isCatchingUp"]?.flag == true { words.append("catching-up") }
             if node["isDiskFull"]?.flag == true { words.append("disk-full") }
             if node["isDrained"]?.flag == true { words.append("drained") }
+            // The words above already give these reasons.
+            let reason = node.cell("unfitReason")
+            if node["isUnfit"]?.flag == true, reason != "drained", reason != "excluded" {
+                words.append("unfit(\(reason))")
+            }
+            if node["isRecovering"]?.flag == true { words.append("recovering") }
             if node["isAnswering"]?.flag == true { words.append("self") }
             return words.joined(separator: ",")
         }

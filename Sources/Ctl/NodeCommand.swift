@@ -34,7 +34,7 @@ struct NodeCommand: ParsableCommand {
             else { return nil }
             guard now["isDrained"]?.flag == true else { return "the node is not drained" }
             // A range keeps its leader if no other voter can take over.
-            let transferees = nodes.filter(\.isInService).map(\.id)
+            let transferees = nodes.filter(\.mayTakeOver).map(\.id)
             let led = try client.send(.get, "cluster/ranges").items("ranges").count { range in
                 range["leader"] == node.id
                     && (range["voters"]?.list ?? []).contains(where: transferees.contains)
@@ -164,6 +164,10 @@ struct ListedNode {
     var path: String { "cluster/nodes/" + json.cell("id") }
     var isAnswering: Bool { json["isAnswering"]?.flag == true }
     var isInService: Bool { json["state"] == "up" && json["isDrained"]?.flag == false }
+    /// Whether a drained node hands its ranges to this one.
+    var mayTakeOver: Bool {
+        isInService && (json["isUnfit"]?.flag != true || json["isRecovering"]?.flag == true)
+    }
     var isDrained: Bool { json["isDrained"]?.flag == true }
 
     func report(_ outcome: String, already: Bool = false) -> CtlReport {

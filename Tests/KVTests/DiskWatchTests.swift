@@ -19,7 +19,7 @@ import Testing
         #expect(isSlow(after: slow, others: 5))
         #expect(!isSlow(after: slow, others: 400))
         #expect(!isSlow(after: [900, nil, nil, nil, nil, nil], others: 5))
-        #expect(isSlow(after: slow + repeatElement(5, count: 6), others: 5))
-        #expect(!isSlow(after: slow + repeatElement(5, count: 15), others: 5))
+        #expect(isSlow(after: slow + repeatElement(5, count: 4), others: 5))
+        #expect(!isSlow(after: slow + repeatElement(5, count: 6), others: 5))
     }
 }

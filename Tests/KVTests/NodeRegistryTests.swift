@@ -363,17 +363,6 @@ struct NodeRegistryTests {
         #expect(voters.isEmpty && learners == [NodeID(1)])
     }
 
-    @Test("a drained leader is replaced only by a voter that is alive and not drained")
-    func leaders() {
-        let rig = Rig.bootstrapped(4)
-        let voters = [NodeID(1), NodeID(2), NodeID(3)]
-        #expect(rig.apply(.drain(NodeID(1), isDrained: true)) == .done)
-        rig.end(2, 1)
-        #expect(Placement.leader(among: voters, rig.machine.nodeRegistry) == NodeID(3))
-        #expect(rig.apply(.drain(NodeID(3), isDrained: true)) == .done)
-        #expect(Placement.leader(among: voters, rig.machine.nodeRegistry) == nil)
-    }
-
     @Test("a leaving node is a learner, and a node that is gone has no replica")
     func placementOfLeaving() {
         let rig = Rig.bootstrapped(4)

@@ -199,6 +199,10 @@ struct HangingDiskTests {
         consensusGroup.tick(100)
         #expect(consensusGroup.leader === heir)
         first.log.isHanging = false
+        consensusGroup.tick(50)
+        consensusGroup.preferLeader(first)
+        consensusGroup.tick(100)
+        #expect(consensusGroup.leader === heir, "the hold-off has not ended")
         consensusGroup.tick(100)
         consensusGroup.preferLeader(first)
         consensusGroup.tick(100)

@@ -104,7 +104,8 @@ private struct NodeSummary: Encodable {
     let id: UInt64
     let name, address, role, state, version, clientAddress, zone: String
     let isAnswering, isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
-    let isSelf, isJoining: Bool
+    let isSelf, isJoining, isUnfit, isRecovering: Bool
+    let unfitReason: String
     let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
 
     init(_ node: AdminNode, _ health: WorkerHealth, _ zones: [AdminZone]) {
@@ -128,6 +129,10 @@ private struct NodeSummary: Encodable {
                 && !health.view.brokenLinks.isEmpty
         isCatchingUp = !node.isJoining && health.view.lagging.contains(node.node)
         isDiskFull = node.itself.isDiskFull
+        let unfitness = health.view.unfit[node.node]
+        isUnfit = unfitness != nil
+        isRecovering = unfitness?.isRecovering == true
+        unfitReason = unfitness.map { "\($0.reason)" } ?? ""
         starts = node.role == .front ? 1 : Int(clamping: node.epoch.rawValue)
         rangesLed = Int(node.rangesLed)
         rangesVoted = Int(node.rangesVoted)

@@ -56,7 +56,8 @@ enum HealthEndpoint {
             isShort = isShort || health.isShortOfMemory
             leaderless.formUnion(health.leaderless)
             obstacles.formUnion(health.obstacles)
-            reasons += clusterReasons(health).filter { new in !reasons.contains { $0 == new } }
+            let found = clusterReasons(health, of: address.node)
+            reasons += found.filter { new in !reasons.contains { $0 == new } }
             if health.isLate { reasons.append(("overloaded", "\(loop) is lagging")) }
         }
         if isDraining { reasons.append(("draining", "the node is stopping")) }
@@ -74,12 +75,16 @@ enum HealthEndpoint {
         return reasons
     }
 
-    private static func clusterReasons(_ health: WorkerHealth) -> [(code: String, detail: String)] {
+    private static func clusterReasons(_ health: WorkerHealth, of node: NodeID) -> [(
+        code: String, detail: String
+    )] {
         var reasons: [(code: String, detail: String)] = []
         if health.view.isDiskHung {
             reasons.append(("diskHung", "the disk has completed no write for seconds"))
         } else if health.view.service != .serving {
             reasons.append(("partitioned", "the node is not part of a fully connected majority"))
+        } else if health.view.isAloneWithStalls(node) {
+            reasons.append(("diskHung", "the disk has stalled, and its hold-off has not ended"))
         }
         if health.view.isCatchingUp {
             reasons.append(("catchingUp", "the node's replicas are behind their leaders"))
@@ -88,7 +93,7 @@ enum HealthEndpoint {
             reasons.append(("rebalancing", "the node is moving clients to emptier nodes"))
         }
         if health.isDiskFull {
-            reasons.append(("diskFull", "the node refuses messages that it would have to store"))
+            reasons.append(("diskFull", "this disk, or those of too many other nodes, are full"))
         }
         return reasons
     }

@@ -8,7 +8,7 @@ import KV
 /// for admin requests and when a drain begins. It is advisory: authoritative state is in the node
 /// registry.
 package final class PeerDirectory: Sendable {
-    /// What a node that stores data tells the front nodes, whose own disks hold no queues.
+    /// What a node that stores data tells the others about the space for queues.
     package struct Storage: Equatable, Sendable {
         /// The budget for queued messages, and the free disk space above the reserve, in bytes.
         package let budget: Int
@@ -36,7 +36,7 @@ package final class PeerDirectory: Sendable {
         /// nodes either.
         package var isDiskFull = false
         package var stoppedTenants = StoppedTenants()
-        /// Reported by the nodes that store data, once the cluster has had a front node.
+        /// Reported by the nodes that store data; by 0.6.0 only once there was a front node.
         package var storage: Storage?
         /// The last epoch in which the node announced an orderly shutdown.
         package var announcedStop: LivenessEpoch?
@@ -59,8 +59,6 @@ package final class PeerDirectory: Sendable {
     /// Gossip remembers a removed node as dead for a day, but it must not count as a member.
     package func follow(_ update: NodeRegistry) { nodeRegistry.withLock { $0 = update } }
 
-    package var hasFrontNodes: Bool { nodeRegistry.withLock { !$0.fronts.isEmpty } }
-
     private func members(where isWanted: (NodeRole) -> Bool) -> [NodeID: Node] {
         let registry = nodeRegistry.withLock { $0 }
         return nodes.withLock { $0 }.filter { node, _ in
@@ -69,14 +67,14 @@ package final class PeerDirectory: Sendable {
         }
     }
 
-    /// The space that the stores have for queues; nil until one has reported it. As in
-    /// `haveFullDisks`, the fullest disk of three or more is ignored.
-    package var storage: Storage? {
+    /// The space that the other stores have for queues; nil until one has reported it. With
+    /// `sparesFullest`, the smallest values of three or more are ignored, as in `haveFullDisks`.
+    package func storage(sparesFullest: Bool) -> Storage? {
         let all = members(where: \.storesData).values.filter(\.isAlive).compactMap(\.storage)
-        guard let budget = all.map(\.budget).min() else { return nil }
-        let hasMajorityWithoutFullest = all.count >= 3
-        let free = all.map(\.free).sorted()
-        return Storage(budget: budget, free: free[hasMajorityWithoutFullest ? 1 : 0])
+        guard !all.isEmpty else { return nil }
+        let rank = sparesFullest && all.count >= 3 ? 1 : 0
+        return Storage(
+            budget: all.map(\.budget).sorted()[rank], free: all.map(\.free).sorted()[rank])
     }
 
     package subscript(_ node: NodeID) -> Node? {
@@ -92,6 +90,13 @@ package final class PeerDirectory: Sendable {
         let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
         let dead = nodes.values.count { !$0.isAlive }
         return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
+    }
+
+    /// Whether the others could store everything if this node's disk were full: `haveFullDisks` as
+    /// they would see it.
+    package var canSpareOwnDisk: Bool {
+        let nodes = members(where: \.storesData)
+        return nodes.count >= 3 && nodes.values.allSatisfy { $0.isAlive && !$0.isDiskFull }
     }
 
     /// What this node tells the others.

@@ -2,7 +2,7 @@ import Base
 import KV
 import Policy
 
-/// Words the changes of a node's clock and disk for the log, and counts the clock's jumps.
+/// Words the changes of a node's clock, disk and fitness for the log, and counts the clock's jumps.
 ///
 /// Owned by the first worker's shell, which calls `review` about once a second.
 package struct MachineWatch {
@@ -16,6 +16,7 @@ package struct MachineWatch {
     package private(set) var jumps: UInt64 = 0
     private var wallLead: Int64?
     private var status = MachineHealth.Status()
+    private var unfitReason: Unfitness.Reason?
 
     package init() {}
 
@@ -76,7 +77,19 @@ package struct MachineWatch {
         }
         guard status.isDiskHung || status.isDiskSlow, !current.isDiskHung, !current.isDiskSlow
         else { return [] }
-        return [(.notice, "DISK_RECOVERED this node may lead ranges again")]
+        return [(.notice, "DISK_RECOVERED this node may lead ranges again after a hold-off")]
+    }
+
+    /// Takes this node's entry of `ClusterView.unfit`.
+    package mutating func review(_ unfitness: Unfitness?) -> [Line] {
+        guard unfitness?.reason != unfitReason else { return [] }
+        unfitReason = unfitness?.reason
+        guard let reason = unfitReason else {
+            return [(.notice, "NODE_FIT this node may lead ranges again")]
+        }
+        guard reason != .stopping else { return [] }
+        let text = "NODE_UNFIT \(reason): this node hands over its ranges, because \(reason.text)"
+        return [(reason == .drained ? .notice : .warning, text)]
     }
 
     private static func seconds(_ milliseconds: Int64) -> String {

@@ -62,7 +62,7 @@ extension NodeOptions {
         options.metadata = { [limits, isFront, keyring] in
             var own = own
             own.keyIDs = keyring?.ids.text ?? ""
-            if !isFront, peerDirectory.hasFrontNodes { own.storage = load.storage(limits.current) }
+            if !isFront { own.storage = load.storage(limits.current) }
             own.isDiskFull = !isFront && load.isOwnDiskFull
             if !isFront { own.stoppedTenants = peerDirectory.ownStoppedTenants }
             return NodeMetadataKeys.list(own, load)

@@ -1,13 +1,14 @@
 extension RaftNode {
-    /// Advances the logical clock by one tick.
-    package mutating func tick() {
+    /// Advances the logical clock by one tick. A follower campaigns `campaignDelay` ticks after its
+    /// election timeout, but grants votes as usual.
+    package mutating func tick(campaignDelay: Int = 0) {
         if isQuiescent { return }
-        if role == .leader { tickLeader() } else { tickFollower() }
+        if role == .leader { tickLeader() } else { tickFollower(campaignDelay) }
     }
 
-    private mutating func tickFollower() {
+    private mutating func tickFollower(_ campaignDelay: Int) {
         electionElapsedTicks += 1
-        if electionElapsedTicks < electionTimeoutTicks || !isPromotable { return }
+        if electionElapsedTicks < electionTimeoutTicks + campaignDelay || !isPromotable { return }
         electionElapsedTicks = 0
         campaignIfAllowed(options.hasPreVote ? .preElection : .election)
     }

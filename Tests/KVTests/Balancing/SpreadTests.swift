@@ -44,10 +44,12 @@ struct SpreadTests {
         return report
     }
 
-    private func view(_ reports: LoopReport..., registry: NodeRegistry = .init()) -> BalancerView {
+    private func view(
+        _ reports: LoopReport..., registry: NodeRegistry = .init(), unfit: Set<NodeID> = []
+    ) -> BalancerView {
         var cluster = ClusterLoad()
         for report in reports { cluster.record(report, at: .zero) }
-        return BalancerView(cluster, nodeRegistry: registry, busyLoad: 100)
+        return BalancerView(cluster, nodeRegistry: registry, unfit: unfit, busyLoad: 100)
     }
 
     @Test("busy ranges are spread by load per loop, and idle ones by count")
@@ -66,11 +68,12 @@ struct SpreadTests {
         #expect(spread([[0, 0], [0]]).moves == 0)
     }
 
-    @Test("a leader goes only to a voter that is in service")
+    @Test("a leader goes only to a voter that is in service and fit")
     func targets() {
         let (busy, second) = (report(node: 1, leads: [1: 900, 2: 900]), report(node: 2))
         #expect(view(busy, second, report(node: 3)).leaderTransfer?.target.node == NodeID(2))
         #expect(view(busy, report(node: 3)).leaderTransfer == nil)
+        #expect(view(busy, second, unfit: [NodeID(2)]).leaderTransfer == nil)
         var (registry, drained) = (NodeRegistry(), NodeRegistry.Node())
         (drained.isOver, drained.isDrained) = (false, true)
         registry.restore(NodeID(2), drained)

@@ -3,7 +3,7 @@
 import { seesCluster } from "./access.js";
 import { get } from "./api.js";
 import { el } from "./dom.js";
-import { compareNames, plural } from "./format.js";
+import { compareNames, plural, words } from "./format.js";
 import { badge, notice } from "./widgets.js";
 
 /** The number of `series-` classes in theme.css. */
@@ -73,7 +73,9 @@ export function nodeState(node) {
   if (node.isDiskFull) return badge("bad", "disk full");
   if (node.isCatchingUp) return badge("warn", "catching up");
   if (node.state === "leaving") return badge("warn", "leaving");
-  return node.isDrained ? badge("warn", "drained") : badge("good", "up");
+  if (node.isDrained) return badge("warn", "drained");
+  if (!node.isUnfit) return badge("good", "up");
+  return badge("warn", `${node.isRecovering ? "recovering" : "unfit"}: ${words(node.unfitReason)}`);
 }
 
 /** @param {NodeList} list */

@@ -84,6 +84,7 @@ interface ClusterNode {
   isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
   isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean;
   isJoining: boolean; role: "full" | "front" | "store"; zone: string;
+  isUnfit: boolean; unfitReason: string; isRecovering: boolean;
 }
 interface NodeList {
   zones: { name: string; nodes: number[]; mayFail: boolean }[];

@@ -1,7 +1,7 @@
 import Base
 
 /// The input of one round of decisions: the reports of all loops on nodes that store data and are
-/// in service.
+/// in service and fit.
 package struct BalancerView {
     /// A move that the loop `source` should make.
     package struct Proposal: Equatable {
@@ -15,9 +15,11 @@ package struct BalancerView {
     private let busyLoad: Int
 
     /// A standalone node may be missing from the registry, so an unknown node is in service.
-    package init(_ cluster: ClusterLoad, nodeRegistry: NodeRegistry, busyLoad: Int) {
+    package init(
+        _ cluster: ClusterLoad, nodeRegistry: NodeRegistry, unfit: Set<NodeID> = [], busyLoad: Int
+    ) {
         loops = cluster.loops.filter { nodeRegistry[$0.loop.node]?.isInService ?? true }
-            .filter { !nodeRegistry.isFront($0.loop.node) }
+            .filter { !nodeRegistry.isFront($0.loop.node) && !unfit.contains($0.loop.node) }
         ranges = cluster.ranges
         self.busyLoad = busyLoad
     }

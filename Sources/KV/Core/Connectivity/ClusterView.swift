@@ -6,7 +6,8 @@ import Base
 /// ```
 ///   service u8 | flags u8 | outside, excluded, unreachable, detoured, lagging, stopping, absent
 ///   after the stop, senders and receivers of the broken links: count u16, node u64 each
-///   flags: 1 is catching up, 2 is needed, 4 the disk hangs, 8 is reuniting
+///   flags: 1 is catching up, 2 is needed, 4 the disk hangs, 8 is reuniting, 16 unfit nodes follow
+///   unfit nodes: count u16, node u64 each, then the code u8 of each
 /// ```
 /// It never leaves the node and has no version. All lists are sorted, and may include this node.
 package struct ClusterView: Equatable, Sendable {
@@ -41,6 +42,8 @@ package struct ClusterView: Equatable, Sendable {
     package var absentAfterStop: [NodeID] = []
     /// The lasting broken links between running nodes.
     package var brokenLinks: [BrokenLink] = []
+    /// The running nodes that should lead no range.
+    package var unfit: [NodeID: Unfitness] = [:]
 
     package init() {}
 
@@ -69,9 +72,15 @@ package struct ClusterView: Equatable, Sendable {
         outside.contains(node) || lagging.contains(node) || stopping.contains(node)
     }
 
+    /// Whether a node's disk has stalled recently, while all other nodes are in order. Its new
+    /// clients are then better off elsewhere.
+    package func isAloneWithStalls(_ node: NodeID) -> Bool {
+        unfit[node]?.reason == .hungDisk && unfit.count == 1 && outside.isEmpty && lagging.isEmpty
+    }
+
     package func encode(into writer: inout ByteWriter) {
         writer.append(service.rawValue)
-        let trouble: UInt8 = (isDiskHung ? 4 : 0) | (isReuniting ? 8 : 0)
+        let trouble: UInt8 = (isDiskHung ? 4 : 0) | (isReuniting ? 8 : 0) | (unfit.isEmpty ? 0 : 16)
         writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0) | trouble)
         for nodes in [outside, excluded, unreachable, detoured, lagging, stopping, absentAfterStop]
         {
@@ -79,6 +88,10 @@ package struct ClusterView: Equatable, Sendable {
         }
         writer.append(nodeList: brokenLinks.map(\.from))
         writer.append(nodeList: brokenLinks.map(\.to))
+        guard !unfit.isEmpty else { return }
+        let entries = unfit.sorted { $0.key < $1.key }
+        writer.append(nodeList: entries.map(\.key))
+        for entry in entries { writer.append(entry.value.code) }
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -100,5 +113,9 @@ package struct ClusterView: Equatable, Sendable {
         absentAfterStop = try reader.readNodeList(bytes)
         let senders = try reader.readNodeList(bytes)
         brokenLinks = zip(senders, try reader.readNodeList(bytes)).map(BrokenLink.init)
+        guard flags & 16 != 0 else { return }
+        for node in try reader.readNodeList(bytes) {
+            unfit[node] = Unfitness(code: try reader.readUInt8(bytes))
+        }
     }
 }

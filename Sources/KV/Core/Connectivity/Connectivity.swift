@@ -40,8 +40,8 @@ final class Connectivity {
     private var stoppingChangedAt = Duration.zero
     private var reported = (number: UInt64(0), at: Duration.zero)
 
-    /// Returns the view if it has changed. Call it once per heartbeat, after refreshing `links`.
-    func review(_ quorums: Quorums, closeAfter: Duration, at time: Duration) -> ClusterView? {
+    /// Returns the next view, without `unfit`. Call it once per heartbeat, after refreshing `links`.
+    func review(_ quorums: Quorums, closeAfter: Duration, at time: Duration) -> ClusterView {
         self.time = time
         let serving = quorums.hasSystem ? links.majority : []
         reunion.review(hasQuorum: quorums.hasSystem, isWhole: links.isWhole, at: time)
@@ -63,9 +63,13 @@ final class Connectivity {
         current.isReuniting = reunion.isOngoing
         current.isNeeded = stopDelay.review(
             quorums.need, isStopping: links.own.isStopping, at: time)
-        guard current != view else { return nil }
-        view = current
         return current
+    }
+
+    /// Sets `view`, and returns whether it has changed.
+    func adopt(_ current: ClusterView) -> Bool {
+        defer { view = current }
+        return current != view
     }
 
     private func recordTimes(_ quorums: Quorums) {

@@ -15,14 +15,14 @@ extension ConsensusMachine {
         if connectivity.links.refresh(own: report, peers: peers.nodes, systemVoters: voters) {
             wakeStrandedLeaders()
         }
-        let changed = connectivity.review(quorums, closeAfter: options.closeAfter, at: time)
-        // A broken link explains a stalled owner resync, and the majority must stay able to lead.
-        if connectivity.isDisturbed { peerUnreachableSince = nil }
+        var view = connectivity.review(quorums, closeAfter: options.closeAfter, at: time)
+        view.unfit = reviewFitness(at: time)
+        let hasChanged = connectivity.adopt(view)
         padHeartbeats()
-        guard let changed else { return }
+        guard hasChanged else { return }
         for worker in 0..<options.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
-            sendBuffer.send(.clusterView, to: loop) { changed.encode(into: &$0) }
+            sendBuffer.send(.clusterView, to: loop) { view.encode(into: &$0) }
         }
     }
 

@@ -20,9 +20,10 @@ extension ConsensusMachine {
             return
         }
         guard let reconfiguration = group.reconfiguration else { return }
+        let unfit = group.node.table.members.filter { tolerableUnfitness(of: $0, in: group) != nil }
         let step = MembersStep.next(
             of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id,
-            slow: group.node.table.members.filter { isOnlySlow($0, group) }.map(\.id)
+            unfit: unfit.map(\.id)
         ) { replica in
             group.node.table.members.contains { $0.id == replica && isReached($0, group) }
         }
@@ -47,103 +48,13 @@ extension ConsensusMachine {
         markDirty(group)
     }
 
-    /// Whether a replica is reachable and keeping up with the log. The leader's progress state
+    /// Whether a replica is reachable, fit and keeping up with the log. The leader's progress state
     /// alone is not enough, because it does not change when the replica's node dies.
     func isReached(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
         guard replica.state == .replicate, !replica.isPaused,
             let node = group.members.node(of: replica.id)
         else { return false }
         return peers.mayLead(node, electionTicks: options.electionTicks)
-    }
-
-    /// Whether a replica receives the log on a node that has a slow disk, and no other trouble.
-    private func isOnlySlow(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
-        guard replica.state == .replicate, let node = group.members.node(of: replica.id),
-            let view = connectivity.view
-        else { return false }
-        return health.hasLateDisk(node) && peers.silence(of: node) < options.electionTicks
-            && !(view.stopping + view.excluded + view.lagging).contains(node)
-    }
-
-    // MARK: Shedding leadership
-
-    /// A slow disk still completes writes regularly. A disk that completes none for this many ticks
-    /// is considered hung.
-    private var diskStallTicksMax: Int { 2 * options.electionTicks }
-
-    var isDiskHung: Bool { diskStallTicks >= diskStallTicksMax }
-
-    /// Records that a new leader on this node timed out waiting for a live node to respond. This
-    /// node then sheds leadership for `absenceMax`, because other nodes may be able to reach that
-    /// node. If none can, each of them gets a turn before this one leads again.
-    func recordPeerUnreachable() {
-        if !hasUnreachablePeer(for: 0) { peerUnreachableSince = peers.ticks }
-    }
-
-    /// Whether a peer was found unreachable at least `ticks` ticks ago, but less than `absenceMax`
-    /// ago.
-    private func hasUnreachablePeer(for ticks: Int) -> Bool {
-        guard let peerUnreachableSince else { return false }
-        let end = Int(RangeLimits.absenceMax.nanoseconds / options.tick.nanoseconds)
-        return (ticks..<end).contains(peers.ticks - peerUnreachableSince)
-    }
-
-    /// Whether other nodes should lead instead: this node is shutting down, is excluded, cannot
-    /// reach a peer, or has a hung or slow disk.
-    var shouldShedLeadership: Bool {
-        isShuttingDown || connectivity.isExcluded || isDiskHung || health.status.isDiskSlow
-            || hasUnreachablePeer(for: 0)
-    }
-
-    /// Whether to transfer leadership now. A hung disk or an unreachable peer waits two heartbeats,
-    /// so that nodes that became ineligible at the same time learn of each other and do not
-    /// transfer to one another.
-    var mustTransferLeadership: Bool {
-        let pause = 2 * options.heartbeatTicks
-        return isShuttingDown || diskStallTicks >= diskStallTicksMax + pause
-            || hasUnreachablePeer(for: pause) || connectivity.isExcluded || health.status.isDiskSlow
-    }
-
-    /// Starts a graceful shutdown by transferring all leadership to other nodes. Otherwise the
-    /// ranges would stall for more than an election timeout until the others noticed that this node
-    /// is gone.
-    package func beginShutdown() {
-        isShuttingDown = true
-        // Announce the shutdown first, so that no node transfers leadership back.
-        reviewConnectivity()
-        sendHeartbeat()
-        handOver()
-    }
-
-    /// Transfers leadership of every range that this node still leads. Repeated on each tick,
-    /// because a transfer may fail.
-    func handOver() {
-        for group in groups.values where group.node.role == .leader {
-            let reached = group.node.table.members.filter {
-                $0.id != group.node.id && !$0.isLearner && isReached($0, group)
-                    && maySucceed($0, in: group)
-            }
-            guard !reached.isEmpty else { continue }
-            // Prefer a follower that is up to date: no proposals are accepted until the target has
-            // the whole log.
-            let committed = group.node.committedIndex
-            let current = reached.filter { $0.match >= committed }
-            let transferees = current.isEmpty ? reached : current
-            // Spread the ranges over the nodes, and try the next node after each election timeout.
-            let turn = group.range.number &+ UInt64(peers.ticks / options.electionTicks)
-            group.reconfiguration = nil
-            group.node.transferLeader(to: transferees[Int(turn % UInt64(transferees.count))].id)
-            markDirty(group)
-        }
-    }
-
-    /// Whether a transfer to a replica would finish soon, and would not have to be repeated.
-    private func maySucceed(_ replica: ReplicaProgress, in group: RangeGroup) -> Bool {
-        guard let view = connectivity.view, let node = group.members.node(of: replica.id) else {
-            return true
-        }
-        return !view.excluded.contains(node)
-            && (!view.lagging.contains(node) || replica.match >= group.node.committedIndex)
     }
 
     // MARK: Removed replicas

@@ -99,8 +99,7 @@ package final class ConsensusMachine {
     package let health: MachineHealth
     /// See `beginShutdown`.
     var isShuttingDown = false
-    /// The tick at which a live peer was found unresponsive: see `recordPeerUnreachable`.
-    var peerUnreachableSince: Int?
+    var fitness = Fitness()
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
     /// For each range, the highest replica ID that has been removed from this node.
@@ -209,7 +208,7 @@ package final class ConsensusMachine {
             health.follow(nodeRegistry)
             followMembers(of: nodeRegistry)
         } else if kind == .nodeSilent {
-            recordPeerUnreachable()
+            fitness.recordPeerUnreachable()
         } else if kind != .nodeMoved, kind != .gossipAddress {
             throw ByteShortage()
         }
@@ -258,12 +257,14 @@ package final class ConsensusMachine {
             if group.node.isQuiescent { continue }
             seekLeader(of: group)
             changeMembers(of: group)
-            if isElectionTick || group.node.leader != .none { group.node.tick() }
+            if isElectionTick || group.node.leader != .none {
+                group.node.tick(campaignDelay: campaignDelay(in: group))
+            }
             // Followers may have caught up even though nothing new was written.
             trim(group)
             markDirty(group)
         }
-        if mustTransferLeadership { handOver() }
+        if fitness.isHandingOver { handOver() }
     }
 
     /// Called when a batch has reached its required durability.

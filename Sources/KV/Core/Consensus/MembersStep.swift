@@ -21,11 +21,11 @@ package enum MembersStep: Equatable {
     case preferLeader(ReplicaID)
 
     /// `lost` are the replicas that their nodes no longer have. `hasLog` says whether a replica is
-    /// currently receiving the log; it is false for a node that is down. The `slow` replicas
-    /// receive it too, and may vote, but should not lead.
+    /// currently receiving the log; it is false for a node that is down. The `unfit` replicas
+    /// receive it too, and may vote, but lead only if no other can.
     package static func next(
         of members: GroupMembers, towards reconfiguration: ReconfigureRequest, lost: Set<ReplicaID>,
-        leader: ReplicaID, slow: [ReplicaID] = [], hasLog: (ReplicaID) -> Bool
+        leader: ReplicaID, unfit: [ReplicaID] = [], hasLog: (ReplicaID) -> Bool
     ) -> MembersStep {
         let configuration = members.configuration
         if reconfiguration.voters.isEmpty { return .done }
@@ -40,7 +40,7 @@ package enum MembersStep: Equatable {
 
         let voters = reconfiguration.voters.compactMap(alive)
         let learners = reconfiguration.learners.compactMap(alive).filter { !voters.contains($0) }
-        func mayVote(_ replica: ReplicaID) -> Bool { hasLog(replica) || slow.contains(replica) }
+        func mayVote(_ replica: ReplicaID) -> Bool { hasLog(replica) || unfit.contains(replica) }
         let promoted = voters.filter { !configuration.voters.incoming.contains($0) }
         guard promoted.allSatisfy(mayVote) else { return .wait }
         var changes = promoted.map { ReplicaChange(.addVoter, $0) }
@@ -55,9 +55,8 @@ package enum MembersStep: Equatable {
             return changes.isEmpty ? .wait : .change(ConfigurationChange(changes))
         }
         if leaving.contains(leader) || demoted.contains(leader) {
-            let transferee = voters.first {
-                configuration.voters.incoming.contains($0) && hasLog($0)
-            }
+            let present = voters.filter(configuration.voters.incoming.contains)
+            let transferee = present.first(where: hasLog) ?? present.first(where: unfit.contains)
             if let transferee { return .handOver(transferee) }
         } else {
             changes += leaving.map { ReplicaChange(.remove, $0) }

@@ -17,9 +17,13 @@ struct NodeTable {
     let connectivity = Connectivity()
     /// The replica status that each peer last reported.
     private var standings: [NodeID: Standing] = [:]
-    /// Peers whose last heartbeat said that they should not lead: see
-    /// `ConsensusMachine.shouldShedLeadership`.
-    private var ineligibleLeaders: Set<NodeID> = []
+    /// Peers whose last heartbeat said that they are unfit.
+    private var unfit: [NodeID: Unfitness] = [:]
+    private var crashes: [NodeID: CrashSeries] = [:]
+    /// Peers whose last heartbeat said that this node crashes repeatedly.
+    private var crashWitnesses: Set<NodeID> = []
+    /// In the fitness byte of a heartbeat: the receiver is in a crash loop.
+    private static let crashLoopBit: UInt8 = 0x80
 
     /// Changes when replicas on a node have been removed or have lost leadership without sending a
     /// message themselves.
@@ -51,7 +55,9 @@ struct NodeTable {
             heardAt[node] = nil
             heardDirectlyAt[node] = nil
             standings[node] = nil
-            ineligibleLeaders.remove(node)
+            unfit[node] = nil
+            crashes[node] = nil
+            crashWitnesses.remove(node)
         }
         nodes.removeAll { heardAt[$0] == nil }
     }
@@ -71,18 +77,51 @@ struct NodeTable {
         return standings.updateValue(standing, forKey: node) != nil
     }
 
-    mutating func note(_ node: NodeID, shouldShedLeadership: Bool) {
-        if shouldShedLeadership, heardAt[node] != nil {
-            ineligibleLeaders.insert(node)
+    // MARK: Fitness
+
+    /// The fitness byte of a heartbeat to `node`, from a node whose own state is `own`.
+    func fitnessByte(_ own: Unfitness?, for node: NodeID, at time: Duration) -> UInt8 {
+        guard connectivity.links.nodeRegistry.activeVersion ?? .legacy >= .definitions else {
+            return own == nil ? 0 : Unfitness(.unknown).code
+        }
+        let isLooping = crashes[node]?.isLooping(at: time) == true
+        return (own?.code ?? 0) | (isLooping ? Self.crashLoopBit : 0)
+    }
+
+    /// Records the fitness byte of a peer's heartbeat. Call it before noting the peer's standing.
+    mutating func note(
+        fitnessByte: UInt8, of node: NodeID, in epoch: LivenessEpoch, at time: Duration
+    ) {
+        guard heardAt[node] != nil else { return }
+        let mayHaveStopped = unfit[node]?.reason == .stopping || unfit[node]?.reason == .unknown
+        if let known = standings[node], known.epoch < epoch, !mayHaveStopped {
+            crashes[node, default: CrashSeries()].recordCrash(at: time)
+        }
+        unfit[node] = Unfitness(code: fitnessByte & ~Self.crashLoopBit)
+        if fitnessByte & Self.crashLoopBit != 0 {
+            crashWitnesses.insert(node)
         } else {
-            ineligibleLeaders.remove(node)
+            crashWitnesses.remove(node)
         }
     }
 
-    /// Whether a node is reachable and eligible to lead.
-    func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
-        !ineligibleLeaders.contains(node) && silence(of: node) < electionTicks
+    /// Nil if the peer is fit. A drain is taken from the registry too, because 0.6.0 does not
+    /// report it.
+    func unfitness(of node: NodeID) -> Unfitness? {
+        if let reported = unfit[node], reported.reason != .unknown { return reported }
+        let isDrained = connectivity.links.nodeRegistry[node]?.isDrained == true
+        return isDrained ? Unfitness(.drained) : unfit[node]
     }
+
+    /// Whether a peer says that this node crashes repeatedly.
+    func reportsCrashLoop(_ node: NodeID) -> Bool { crashWitnesses.contains(node) }
+
+    /// Whether a node is reachable and fit.
+    func mayLead(_ node: NodeID, electionTicks: Int) -> Bool {
+        unfitness(of: node) == nil && silence(of: node) < electionTicks
+    }
+
+    // MARK: Time
 
     mutating func tick() { ticks += 1 }
 
@@ -107,14 +146,15 @@ extension ConsensusMachine {
     func sendHeartbeat() {
         guard !peers.nodes.isEmpty else { return }
         let turn = peers.ticks / options.heartbeatTicks
-        let isForAll = shouldShedLeadership || turn % connectivity.heartbeatStride == 0
+        let isForAll = fitness.unfitness != nil || turn % connectivity.heartbeatStride == 0
+        let time = options.tick * peers.ticks
         let leader = groups[.system].flatMap { $0.node(of: $0.node.leader) }
         for node in peers.nodes where isForAll || node == leader {
             sendBuffer.send(.nodeAlive, to: WorkerAddress(node: node, worker: .consensus)) {
                 writer in
                 writer.append(bigEndian: options.epoch.rawValue)
                 writer.append(bigEndian: replicasRetired)
-                writer.append(shouldShedLeadership ? 1 : 0)
+                writer.append(peers.fitnessByte(fitness.unfitness, for: node, at: time))
                 writer.append(bigEndian: health.clocks.clusterTime.milliseconds)
                 connectivity.links.appendReports(for: node, turn: turn, to: &writer)
             }
@@ -129,7 +169,9 @@ extension ConsensusMachine {
     ) throws(ByteShortage) {
         let standing = NodeTable.Standing(
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
-        peers.note(node, shouldShedLeadership: try reader.readUInt8(body) == 1)
+        peers.note(
+            fitnessByte: try reader.readUInt8(body), of: node, in: standing.epoch,
+            at: options.tick * peers.ticks)
         health.clocks.record(
             clusterTime: WallTime(milliseconds: try reader.readUInt64(body)), of: node)
         while !reader.isAtEnd {

@@ -4,16 +4,14 @@ import Base
 /// the other nodes.
 ///
 /// Owned by `MachineHealth`. Invariant: `isSlow` changes only after its opposite has held for
-/// `slowAfter` or `recoveredAfter` without interruption.
+/// `changeAfter` without interruption.
 package struct DiskWatch {
     /// A disk is slow if its syncs take at least this long, and `factor` times as long as the
     /// others'. It recovers below half of either.
     private static let slowMin = Duration.milliseconds(100)
     private static let factor = 4
-    /// A short stall must not move ranges. Recovery takes longer, so that they do not move back and
-    /// forth.
-    private static let slowAfter = Duration.seconds(3)
-    private static let recoveredAfter = Duration.seconds(10)
+    /// A short stall must not move ranges. A `HoldOff` keeps them from moving back and forth.
+    private static let changeAfter = Duration.seconds(3)
     /// Without a write for this long, nothing is known about the disk.
     private static let sampleLifetime = Duration.seconds(60)
     /// The median of five samples ignores two outliers.
@@ -41,9 +39,7 @@ package struct DiskWatch {
         }
         let limit = others.map { max($0 * Self.factor, Self.slowMin) / (isSlow ? 2 : 1) }
         let looksSlow = limit.map { syncTime >= $0 } ?? false
-        let isDue =
-            isSlow
-            ? time >= confirmedAt + Self.recoveredAfter : sampledAt >= confirmedAt + Self.slowAfter
+        let isDue = (isSlow ? time : sampledAt) >= confirmedAt + Self.changeAfter
         if looksSlow == isSlow || isDue {
             isSlow = looksSlow
             confirmedAt = time

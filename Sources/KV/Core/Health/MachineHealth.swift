@@ -66,8 +66,6 @@ package final class MachineHealth {
         syncTimes[node] = report.syncTime
     }
 
-    func hasLateDisk(_ node: NodeID) -> Bool { syncTimes[node] ?? .zero >= Self.lateSyncTime }
-
     /// Call once per heartbeat. `stall` is the time since the busy disk last completed a write.
     func review(
         sample: Duration?, stall: Duration, isHung: Bool, running: [NodeID], at time: Duration

@@ -111,7 +111,7 @@ extension ConsensusMachine {
         if group.node.role == .leader {
             // The transfer to the stand-in has failed or not finished.
             if group.node.term == ledTerm { group.node.campaignAgain() }
-        } else if group.node.leader != .none, !shouldShedLeadership {
+        } else if group.node.leader != .none, fitness.unfitness == nil {
             group.node.transferLeader(to: group.node.id)
         }
         markDirty(group)

@@ -11,8 +11,7 @@ import Base
 /// - `nextDue` may be too early, but is never too late.
 /// - While any range of a store that this host leads differs from the plan, the store is planned
 ///   again within `RangeLimits.placementRepeat`: the next move may be this host's.
-/// - Leadership moves only away from a node that is drained or loses its vote. The balancer spreads
-///   the leaders.
+/// - It requests no leader. `Fitness` and the balancer move leaders.
 struct PlacementScheduler: ~Copyable {
     private var history = NodeHistory()
     /// When `plan` is next due.
@@ -35,10 +34,10 @@ struct PlacementScheduler: ~Copyable {
         placeSoon()
     }
 
-    /// Returns a request for each range led by `ownNode` whose members or leader should change, and
+    /// Returns a request for each range led here whose members should change, and
     /// schedules the next check. `map` provides the members of the other ranges.
     mutating func plan(
-        _ replicas: [RangeReplica], among map: RangeMap, on ownNode: NodeID,
+        _ replicas: [RangeReplica], among map: RangeMap,
         in nodeRegistry: NodeRegistry, at now: Instant
     ) -> [ReconfigureRequest] {
         placementDue = history.nextChange(after: now)
@@ -46,7 +45,6 @@ struct PlacementScheduler: ~Copyable {
         let away = history.away(at: now)
         // Pausing the balancer stops optional moves, but not repairs.
         let settled = nodeRegistry.isBalancerPaused ? [] : history.settled(at: now)
-        let isDrained = nodeRegistry[ownNode]?.isDrained == true
         let gathersVotes = nodeRegistry.activeVersion.map { $0 >= .isolation } ?? false
         let systemVoters = gathersVotes ? map.descriptor(.system)?.voters ?? [] : []
         var requests: [ReconfigureRequest] = []
@@ -58,11 +56,7 @@ struct PlacementScheduler: ~Copyable {
                 of: store, in: nodeRegistry, away: away, settled: settled,
                 systemVoters: systemVoters
             ).plan(current)
-            let own = zip(led, positions).compactMap { replica, position in
-                let voters = desired[position].voters
-                let leader = isDrained ? Placement.leader(among: voters, nodeRegistry) : nil
-                return Self.request(desired[position], leader: leader, for: replica)
-            }
+            let own = zip(led, positions).compactMap { Self.request(desired[$1], for: $0) }
             let isPlaced = zip(current, desired).allSatisfy {
                 $0.matches(voters: $1.voters, learners: $1.learners)
             }
@@ -98,7 +92,7 @@ struct PlacementScheduler: ~Copyable {
     }
 
     private static func request(
-        _ desired: Placement.Members, leader: NodeID?, for replica: RangeReplica
+        _ desired: Placement.Members, for replica: RangeReplica
     ) -> ReconfigureRequest? {
         let isPlaced = desired.matches(
             voters: replica.members.voters, learners: replica.members.learners)
@@ -106,10 +100,9 @@ struct PlacementScheduler: ~Copyable {
         let isOverruled =
             replica.lastRequest.map { !desired.matches(voters: $0.voters, learners: $0.learners) }
             ?? false
-        if isPlaced, leader == nil, !isOverruled { return nil }
+        if isPlaced, !isOverruled { return nil }
         return ReconfigureRequest(
-            range: desired.range, voters: desired.voters, learners: desired.learners, leader: leader
-        )
+            range: desired.range, voters: desired.voters, learners: desired.learners)
     }
 
     /// Returns the replicas to report now, and schedules the next reports. A replica is reported if

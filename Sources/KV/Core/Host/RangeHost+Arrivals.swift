@@ -32,7 +32,9 @@ extension RangeHost {
                     nodeRegistryKnownAt = update.askedAt
                 }
             } else if kind == .clusterView {
+                let unfit = clusterView.unfit
                 try liveness.receiveView(body)
+                if clusterView.unfit != unfit { wakeBalancer() }
             } else if kind == .nodeSilent {
                 try receiveSilence(body)
             } else if kind == .recovery {

@@ -9,7 +9,8 @@ extension RangeHost {
             !isMovingHome, !replicas.isEmpty
         else { return }
         let view = BalancerView(
-            balancer.cluster, nodeRegistry: nodeRegistry, busyLoad: options.busyLoad)
+            balancer.cluster, nodeRegistry: nodeRegistry, unfit: Set(clusterView.unfit.keys),
+            busyLoad: options.busyLoad)
         guard !view.isChanging, !splitIfWanted(view, options) else { return }
         if mayTransfer, let proposal = view.leaderTransfer, proposal.source == address {
             let ticket = balancer.begin(decision(.transferLeader, proposal))

@@ -6,16 +6,12 @@ import Base
 /// ```
 ///   registry or leadership changes -> Placement -> differs from the members: reconfigure
 ///                                               -> checked again until they match
-///   this node is drained -> leadership moves to a voter that is in service
 /// ```
 extension RangeHost {
     func placeReplicas() {
-        let requests = placement.plan(
-            replicas, among: map, on: address.node, in: nodeRegistry, at: now)
+        let requests = placement.plan(replicas, among: map, in: nodeRegistry, at: now)
         for request in requests {
-            _ = replicate(
-                request.range, on: request.voters, learners: request.learners,
-                leader: request.leader)
+            _ = replicate(request.range, on: request.voters, learners: request.learners)
         }
     }
 

@@ -181,11 +181,6 @@ extension Placement {
         return max(count - (1 - count % 2), 0)
     }
 
-    /// The voter that takes over from a drained leader, or nil if no voter is in service.
-    package static func leader(among voters: [NodeID], _ nodeRegistry: NodeRegistry) -> NodeID? {
-        voters.first { nodeRegistry[$0]?.isInService == true }
-    }
-
     /// Whether there are, or may have been, more nodes than replicas of a store's ranges. It stays
     /// true when the number of voters rises, because nodes need reports until their replicas exist.
     package static func isPartial(_ store: StoreKind, _ nodeRegistry: NodeRegistry) -> Bool {

@@ -16,7 +16,9 @@ extension ConsensusMachine {
         // The replicas that agree must be able to replace this one without its vote.
         let voters = group.members.voters
         let sound = report.agreeing.filter {
-            voters.contains($0) && peers.mayLead($0, electionTicks: options.electionTicks)
+            voters.contains($0)
+                && (peers.mayLead($0, electionTicks: options.electionTicks)
+                    || tolerableUnfitness(of: $0) != nil)
         }
         guard 2 * sound.count > voters.count else { return }
         if group.node.role == .leader {

@@ -144,6 +144,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             return
         }
         if gossip?.fired(token) == true { return }
+        machine.recordDiskSpace(isFull: store.isDiskFull)
         machine.tick(now: loop.now, wallTime: loop.wallTime)
         if let conflict = machine.health.copies.conflict, !machine.options.isFront {
             store.retire(after: conflict)

@@ -60,6 +60,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case memoryStoredParts, memoryWills, memoryMessages, memoryStoreChanges, memoryStoreCache
     // Zones.
     case zones, zonesNeeded
+    // Fitness.
+    case nodeUnfit
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -334,6 +336,9 @@ package enum MetricTable {
         MetricDescriptor(
             .diskSlow, "disk_slow", .gauge,
             "1 while the disk hangs, or is far slower than those of the other nodes."),
+        MetricDescriptor(
+            .nodeUnfit, "node_unfit", .common,
+            "1 while the node should lead no range, including the hold-off after a fault."),
     ]
 
     private static let eventRows = [

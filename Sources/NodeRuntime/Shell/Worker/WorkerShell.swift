@@ -558,6 +558,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         reviewCluster()
         let health = options.store?.metrics.health ?? MachineHealth.Status()
         machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
+        machine.review(worker.host.clusterView.unfit[options.node]).forEach(options.log)
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
         if let store = options.store { measureDisk(store) }
         let span = options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval

@@ -77,9 +77,7 @@ final class RigMonitor {
         var own = PeerDirectory.Node()
         guard let process = processes[node], !process.isFront else { return own }
         own.isDiskFull = process.load.isOwnDiskFull
-        if process.peers.hasFrontNodes {
-            own.storage = process.load.storage(rig.options.limits.current)
-        }
+        own.storage = process.load.storage(rig.options.limits.current)
         return own
     }
 }

@@ -39,9 +39,10 @@ package final class NodeLoad: Sendable {
         case othersFull
         case diskFree
         case diskTotal
-        /// The disk that limits the queues: this node's, unless `reliesOnPeers` is set.
-        case storageFree
-        case storageTotal
+        case canSpareOwnDisk
+        /// The fields of the other stores' `PeerDirectory.Storage`; 0 if none has reported.
+        case peerBudget
+        case peerFree
         case reliesOnPeers
         case queuedBytes
         /// The fields of `MemoryShares`.
@@ -110,18 +111,24 @@ package final class NodeLoad: Sendable {
 
     // MARK: Disk
 
-    /// Whether the node must stop storing messages for offline clients. True if its own disk is
-    /// full, or if so many other nodes' disks are full that ranges could lose their quorums.
-    package var isDiskFull: Bool { isOwnDiskFull || cells.load(Cell.othersFull.rawValue) != 0 }
+    /// Whether the node must stop storing messages for offline clients, because ranges could lose
+    /// their quorums to full disks. If only its own disk is full, the other nodes store them.
+    package var isDiskFull: Bool {
+        cells.load(Cell.othersFull.rawValue) != 0
+            || isOwnDiskFull && cells.load(Cell.canSpareOwnDisk.rawValue) == 0
+    }
+
+    /// Whether new clients should avoid this node because of a full disk.
+    var isShortOfDisk: Bool { isOwnDiskFull || isDiskFull }
 
     /// Whether this node's own disk is full. Only this value is reported to other nodes, so that
     /// their own state is not echoed back to them.
     package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
 
-    /// Records whether enough other nodes' disks are full to affect this node. See
-    /// `PeerDirectory.haveFullDisks`.
-    package func recordPeerDisks(areFull: Bool) {
+    /// Records `PeerDirectory.haveFullDisks` and `canSpareOwnDisk`.
+    package func recordPeerDisks(areFull: Bool, canSpareOwn: Bool = false) {
         cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
+        cells.publish(Cell.canSpareOwnDisk.rawValue, canSpareOwn ? 1 : 0)
     }
 
     /// Records a measurement of free space and returns whether the disk was full before. A full
@@ -156,30 +163,44 @@ package final class NodeLoad: Sendable {
     package func recordDiskSpace(_ space: Directory.Space) {
         cells.publish(Cell.diskFree.rawValue, space.available)
         cells.publish(Cell.diskTotal.rawValue, space.total)
-        guard cells.load(Cell.reliesOnPeers.rawValue) == 0 else { return }
-        cells.publish(Cell.storageFree.rawValue, space.available)
-        cells.publish(Cell.storageTotal.rawValue, space.total)
     }
 
-    /// Nil until the disk has been measured.
+    /// The space of this node's own disk, for the other nodes. Nil until it has been measured.
     package func storage(_ limits: NodeLimits) -> PeerDirectory.Storage? {
-        guard cells.acquire(Cell.storageTotal.rawValue) > 0 else { return nil }
-        let free = Int(clamping: diskFree) - limits.diskReserve
-        return PeerDirectory.Storage(budget: queueSpace(limits).budget, free: free)
+        let total = Int(clamping: cells.acquire(Cell.diskTotal.rawValue))
+        guard total > 0 else { return nil }
+        return PeerDirectory.Storage(
+            budget: limits.queuedBytesMax ?? total / Self.queueDiskDivisor,
+            free: Int(clamping: diskFree) - limits.diskReserve)
     }
 
-    /// Makes `recordPeerStorage` limit the queues. Call it before the loops start.
+    /// Makes the queues ignore this node's disk, which holds none. Call it before the loops start.
     package func relyOnPeerStorage() { cells.publish(Cell.reliesOnPeers.rawValue, 1) }
 
-    package var awaitsPeerStorage: Bool {
-        cells.load(Cell.reliesOnPeers.rawValue) != 0 && cells.load(Cell.storageTotal.rawValue) == 0
+    fileprivate var reliesOnPeers: Bool { cells.load(Cell.reliesOnPeers.rawValue) != 0 }
+
+    package var awaitsPeerStorage: Bool { reliesOnPeers && peerStorage == nil }
+
+    fileprivate func recordPeerStorage(_ storage: PeerDirectory.Storage?) {
+        // A front node has nothing but the last report.
+        guard storage != nil || !reliesOnPeers else { return }
+        if let storage { cells.publish(Cell.peerFree.rawValue, UInt64(storage.free)) }
+        cells.publish(Cell.peerBudget.rawValue, UInt64(storage?.budget ?? 0))
     }
 
-    func recordPeerStorage(_ storage: PeerDirectory.Storage) {
-        guard cells.load(Cell.reliesOnPeers.rawValue) != 0 else { return }
-        cells.publish(Cell.storageFree.rawValue, UInt64(storage.free))
-        // The automatic budget is half of the disk.
-        cells.publish(Cell.storageTotal.rawValue, 2 * UInt64(storage.budget))
+    private var peerStorage: PeerDirectory.Storage? {
+        let budget = Int(cells.acquire(Cell.peerBudget.rawValue))
+        return budget > 0 ? PeerDirectory.Storage(budget: budget, free: signed(.peerFree)) : nil
+    }
+
+    /// The space that limits the queues. If this node has less than every other, theirs counts, so
+    /// that a shortage on one node drops no message. Nil without a disk.
+    private func queueStorage(_ limits: NodeLimits) -> PeerDirectory.Storage? {
+        guard !reliesOnPeers else { return peerStorage }
+        let own = storage(limits)
+        guard let own, let peers = peerStorage else { return own }
+        return PeerDirectory.Storage(
+            budget: max(own.budget, peers.budget), free: max(own.free, peers.free))
     }
 
     /// The data disk at the last measurement, in bytes; 0 without one.
@@ -196,6 +217,8 @@ package final class NodeLoad: Sendable {
 
     var queuedBytes: Int { signed(.queuedBytes) }
 
+    /// By default queues get this fraction of the disk.
+    private static var queueDiskDivisor: Int { 2 }
     /// By default streams get this fraction of the disk, which leaves most to queues and the log.
     private static var streamDiskDivisor: Int { 10 }
     /// Without a disk they get this fraction of the memory, which they share with connections.
@@ -205,7 +228,8 @@ package final class NodeLoad: Sendable {
 
     /// The bytes that the definitions of all streams may reserve.
     func streamBudget(_ limits: NodeLimits) -> Int {
-        let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
+        let peerDisk = UInt64(Self.queueDiskDivisor) * cells.load(Cell.peerBudget.rawValue)
+        let disk = Int(clamping: reliesOnPeers ? peerDisk : diskTotal)
         if limits.streamBytesMax > 0 { return limits.streamBytesMax }
         return disk > 0 || limits.memory == 0
             ? max(disk / Self.streamDiskDivisor, Self.streamBytesMin)
@@ -213,12 +237,10 @@ package final class NodeLoad: Sendable {
     }
 
     package func queueSpace(_ limits: NodeLimits) -> QueueSpace {
-        let disk = Int(clamping: cells.load(Cell.storageTotal.rawValue))
-        let automatic = disk > 0 ? disk / 2 : limits.memory > 0 ? limits.memory / 4 : .max
+        let disk = queueStorage(limits)
+        let automatic = disk?.budget ?? (limits.memory > 0 ? limits.memory / 4 : .max)
         let budget = limits.queuedBytesMax ?? automatic
-        let diskLeft =
-            disk > 0
-            ? Int(clamping: cells.load(Cell.storageFree.rawValue)) - limits.diskReserve : .max
+        let diskLeft = disk?.free ?? .max
         return QueueSpace(
             budget: budget, left: min(budget - queuedBytes, diskLeft), diskLeft: diskLeft)
     }
@@ -308,7 +330,8 @@ package final class NodeLoad: Sendable {
 extension PeerDirectory {
     /// Passes on the state of the other nodes' disks.
     package func reportDisks(to load: NodeLoad) {
-        load.recordPeerDisks(areFull: haveFullDisks)
-        if let storage { load.recordPeerStorage(storage) }
+        load.recordPeerDisks(areFull: haveFullDisks, canSpareOwn: canSpareOwnDisk)
+        // A node that stores data compares with its own disk instead.
+        load.recordPeerStorage(storage(sparesFullest: load.reliesOnPeers))
     }
 }

@@ -141,7 +141,7 @@ final class Rebalancer {
             worker.isReady && !worker.draining.closesAll && !worker.draining.isStarting
             && worker.leaderless.isEmpty && worker.obstacles.isEmpty
         report.isOverloaded =
-            worker.nodeLoad.pressure != .none || worker.nodeLoad.isDiskFull
+            worker.nodeLoad.pressure != .none || worker.nodeLoad.isShortOfDisk
             || worker.overload.isLate(at: worker.now)
         return report
     }

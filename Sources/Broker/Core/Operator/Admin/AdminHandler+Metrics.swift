@@ -17,7 +17,7 @@ extension AdminHandler {
         health.isShortOfMemory = worker.nodeLoad.shares(worker.limits).commonPressure != .none
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
         health.obstacles = worker.obstacles
-        health.isDiskFull = worker.nodeLoad.isDiskFull
+        health.isDiskFull = worker.nodeLoad.isShortOfDisk
         health.isShedding = worker.rebalancer.isShedding
         health.view = worker.host.clusterView
         return health
@@ -95,6 +95,7 @@ extension AdminHandler {
         snapshot[.diskFree] = worker.nodeLoad.diskFree
         snapshot[.diskTotal] = worker.nodeLoad.diskTotal
         snapshot[.diskFull] = worker.nodeLoad.isOwnDiskFull ? 1 : 0
+        snapshot[.nodeUnfit] = worker.host.clusterView.unfit[worker.address.node] == nil ? 0 : 1
         snapshot[.memoryUsed] = UInt64(worker.nodeLoad.memory)
         snapshot[.memoryLimit] = UInt64(clamping: worker.limits.memory)
         let shares = worker.nodeLoad.shares(worker.limits)

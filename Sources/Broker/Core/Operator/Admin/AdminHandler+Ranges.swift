@@ -23,7 +23,7 @@ extension AdminHandler {
     private var dependableNodes: Set<NodeID> {
         let (reachable, view) = (reachableNodes, worker.host.clusterView)
         let hasFullDisk =
-            worker.nodeLoad.isDiskFull
+            worker.nodeLoad.isShortOfDisk
             || reachable.contains { worker.options.peerDirectory[$0]?.isDiskFull == true }
         return hasFullDisk ? [] : reachable.filter { !view.isImpaired($0) }
     }
