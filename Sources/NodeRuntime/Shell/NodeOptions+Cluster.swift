@@ -162,7 +162,7 @@ extension NodeOptions {
                     .foreign, directory.path,
                     "was prepared for other numbers of ranges than \(other), because "
                         + "cluster.ranges or loops changed during the bootstrap; start all initial "
-                        + "members with empty directories")
+                        + "members with new directories, and keep the old ones")
             case .outdated: try directory.renewEpoch()
             case .refused:
                 throw StoreError(
@@ -222,9 +222,9 @@ extension NodeOptions {
         guard directory.identity.cluster == .none, !hasState else {
             throw StoreError(
                 .foreign, directory.path,
-                "holds data of another cluster and cannot bootstrap this one: start with an empty "
-                    + "directory, or without cluster.nodes. Empty nodes can then join this one "
-                    + "with cluster.join")
+                "holds data of another cluster and cannot bootstrap this one. Keep it, and start "
+                    + "with a new directory, or without cluster.nodes. Empty nodes can then join "
+                    + "this one with cluster.join")
         }
         return .willing
     }
@@ -240,8 +240,8 @@ extension NodeOptions {
         guard !directory.hasState else {
             throw StoreError(
                 .foreign, directory.path,
-                "already holds data, and only an empty node can join a cluster: start with an "
-                    + "empty directory, or without cluster.join")
+                "already holds data, and only an empty node can join a cluster. Keep it, and start "
+                    + "with a new directory, or without cluster.join")
         }
         // Take a new ID. The directory may have the ID of an initial member that lost its data,
         // which must not vote again.
@@ -290,7 +290,8 @@ extension NodeOptions {
             throw StoreError(
                 .foreign, directory.path,
                 "holds data of cluster \(plan.cluster), and \(response.address) belongs to "
-                    + "\(response.cluster): start with an empty directory, or correct cluster.join")
+                    + "\(response.cluster): correct cluster.join, or keep this directory and start "
+                    + "with a new one")
         }
         plan.peers[response.node] = ListenerAddress(response.address)
     }
