@@ -38,12 +38,13 @@ package struct ConnectorStatus: Sendable {
         }
         var rest = Array(zip(queues, channel.wait(for: requests)))[...]
         return zip(stored, queues[names.count...]).map { entry, deadLetters in
+            let problem = problem(reading: entry.record)
             defer { rest = rest.dropFirst(entry.record.partitions) }
             let partitions = rest.prefix(entry.record.partitions).map { queue, response in
                 let owner = nodes.first { $0.node == queue.summary?.owner?.node }
                 return Partition(
                     owner: owner.map { $0.name.isEmpty ? "\($0.node.rawValue)" : $0.name },
-                    queue: queue, report: report(response, queue, entry.record))
+                    queue: queue, report: report(response, queue, entry, problem))
             }
             return ConnectorStatus(
                 record: entry.record, revision: entry.revision, partitions: partitions,
@@ -51,11 +52,32 @@ package struct ConnectorStatus: Sendable {
         }
     }
 
+    static func unreadable(_ error: QueueError) -> String {
+        "this release cannot read the stored definition (\(error)); store it again, or upgrade "
+            + "this node"
+    }
+
+    private static func problem(reading record: StoredConnector) -> String? {
+        do {
+            _ = try ConnectorDefinition(record)
+            return nil
+        } catch {
+            return unreadable(error)
+        }
+    }
+
     private static func report(
-        _ response: AdminResponse?, _ queue: QueueState, _ record: StoredConnector
+        _ response: AdminResponse?, _ queue: QueueState,
+        _ stored: (record: StoredConnector, revision: UInt64), _ problem: String?
     ) -> PartitionReport {
+        let record = stored.record
         var report = response?.bytes.flatMap { try? PartitionReport($0) } ?? PartitionReport()
         if report.revision == 0, report.state == .running { report.state = .starting }
+        // The owner may have a release that reads the definition.
+        if let problem, report.revision < stored.revision {
+            report.state = .blocked
+            report.lastError = problem
+        }
         if record.isPaused { report.state = .paused }
         if queue.summary == nil || response != nil && response?.bytes == nil {
             report.state = .unknown

@@ -19,6 +19,8 @@ final class ConnectorSupervisor {
     /// The parsed record, and the revision of all sinks and sources that it was made from.
     private var parsed: (assignment: ConnectorAssignment, revision: UInt64)?
     private var replay: RetainedReplay?
+    /// The last revision that was logged as unreadable.
+    private var unreadable: UInt64?
 
     /// `wakeup` must be signalled when the records change or the node stops.
     init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: Wakeup)
@@ -61,9 +63,21 @@ final class ConnectorSupervisor {
         // A replica that is being rebuilt lacks records, and that must not delete a backlog.
         if find(in: configuration) == nil { configuration = try channel.currentConfiguration() }
         guard let stored = find(in: configuration), !stored.record.isDeleted else { return nil }
-        let assignment = try ConnectorAssignment(stored, in: configuration)
-        parsed = (assignment, configuration.revision(of: .connector))
-        return assignment
+        do {
+            let assignment = try ConnectorAssignment(stored, in: configuration)
+            parsed = (assignment, configuration.revision(of: .connector))
+            return assignment
+        } catch {
+            reportUnreadable(stored, error)
+            throw error
+        }
+    }
+
+    private func reportUnreadable(_ stored: Versioned<StoredConnector>, _ error: QueueError) {
+        guard unreadable != stored.revision else { return }
+        unreadable = stored.revision
+        let problem = ConnectorStatus.unreadable(error).escapedForLog
+        environment.node.log(.error, "SINK_UNREADABLE \(record.subject): \(problem)")
     }
 
     private func find(in configuration: StoredConfiguration) -> Versioned<StoredConnector>? {
