@@ -120,20 +120,18 @@ package final class NodeChannel: Sendable {
 
     /// Whether the cluster is known to work with an earlier version.
     package func lacks(_ version: ClusterVersion) -> Bool {
-        if case .versions(let versions) = ask(.versions) {
-            versions.active < version
-        } else {
-            false
-        }
+        (try? activeVersion()).map { $0 < version } ?? false
+    }
+
+    func activeVersion() throws(QueueError) -> ClusterVersion {
+        let response = ask(.versions)
+        guard case .versions(let versions) = response else { throw QueueError(response) }
+        return versions.active
     }
 
     package func require(_ version: ClusterVersion, for feature: String) throws(QueueError) {
-        if lacks(version) {
-            throw QueueError(
-                .notFinalized,
-                "\(feature) need cluster version \(version.rawValue); "
-                    + "upgrade every node, then run `apus ctl cluster finalize`")
-        }
+        guard try activeVersion() < version else { return }
+        throw QueueError(.notFinalized, version.refusal(of: feature))
     }
 
     /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.

@@ -44,13 +44,6 @@ package struct SinkAdministration {
     )
         throws(QueueError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        try channel.require(.isolation, for: "sinks and sources")
-        if case .http(let http)? = definition.sink?.destination, http.namesSyntax {
-            try channel.require(.definitions, for: "sinks with http.syntax")
-        }
-        if case .postgres(let postgres)? = definition.sink?.destination, postgres.listsAddresses {
-            try channel.require(.definitions, for: "sinks with a list in postgres.address")
-        }
         let new = definition.record(number: SecureRandom.uint64() >> 16)
         if let problem = new.problem { throw QueueError(.definitionInvalid, problem) }
         if let sink = definition.sink, sink.source != nil {

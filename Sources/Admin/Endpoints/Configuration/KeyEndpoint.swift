@@ -93,7 +93,6 @@ enum KeyEndpoint {
             warnings.append("the new key expires together with the key '\(request.caller.name)'")
         }
         let put = try StoredChange.checkedPut(key, if: .absent)
-        try await requireVersion(of: key, request.client)
         request.audit.describe("\(subject(key.name, tenant)) with role \(key.role.rawValue)")
         guard let applied = try await request.change([put]) else {
             throw Problem(
@@ -118,17 +117,6 @@ enum KeyEndpoint {
         let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
         guard TenantName(name) != nil else { throw .notFound(subject(name, tenant)) }
         return try await request.delete(.apiKey(name, in: tenant), subject(name, tenant))
-    }
-
-    /// A node of an earlier release would ignore the expiry.
-    private static func requireVersion(of key: StoredAPIKey, _ client: AdminClient)
-        async throws(Problem)
-    {
-        guard key.version > .legacy, try await client.activeVersion() < key.version else { return }
-        throw Problem(
-            .conflict, "upgradeIncomplete",
-            "keys that expire, and the roles metrics and publisher, need cluster version "
-                + "\(key.version); upgrade every node, then run `apus ctl cluster finalize`")
     }
 
     private static func parse(digest text: String) throws(Problem) -> [UInt8] {

@@ -71,13 +71,6 @@ enum RuleEndpoint {
             let table = try checkedTable(rules, caller)
             return (try StoredChange.checkedPut(rules, if: condition), table)
         }
-        // An earlier release cannot parse such rules, and would refuse all their clients.
-        if table.needsVersion5, try await request.client.activeVersion() < .definitions {
-            throw Problem(
-                .conflict, "notFinalized",
-                "rules with listener=, $share/ or $oshare/ need cluster version 5; "
-                    + "upgrade every node, then run `apus ctl cluster finalize`")
-        }
         let warnings = request.inspector.warnings(about: table)
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {

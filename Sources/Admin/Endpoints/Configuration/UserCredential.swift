@@ -26,20 +26,6 @@ struct UserCredential {
         }
     }
 
-    /// Refuses hashes that a node of the previous release, which may still run, cannot verify.
-    static func checkVersion(_ users: [StoredUser], _ request: AdminRequest) async throws(Problem) {
-        guard let needed = users.map(\.version).max(), needed > .rollingUpgrades else { return }
-        if case .versions(let versions) = try await request.client.queryOrThrow(.versions),
-            versions.active >= needed
-        {
-            return
-        }
-        throw Problem(
-            .conflict, "upgradeIncomplete",
-            "generated secrets, bcrypt and salted SHA hashes need cluster version \(needed); "
-                + "upgrade every node, then run `apus ctl cluster finalize`")
-    }
-
     private static func hash(
         _ password: String, _ algorithm: PasswordEntry.Algorithm, _ request: AdminRequest
     ) async throws(Problem) -> PasswordEntry {

@@ -149,7 +149,6 @@ enum UserEndpoint {
             password: body.password, hash: body.passwordHash, generates: body.generate == true,
             algorithm: algorithm, request)
         let user = StoredUser(tenant: tenant, name: name, password: credential.entry)
-        try await UserCredential.checkVersion([user], request)
         let applied = try await request.put(user, subject(name, tenant))
         var view = View(user, applied.revision)
         view.secret = credential.secret
@@ -174,7 +173,6 @@ enum UserEndpoint {
             items.removeAll { stored.user($0.user.name, in: $0.user.tenant) != nil }
         }
         let (users, secrets) = (items.map(\.user), items.compactMap(\.secret))
-        try await UserCredential.checkVersion(users, request)
         let names = users.prefix(5).map { "\($0.tenant)/\($0.name)" }.joined(separator: " ")
         request.audit.describe("\(users.count) users, beginning with \(names)")
         let before = request.configurationStore.snapshot

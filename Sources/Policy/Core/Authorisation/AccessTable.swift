@@ -41,9 +41,13 @@ package struct AccessTable: Equatable, Sendable {
         index.map { $0.highestCost / PatternTrie.rowCost } ?? Self.unindexedSizeMax
     }
 
-    /// Whether releases before `ClusterVersion.definitions` refuse the text of these rules.
-    package var needsVersion5: Bool {
-        namesListeners || rules.contains { $0.filters.contains(where: \.namesGroup) }
+    package var namesGroups: Bool { rules.contains { $0.filters.contains(where: \.namesGroup) } }
+
+    /// Whether a rule denies topics by their prefix. 0.6.0 accepts such a rule, and ignores it.
+    package var deniesBehindPrefix: Bool {
+        rules.contains { rule in
+            !rule.isAllowing && rule.filters.contains { $0.namesPrefix && !$0.namesWholeStream }
+        }
     }
 
     package var namesListeners: Bool { rules.contains { !$0.listeners.isEmpty } }

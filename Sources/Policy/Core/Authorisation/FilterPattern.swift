@@ -63,6 +63,10 @@ package struct FilterPattern: Equatable, Sendable {
 
     var namesPrefix: Bool { TopicPrefix(of: bytes) != nil }
     var namesGroup: Bool { TopicPrefix(of: bytes)?.isShared == true }
+    /// Whether it is about `$stream/NAME`, which stands for the right to read a stream.
+    var namesWholeStream: Bool {
+        TopicPrefix(of: bytes) == .stream && bytes.count { $0 == UInt8(ascii: "/") } == 1
+    }
 
     /// Whether the text begins like a shared subscription.
     static func isShared(_ text: String) -> Bool {

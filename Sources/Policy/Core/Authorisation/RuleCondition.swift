@@ -1,7 +1,7 @@
 import Base
 
 /// The conditions of a rule, written as `name=value` or `name=value,value`.
-enum RuleCondition: String, CaseIterable {
+package enum RuleCondition: String, CaseIterable {
     case user
     case client
     case tenant

@@ -28,7 +28,7 @@ package struct StoredChange: Equatable, Sendable {
 
     package let key: StoredKey
     /// Nil deletes the record.
-    let value: [UInt8]?
+    package let value: [UInt8]?
     let condition: Condition
     /// See `annotate`.
     var keepsRevision = false

@@ -18,11 +18,7 @@ package enum GroupAdministration {
     {
         try await NodeChannel.run(on: gateway) { channel in
             try channel.require(.budgets, for: "declared groups")
-            if new.isDeleted {
-                if !purges { try requireNoLetters(of: new, channel) }
-            } else if new.limitsFailures {
-                try channel.require(.definitions, for: "maxDeliveries and ackTimeout")
-            }
+            if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
             let deadline = EventLoop.clock + ManagementLimits.operationTime
             let (old, stored, revision) = try channel.update(
                 new.key, new.subject, if: condition, until: deadline

@@ -24,8 +24,6 @@ package struct HTTPDestination: Sendable {
     let format: Format
     /// For one message. Nil for the standard JSON object, or the payload with `single`.
     let body: BodyTemplate?
-    /// Whether the definition has the field `syntax`.
-    package let namesSyntax: Bool
     let rows: RowList?
     /// Includes the content type.
     let headers: [(name: String, value: Template)]
@@ -51,7 +49,7 @@ package struct HTTPDestination: Sendable {
         method = try reader.choice("method", ["POST", "PUT", "PATCH"]) ?? "POST"
         let syntaxes = BodySyntax.allCases.map(\.rawValue)
         let syntax = try reader.choice("syntax", syntaxes).flatMap(BodySyntax.init)
-        namesSyntax = syntax != nil
+        let namesSyntax = syntax != nil
         let isJSON = try reader.value("body") { text throws(DefinitionError) in
             if let syntax { return syntax == .json }
             return try Template(text, allowsItems: hasRows).looksLikeJSON

@@ -2,8 +2,6 @@
 package struct PostgresDestination: Sendable {
     /// The servers, of which the sink uses one that accepts writes.
     package let addresses: [RemoteAddress]
-    /// Whether `address` is a list, which needs `ClusterVersion.definitions`.
-    package let listsAddresses: Bool
     package let database: String
     package let user: String
     package let password: SecretFolder.File?
@@ -25,7 +23,8 @@ package struct PostgresDestination: Sendable {
             throw reader.missing("address", example: example)
         }
         addresses = Array(try reader.list("address", example: example, Self.servers).joined())
-        listsAddresses = given.kind == .array || addresses.count > 1
+        let isList = given.kind == .array || addresses.count > 1
+        reader.record(form: isList ? "list" : nil, of: "address", among: ["list"])
         database = try reader.required("database", example: "iot", SQLStatement.name)
         user = try reader.required("user", example: "apus", SQLStatement.name)
         password = try reader.file("passwordFile")

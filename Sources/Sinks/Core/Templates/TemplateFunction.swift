@@ -2,7 +2,7 @@ import Base
 import Policy
 
 /// The functions of an `Expression`. The raw value is the name.
-enum TemplateFunction: String, CaseIterable {
+package enum TemplateFunction: String, CaseIterable {
     case number, round, floor, ceil, abs, min, max
     case text, lower, upper, trim, length, concat, replace, substring, split
     case base64, fromBase64, hex, json, fields, senml

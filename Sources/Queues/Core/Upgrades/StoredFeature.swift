@@ -1,0 +1,90 @@
+import Base
+import Policy
+import Sinks
+
+/// Something in a stored record that releases before a cluster version would refuse or misread.
+///
+/// This file lists them for all kinds of record, and `UpgradeGate` enforces them.
+/// `StoredFeatureTests` fails if a record has a field that neither 0.6.0 nor this file knows.
+package struct StoredFeature: Hashable, Sendable {
+    /// A plural, such as "declared groups".
+    package let subject: String
+    package let version: ClusterVersion
+
+    private init(_ subject: String, _ version: ClusterVersion) {
+        self.subject = subject
+        self.version = version
+    }
+
+    /// The `DefinitionTerms` of sinks and sources that came after the first release with sinks.
+    package static let terms: [String: ClusterVersion] = [
+        "from": .budgets, "deadLetters.blockAfter": .budgets, "http.forEach": .budgets,
+        "postgres.forEach": .budgets, "mqtt.mappings": .budgets, "mqtt.cleanSession": .budgets,
+        "mqtt.stateTopic": .budgets, "mqtt.remoteStateTopic": .budgets,
+        "mqtt.resendRetained": .budgets,
+        "http.syntax": .definitions, "postgres.address=list": .definitions,
+    ]
+
+    /// What the operator is told while the cluster has an earlier version.
+    package var refusal: String { version.refusal(of: subject) }
+
+    /// Parses rules, so do not call it on an event loop.
+    package static func all(in record: some StoredRecord) -> [StoredFeature] {
+        switch type(of: record).kind {
+        case .tenant: []
+        case .user: (record as? StoredUser).map(features) ?? []
+        case .rules: (record as? StoredRules).map(features) ?? []
+        case .ban: (record as? StoredBan).map(features) ?? []
+        case .apiKey: (record as? StoredAPIKey).map(features) ?? []
+        case .connector: (record as? StoredConnector).map(features) ?? []
+        case .stream: [Self("streams", .budgets)]
+        case .group: (record as? StoredGroup).map(features) ?? []
+        }
+    }
+
+    private static func features(of user: StoredUser) -> [Self] {
+        let hashes = Self("generated secrets, bcrypt and salted SHA hashes", user.version)
+        return user.version > .rollingUpgrades ? [hashes] : []
+    }
+
+    private static func features(of rules: StoredRules) -> [Self] {
+        let table = try? rules.table()
+        return [
+            rules.isLocked ? Self("locked rules", .isolation) : nil,
+            table?.namesListeners == true ? Self("rules with listener=", .definitions) : nil,
+            table?.namesGroups == true ? Self("rules with $share/ or $oshare/", .definitions) : nil,
+            table?.deniesBehindPrefix == true
+                ? Self("deny rules that name a prefix, such as $delayed/,", .definitions) : nil,
+        ].compactMap { $0 }
+    }
+
+    private static func features(of ban: StoredBan) -> [Self] {
+        ban.isLocked || ban.origin != nil ? [Self("locked and automatic bans", .isolation)] : []
+    }
+
+    private static func features(of key: StoredAPIKey) -> [Self] {
+        let keys = Self("keys that expire, and the roles metrics and publisher,", key.version)
+        return key.version > .legacy ? [keys] : []
+    }
+
+    private static func features(of record: StoredConnector) -> [Self] {
+        let given = (try? ConnectorDefinition(record))?.terms.given ?? []
+        return [Self("sinks and sources", .isolation)]
+            + given.sorted().compactMap { term in
+                terms[term].map { Self("\(record.role)s with \(term)", $0) }
+            }
+    }
+
+    private static func features(of group: StoredGroup) -> [Self] {
+        [Self("declared groups", .budgets)]
+            + (group.limitsFailures ? [Self("maxDeliveries and ackTimeout", .definitions)] : [])
+    }
+}
+
+extension ClusterVersion {
+    /// Says that something, named in the plural, waits for this version.
+    func refusal(of subject: String) -> String {
+        "\(subject) need cluster version \(self); upgrade every node, then run "
+            + "`apus ctl cluster finalize`"
+    }
+}
