@@ -136,6 +136,37 @@ class LostDataTests(MachineTest):
         self.assertIn("LOG_DAMAGED", third.log)
         self.expect_queued(third, 20)
 
+    def test_a_node_with_an_unreadable_mark_waits_for_the_other_copies(self):
+        nodes = first, _, third = self.cluster.start(3)
+        self.queue(first, 20)
+        for node in nodes:
+            node.kill()
+        (third.data / "synced").write_bytes(b"")
+        third.launch()
+        wait_until(lambda: "LOG_DAMAGED waiting for" in third.log)
+        for node in nodes[:2]:
+            node.launch()
+        third.wait_ready()
+        self.expect_queued(third, 20)
+
+    def test_a_front_node_restarts_when_its_store_is_put_back(self):
+        store, front = self.cluster.start_with_front({})
+        self.queue(front, 3)
+        store.stop()
+        copy = shutil.copytree(store.data, self.cluster.directory / "copy")
+        store.start()
+        front.wait_ready()
+        store.restart()
+        front.wait_ready()
+        self.queue(front, 3)
+        store.stop()
+        store.data = copy
+        store.launch()
+        wait_until(lambda: "the stores have gone back" in front.log)
+        store.wait_ready()
+        front.wait_ready()
+        self.expect_queued(front, 3)
+
     def test_an_old_copy_of_a_directory_does_not_rejoin(self):
         first, second, third = self.cluster.start(3)
         third.stop()
