@@ -225,17 +225,17 @@ package struct ApplyPosition: Sendable {
     package var isLeader: Bool
     /// The leader's `RangeMachine.isFull`. Nil before `ClusterVersion.isolation`.
     package var isLeaderFull: Bool?
-    /// Whether this is the position of a front node's fence.
-    package var fencesFront = false
+    /// Whether this is the position of a fence during which the cluster kept serving.
+    package var fencesInService = false
     /// The epoch of the node that proposed the command.
     package var epoch = LivenessEpoch(1)
 
     /// The position of a `begin` or `fence`. In `system`, such an item can end with the time at
-    /// which the epoch that it ends was last heard. That then replaces `time`. In other ranges, the
-    /// fence of a front node ends with one further byte.
+    /// which the epoch that it ends was last heard. That then replaces `time`. In other ranges, a
+    /// fence that follows no outage ends with one further byte.
     package func ofEpochChange(_ item: RawSpan, _ reader: inout ByteReader) -> ApplyPosition {
         var position = self
-        position.fencesFront = reader.remaining == 1
+        position.fencesInService = reader.remaining == 1
         guard let lastHeardAt = try? reader.readUInt64(item) else { return position }
         position.time = WallTime(milliseconds: lastHeardAt)
         return position

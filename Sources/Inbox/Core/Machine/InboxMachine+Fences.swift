@@ -8,10 +8,10 @@ struct InboxFence {
     var epoch: LivenessEpoch
     /// The sweep has finished all buckets below this one.
     var nextBucket: Int
-    /// Front nodes come and go all the time, so their fences do not renew postponed wills.
-    var isOfFront: Bool
+    /// Clients could connect while the node was away, so the fence renews no postponed will.
+    var isInService: Bool
 
-    fileprivate static var frontFlag: UInt32 { 1 << 31 }
+    fileprivate static var inServiceFlag: UInt32 { 1 << 31 }
 }
 
 /// Cleans up the connections and group members of a fenced node. Each affected session is treated
@@ -20,7 +20,7 @@ struct InboxFence {
 /// The sweep runs in steps of whole buckets, identically on all replicas. Its progress is stored:
 /// ```
 ///   fence:  first bucket of the range u16 | 3 | node u64
-///   value:  version u8 | epoch u64 | next bucket u32, plus 2^31 for a front node
+///   value:  version u8 | epoch u64 | next bucket u32, plus 2^31 for `isInService`
 /// ```
 /// The same log entry also fences the node's lanes, so no command from those epochs is applied
 /// later.
@@ -34,10 +34,14 @@ extension InboxMachine {
         advance(to: position)
         // Owners on this node belong to its current epoch and report their own release.
         if leaderTerm != nil, node != options.home.node { releaseOwners(of: node, output) }
-        let fence = InboxFence(
-            node: node, epoch: epoch, nextBucket: 0, isOfFront: position.fencesFront)
+        var fence = InboxFence(
+            node: node, epoch: epoch, nextBucket: 0, isInService: position.fencesInService)
         if let known = fences.firstIndex(where: { $0.node == node }) {
             guard fences[known].epoch < epoch else { return }
+            // The sweep that this one replaces may still have had wills to renew.
+            if position.version >= .definitions, !fences[known].isInService {
+                fence.isInService = false
+            }
             fences[known] = fence
         } else {
             fences.append(fence)
@@ -107,7 +111,7 @@ extension InboxMachine {
             return !lost.isEmpty
         }
         guard session.pointee.connection >= 0 else {
-            if fence.isOfFront { return hadIntents }
+            if fence.isInService { return hadIntents }
             return renewPostponedWill(index, output) || hadIntents
         }
         let connection = connections[pointer: session.pointee.connection].pointee
@@ -133,7 +137,7 @@ extension InboxMachine {
         if fence.nextBucket == 65_536 { return delete(output) }
         beginValue()
         value.append(bigEndian: fence.epoch.rawValue)
-        let flag = fence.isOfFront ? InboxFence.frontFlag : 0
+        let flag = fence.isInService ? InboxFence.inServiceFlag : 0
         value.append(bigEndian: UInt32(fence.nextBucket) | flag)
         put(output)
     }
@@ -144,8 +148,8 @@ extension InboxMachine {
         let progress = row.u32()
         fences.append(
             InboxFence(
-                node: node, epoch: epoch, nextBucket: Int(progress & ~InboxFence.frontFlag),
-                isOfFront: progress & InboxFence.frontFlag != 0))
+                node: node, epoch: epoch, nextBucket: Int(progress & ~InboxFence.inServiceFlag),
+                isInService: progress & InboxFence.inServiceFlag != 0))
     }
 
     /// Lets the right half of a split continue every unfinished sweep.

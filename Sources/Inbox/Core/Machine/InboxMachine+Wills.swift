@@ -14,7 +14,7 @@ import KV
 ///
 /// A will is *postponed* when its node shuts down gracefully. A postponed will outlives its
 /// session. It is deleted if the same user connects with the client ID, and is published otherwise.
-/// The delay starts again after a restart, so that downtime does not count against the client.
+/// The delay starts again after an outage, so that downtime does not count against the client.
 extension InboxMachine {
     /// A postponed will that is overdue by more than this many milliseconds is assumed to have
     /// become due while the range was down.
@@ -81,8 +81,8 @@ extension InboxMachine {
         extras.will?.isPostponed = true
     }
 
-    /// Restarts the delay of a postponed will after a node has restarted or died. Returns whether
-    /// the record has such a will.
+    /// Restarts the delay of a postponed will after an outage. Returns whether the record has such
+    /// a will.
     func renewPostponedWill(_ index: Int32, _ output: MachineOutput) -> Bool {
         guard let extras = sessions[index].pointee.extras, let will = extras.will,
             will.isPostponed

@@ -274,12 +274,24 @@ extension RangeHost {
             isClustered && replica.descriptor.id == .system && replica.isLeading
             && max(replica.version, sendBuffer.versions.active) >= .isolation
         let lastHeardAt = hasTime ? liveness.lastHeard(node, at: now, time(of: replica)) : nil
-        let isFront = replica.descriptor.id != .system && nodeRegistry.isFront(node)
+        let isInService = replica.descriptor.id != .system && !followsOutage(node, replica)
         enqueue(.fence, from: address, replica) { writer in
             writer.append(bigEndian: node.rawValue)
             writer.append(bigEndian: epoch.rawValue)
             if let lastHeardAt { writer.append(bigEndian: lastHeardAt.milliseconds) }
-            if isFront { writer.append(NodeRole.front.code) }
+            if isInService { writer.append(1) }
         }
+    }
+
+    /// Whether clients could not connect while the node that is being fenced was away. Only then
+    /// does the fence restart the wait of postponed wills.
+    private func followsOutage(_ node: NodeID, _ replica: RangeReplica) -> Bool {
+        if nodeRegistry.isFront(node) { return false }
+        guard sendBuffer.versions.active >= .budgets else { return true }
+        let voters = replica.members.voters
+        let others = voters.count { $0 != node && nodeRegistry[$0]?.isOver != true }
+        if voters.contains(node), others <= voters.count / 2 { return true }
+        // A node's own restart shows no outage. If others were away too, their fences follow.
+        return node != address.node && serviceGaps.hasRecent(at: now)
     }
 }

@@ -59,6 +59,7 @@ package final class RangeHost {
     var steadyTime = WallTime.zero
     /// Nil in tests that pass the times to `turn` themselves.
     package var clock: NodeClock?
+    package var serviceGaps = ServiceGaps()
     /// The time of the last frame or turn.
     var now = Instant.zero
     /// This node's current epoch.

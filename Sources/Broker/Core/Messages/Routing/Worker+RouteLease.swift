@@ -12,6 +12,7 @@ extension Worker {
         if update.range == .system, update.until != .zero {
             clock.synchronize(with: update)
             cluster.quorum.recordLease()
+            host.serviceGaps.recordLease(at: now)
             if host.isClustered, !host.isOver {
                 for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
             }
