@@ -16,6 +16,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -190,6 +191,12 @@ static inline uint64_t read_clock(clockid_t clock) {
 uint64_t apus_boot_clock(void) { return read_clock(CLOCK_BOOTTIME); }
 uint64_t apus_wall_clock(void) { return read_clock(CLOCK_REALTIME); }
 uint64_t apus_thread_cpu_clock(void) { return read_clock(CLOCK_THREAD_CPUTIME_ID); }
+
+int apus_clock_is_synchronized(void) {
+    struct timex state = {0};
+    int result = adjtimex(&state);
+    return result >= 0 && result != TIME_ERROR && !(state.status & STA_UNSYNC);
+}
 
 int apus_allowed_cpu_count(void) {
     cpu_set_t set;

@@ -6,7 +6,10 @@ package enum Clocks {
     package static var wall: WallTime { System.wallTime }
 
     package static var reading: ClockRecord.Reading {
-        ClockRecord.Reading(boot: bootID, now: boot, wallTime: wall)
+        // The status comes first: a time service sets the clock before it calls it synchronized.
+        let isSynchronized = System.isClockSynchronized
+        return ClockRecord.Reading(
+            boot: bootID, now: boot, wallTime: wall, isSynchronized: isSynchronized)
     }
 
     private static let bootID: UInt64 = {

@@ -165,4 +165,5 @@ enum System {
 
     static var now: Instant { Instant(nanoseconds: apus_boot_clock()) }
     static var wallTime: WallTime { WallTime(milliseconds: apus_wall_clock() / 1_000_000) }
+    static var isClockSynchronized: Bool { apus_clock_is_synchronized() != 0 }
 }

@@ -6,29 +6,110 @@ struct ClockRecordTests {
     private static let day: Int64 = 86_400
     private static let start = WallTime(milliseconds: 1_800_000_000_000)
 
-    private func reading(boot: UInt64, uptime: Int64, wall: Int64) -> ClockRecord.Reading {
+    private func reading(boot: UInt64, uptime: Int64, wall: Int64, isSynchronized: Bool? = false)
+        -> ClockRecord.Reading
+    {
         .init(
             boot: boot, now: .zero + .seconds(uptime),
-            wallTime: Self.start.shifted(byMilliseconds: wall * 1_000))
+            wallTime: Self.start.shifted(byMilliseconds: wall * 1_000),
+            isSynchronized: isSynchronized)
     }
 
-    private func countedSeconds(until next: ClockRecord.Reading) -> Int64 {
-        let last = reading(boot: 1, uptime: 100, wall: 0)
-        let record = ClockRecord(NodeClock(Self.start, at: last.now), last)
-        return record.resume(at: next).steadyTime(at: next.now).lead(over: Self.start) / 1_000
+    /// `wall` is the lead of the wall clock over the cluster time.
+    private func record(wall: Int64 = 0, isSynchronized: Bool? = true) -> ClockRecord {
+        let last = reading(boot: 1, uptime: 100, wall: wall, isSynchronized: isSynchronized)
+        return ClockRecord(NodeClock(Self.start, at: last.now), last)
+    }
+
+    private func seconds(_ clock: NodeClock, at reading: ClockRecord.Reading) -> Int64 {
+        clock.steadyTime(at: reading.now).lead(over: Self.start) / 1_000
+    }
+
+    private func countedSeconds(
+        since last: ClockRecord? = nil, until next: ClockRecord.Reading,
+        trust: ClockRecord.Trust = .ifSynchronized
+    ) -> Int64 {
+        seconds((last ?? record()).resume(at: next, trust: trust), at: next)
+    }
+
+    private var morning: ClockRecord.Reading {
+        reading(boot: 2, uptime: 30, wall: Self.day, isSynchronized: true)
     }
 
     @Test("within one boot, the wall clock has no effect", arguments: [-day, 3_600, 400 * day])
     func sameBoot(wall: Int64) {
-        #expect(countedSeconds(until: reading(boot: 1, uptime: 3_700, wall: wall)) == 3_600)
+        let next = reading(boot: 1, uptime: 3_700, wall: wall, isSynchronized: true)
+        #expect(countedSeconds(until: next) == 3_600)
+        #expect(record().resume(at: next, trust: .byVote).claim == nil)
     }
 
-    @Test("after a reboot, only what both clocks confirm counts")
+    @Test("after a reboot without a time service, only what both clocks confirm counts")
     func reboot() {
         #expect(countedSeconds(until: reading(boot: 2, uptime: 30, wall: Self.day)) == 30)
         #expect(countedSeconds(until: reading(boot: 2, uptime: 30, wall: -Self.day)) == 0)
         #expect(countedSeconds(until: reading(boot: 2, uptime: Self.day, wall: 20)) == 20)
         #expect(countedSeconds(until: reading(boot: 2, uptime: Self.day, wall: Self.day)) == 600)
+    }
+
+    @Test("a clock that was synchronized before and after a reboot measures the downtime")
+    func synchronized() {
+        #expect(countedSeconds(until: morning) == Self.day)
+        #expect(countedSeconds(since: record(isSynchronized: nil), until: morning) == Self.day)
+        #expect(countedSeconds(since: record(isSynchronized: false), until: morning) == 30)
+    }
+
+    @Test("a downtime that was not counted is never counted later")
+    func earlierDowntime() {
+        #expect(countedSeconds(since: record(wall: Self.day - 900), until: morning) == 900)
+        let estimate = ClockRecord(estimatedFrom: Self.start...Self.start, at: morning.wallTime)
+        #expect(countedSeconds(since: estimate, until: morning) == 30)
+    }
+
+    @Test("the time since a backup began is downtime")
+    func backup() {
+        let record = ClockRecord(backupOf: Self.start, at: Self.start.advanced(bySeconds: 400))
+        #expect(countedSeconds(since: record, until: morning) == Self.day - 400)
+        #expect(countedSeconds(since: record, until: reading(boot: 2, uptime: 9, wall: 999)) == 9)
+    }
+
+    @Test("until an upgrade from 0.5.0 is finalized, the time is the wall time")
+    func rollback() {
+        let next = reading(boot: 1, uptime: 30, wall: 7_200)
+        let estimate = ClockRecord(estimatedFrom: Self.start...Self.start, at: next.wallTime)
+        let trust = ClockRecord.Trust(version: .isolation, isAlone: true)
+        #expect(countedSeconds(since: estimate, until: next, trust: trust) == 7_200)
+    }
+
+    @Test("a member only claims the downtime, and not before its peers understand that")
+    func member() {
+        let clock = record().resume(
+            at: morning, trust: .init(version: .definitions, isAlone: false))
+        #expect(seconds(clock, at: morning) == 30)
+        #expect(clock.claim == DowntimeClaim(lead: (Self.day - 30) * 1_000, basis: .synchronized))
+        let old = record().resume(at: morning, trust: .init(version: .budgets, isAlone: false))
+        #expect(seconds(old, at: morning) == 30 && old.claim == nil)
+    }
+
+    @Test("a late time service counts unless something was stored", arguments: [false, true])
+    func late(hasStored: Bool) {
+        let clock = record().resume(
+            at: reading(boot: 2, uptime: 9, wall: 0), trust: .ifSynchronized)
+        record().countLate(on: clock, at: reading(boot: 2, uptime: 20, wall: 9 * Self.day))
+        #expect(clock.lateDowntime == nil)
+        if hasStored { clock.settle(lateDowntime: 0) }
+        record().countLate(on: clock, at: morning)
+        #expect(seconds(clock, at: morning) == (hasStored ? 21 : Self.day))
+    }
+
+    @Test("the kernel's status is stored only in the new layout", arguments: [false, true])
+    func layout(hasStatus: Bool) throws {
+        var writer = ByteWriter()
+        record(isSynchronized: false).encode(into: &writer, hasStatus: hasStatus)
+        let bytes = writer.array
+        var reader = ByteReader(bytes.span.bytes)
+        let decoded = try ClockRecord(bytes.span.bytes, reader: &reader, hasStatus: hasStatus)
+        #expect(bytes.count == (hasStatus ? 49 : 48))
+        #expect(decoded == record(isSynchronized: hasStatus ? false : nil))
     }
 
     @Test("ranges from the future continue there, and messages keep the wall time")
@@ -37,7 +118,7 @@ struct ClockRecordTests {
             reading(boot: 1, uptime: 5, wall: 0), Self.start.advanced(bySeconds: 999_999)
         )
         let clock = ClockRecord(estimatedFrom: ahead...ahead, at: Self.start).resume(
-            at: now, stored: ahead)
+            at: now, stored: ahead, trust: .always)
         #expect(clock.steadyTime(at: now.now) == ahead)
         #expect(clock.messageTime(at: now.now) == Self.start)
     }

@@ -46,6 +46,31 @@ final class DelayedTests {
         #expect(host.machine.holdings.isEmpty)
     }
 
+    @Test("a date follows the wall time, and a delay the range time")
+    func dates() throws {
+        let (day, start) = (Int64(86_400_000), WallTime(milliseconds: host.now))
+        for number in 0..<600 {
+            let command = DelayCommand(
+                tenant: InboxHarness.tenant, topic: [1],
+                date: start.shifted(byMilliseconds: day + (number < 300 ? 30_000 : 10_000)),
+                envelope: Array(String(number).utf8))
+            host.apply(.delay(command))
+        }
+        delay(600, seconds: 20)
+        delay(601, seconds: 1)
+        host.machine.setDateOffset(0)
+        #expect(published(after: 2) == [601])
+        host = host.rebuilt()
+        host.lead()
+        host = try host.split(before: shard)
+        // Nobody has confirmed the date yet.
+        #expect(published(after: 10) == [])
+        host.machine.setDateOffset(day)
+        #expect(published(after: 0) == Array(300..<600))
+        #expect(published(after: 20) == [600] + Array(0..<300))
+        #expect(host.machine.holdings.isEmpty)
+    }
+
     @Test("a repeat from an outbox is stored once")
     func repeated() {
         for _ in 0..<2 {

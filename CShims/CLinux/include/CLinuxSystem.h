@@ -81,6 +81,8 @@ int apus_interface_addresses(struct sockaddr_storage *addresses, int limit);
 uint64_t apus_boot_clock(void);
 uint64_t apus_wall_clock(void);
 uint64_t apus_thread_cpu_clock(void);
+// 1 if a time service keeps the wall clock synchronized. 0 if not, or if the call is forbidden.
+int apus_clock_is_synchronized(void);
 
 // CPU affinity: the number of CPUs that this thread may run on, the `position`-th of those CPUs,
 // and pinning the thread to one CPU.

@@ -4,7 +4,11 @@
 /// | Since the record | The downtime counts as |
 /// |---|---|
 /// | the machine has not rebooted | the difference of the boot clock, which is exact |
-/// | it has, or nobody knows | the least of the wall clock's difference, uptime, `unprovenMax` |
+/// | it has, and the wall clock is trusted | the wall clock's difference |
+/// | it has, and it is not | the least of the wall clock's difference, uptime, `unprovenMax` |
+///
+/// Only differences count. The cluster time never catches up with the wall time otherwise, because
+/// that would age the data that was stored since the two parted.
 package struct ClockRecord: Equatable, Sendable {
     /// The machine's clocks at one moment.
     package struct Reading: Equatable, Sendable {
@@ -12,11 +16,37 @@ package struct ClockRecord: Equatable, Sendable {
         package var boot: UInt64
         package var now: Instant
         package var wallTime: WallTime
+        /// Whether the kernel calls the wall clock synchronized. Nil if that was not recorded.
+        package var isSynchronized: Bool?
 
-        package init(boot: UInt64, now: Instant, wallTime: WallTime) {
+        package init(boot: UInt64, now: Instant, wallTime: WallTime, isSynchronized: Bool? = nil) {
+            self.isSynchronized = isSynchronized
             self.boot = boot
             self.now = now
             self.wallTime = wallTime
+        }
+    }
+
+    /// When a node trusts the wall clock after a reboot.
+    package enum Trust: Sendable {
+        /// Releases before 0.6.0 take stored times for wall times. Until their upgrade is
+        /// finalized, a time that stayed behind would expire early after a rollback.
+        case always
+        /// A single node asks the kernel.
+        case ifSynchronized
+        /// A member of a cluster leaves it to the voters.
+        case byVote
+        /// Members of 0.6.0 do not vote.
+        case never
+
+        package init(version: ClusterVersion, isAlone: Bool) {
+            if version < .budgets {
+                self = .always
+            } else if isAlone {
+                self = .ifSynchronized
+            } else {
+                self = version < .definitions ? .never : .byVote
+            }
         }
     }
 
@@ -24,6 +54,8 @@ package struct ClockRecord: Equatable, Sendable {
     package static let unprovenMax: Int64 = 600_000
     /// A running node renews its record at this interval.
     package static let saveInterval = Duration.seconds(60)
+    /// The most milliseconds by which a record is older than a power failure.
+    package static var ageMax: Int64 { 2 * saveInterval.nanoseconds / 1_000_000 }
 
     private var reading: Reading
     private var time: WallTime
@@ -37,38 +69,79 @@ package struct ClockRecord: Equatable, Sendable {
         messageLead = clock.messageTime(at: reading.now).lead(over: time)
     }
 
-    /// Stands in for a missing record, as after a restore or an upgrade. `stored` are the last
-    /// times of the node's ranges.
+    /// Stands in for a missing record, as after an upgrade. `stored` are the last times of the
+    /// node's ranges. They may have been behind the wall time, so they prove no downtime.
     package init(estimatedFrom stored: ClosedRange<WallTime>, at wallTime: WallTime) {
         let last = min(stored.upperBound, wallTime)
-        reading = Reading(boot: 0, now: .zero, wallTime: last)
+        reading = Reading(boot: 0, now: .zero, wallTime: last, isSynchronized: false)
         time = max(last, stored.lowerBound)
         messageLead = last.lead(over: time)
     }
 
+    /// The record of a backup that began at `wallTime`, and whose newest range had reached `time`.
+    package init(backupOf time: WallTime, at wallTime: WallTime) {
+        // A range may have been written while the backup ran.
+        reading = Reading(boot: 0, now: .zero, wallTime: max(time, wallTime))
+        self.time = time
+    }
+
     /// The clock of a node that starts now. `stored` is the latest time of any of its ranges.
-    package func resume(at current: Reading, stored: WallTime = .zero) -> NodeClock {
-        var resumed = time.shifted(byMilliseconds: downtime(until: current))
+    package func resume(at current: Reading, stored: WallTime = .zero, trust: Trust) -> NodeClock {
+        var resumed = time.shifted(byMilliseconds: downtime(until: current, trust))
         // After a power failure, the ranges are a little newer than the record.
-        if stored.lead(over: time) <= 2 * Self.saveInterval.nanoseconds / 1_000_000 {
-            resumed = max(resumed, stored)
-        }
-        return NodeClock(resumed, at: current.now, confirmed: confirmed, messageLead: messageLead)
+        if stored.lead(over: time) <= Self.ageMax { resumed = max(resumed, stored) }
+        let claim = claim(at: current, over: resumed)
+        return NodeClock(
+            resumed, at: current.now, confirmed: confirmed, messageLead: messageLead,
+            claim: trust == .byVote && !isOfSameBoot(as: current) ? claim : nil,
+            isDowntimeOpen: trust == .ifSynchronized && awaitsSynchronization(at: current))
+    }
+
+    /// Counts the downtime on a running node, once its wall clock has become synchronized.
+    package func countLate(on clock: NodeClock, at current: Reading) {
+        let claim = claim(at: current, over: clock.steadyTime(at: current.now))
+        if claim.basis == .synchronized { clock.settle(lateDowntime: claim.lead) }
+    }
+
+    private func claim(at current: Reading, over steadyTime: WallTime) -> DowntimeClaim {
+        DowntimeClaim(
+            lead: time.lead(over: steadyTime) + wallSpan(until: current), basis: basis(of: current))
+    }
+
+    /// Whether the machine has rebooted, and its time service has not caught up yet.
+    package func awaitsSynchronization(at current: Reading) -> Bool {
+        !isOfSameBoot(as: current) && reading.isSynchronized == true
+            && current.isSynchronized == false
     }
 
     /// The milliseconds by which the wall clock has moved more than the counted downtime.
-    package func uncounted(until current: Reading) -> Int64 {
-        current.wallTime.lead(over: reading.wallTime) - downtime(until: current)
+    package func uncounted(until current: Reading, trust: Trust = .never) -> Int64 {
+        wallSpan(until: current) - downtime(until: current, trust)
     }
 
     package func isOfSameBoot(as current: Reading) -> Bool {
         reading.boot != 0 && reading.boot == current.boot && reading.now <= current.now
     }
 
-    private func downtime(until current: Reading) -> Int64 {
+    private func wallSpan(until current: Reading) -> Int64 {
+        current.wallTime.lead(over: reading.wallTime)
+    }
+
+    /// A difference needs a right clock at both ends. A clock that is synchronized only now may
+    /// have been set by any amount.
+    private func basis(of current: Reading) -> DowntimeClaim.Basis {
+        guard wallSpan(until: current) >= 0 else { return .contradicted }
+        guard current.isSynchronized == true else { return .unconfirmed }
+        return reading.isSynchronized == false ? .contradicted : .synchronized
+    }
+
+    private func downtime(until current: Reading, _ trust: Trust = .never) -> Int64 {
         let uptime = Int64(current.now.nanoseconds / 1_000_000)
         if isOfSameBoot(as: current) { return uptime - Int64(reading.now.nanoseconds / 1_000_000) }
-        return max(0, min(current.wallTime.lead(over: reading.wallTime), uptime, Self.unprovenMax))
+        let span = max(0, wallSpan(until: current))
+        let isTrusted =
+            trust == .always || trust == .ifSynchronized && basis(of: current) == .synchronized
+        return isTrusted ? span : min(span, uptime, Self.unprovenMax)
     }
 
     /// Milliseconds. A smaller drift waits for the next regular save, so jitter causes no writes.
@@ -79,18 +152,21 @@ package struct ClockRecord: Equatable, Sendable {
         let drift = newer.time.lead(over: time) - downtime(until: newer.reading)
         return newer.reading.now >= reading.now + Self.saveInterval
             || drift.magnitude > Self.driftMax
+            || newer.reading.isSynchronized != reading.isSynchronized
             || newer.reading.boot != 0 && uncounted(until: newer.reading).magnitude > Self.driftMax
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    /// `hasStatus` adds a byte for `Reading.isSynchronized`, which 0.6.0 cannot read.
+    package func encode(into writer: inout ByteWriter, hasStatus: Bool) {
         let fields = [
             reading.boot, reading.now.nanoseconds, reading.wallTime.milliseconds, time.milliseconds,
             confirmed.milliseconds, UInt64(bitPattern: messageLead),
         ]
         for field in fields { writer.append(bigEndian: field) }
+        if hasStatus { writer.append(reading.isSynchronized == true ? 1 : 0) }
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
+    package init(_ bytes: RawSpan, reader: inout ByteReader, hasStatus: Bool) throws(ByteShortage) {
         reading = Reading(
             boot: try reader.readUInt64(bytes),
             now: Instant(nanoseconds: try reader.readUInt64(bytes)),
@@ -98,5 +174,6 @@ package struct ClockRecord: Equatable, Sendable {
         time = WallTime(milliseconds: try reader.readUInt64(bytes))
         confirmed = WallTime(milliseconds: try reader.readUInt64(bytes))
         messageLead = Int64(bitPattern: try reader.readUInt64(bytes))
+        if hasStatus { reading.isSynchronized = try reader.readUInt8(bytes) == 1 }
     }
 }

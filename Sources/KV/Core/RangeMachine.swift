@@ -28,6 +28,13 @@ package protocol RangeMachine: AnyObject {
     /// The range time at which `applyDue` should next run. The leader's host proposes it then.
     var nextDue: WallTime { get }
 
+    /// Whether some work may be due at a wall time. The host then keeps the date offset current.
+    var mayHoldDates: Bool { get }
+
+    /// Sets the milliseconds from range time to wall time, before each `applyDue`: see
+    /// `RangeHost+Dates`. The offset is not stored, so nothing but `applyDue` may depend on it.
+    func setDateOffset(_ offset: Int64?)
+
     /// Fences a node's epochs up to `epoch`: releases everything that its connections, routes and
     /// group members held here, as if each had been lost. Large amounts are released in slices by
     /// `applyDue`.
@@ -191,6 +198,8 @@ extension RangeMachine {
         splitOff(at: key, output: output)
     }
     package func continueSplit(steps: Int, output: MachineOutput) -> Bool { true }
+    package var mayHoldDates: Bool { false }
+    package func setDateOffset(_ offset: Int64?) {}
     package var summary: [UInt8] { [] }
     package func load(summary: RawSpan) {}
     /// The summary and all rows by default.

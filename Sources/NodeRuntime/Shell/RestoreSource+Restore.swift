@@ -19,7 +19,7 @@ extension RestoreSource {
         let ranges = NodeOptions.initialRanges(perStore: rangeCounts, node: node, workers: 1)
         try target.build(
             cluster: NodeOptions.newClusterID, node: node, version: position.version,
-            process: process, now: now
+            clock: ClockRecord(backupOf: position.time, at: takenAt), process: process, now: now
         ) { loader throws(StoreError) in
             let origins = try loadConfiguration(loader)
             let inbox = ranges.filter { $0.id.store == .inbox }.map(\.bounds)

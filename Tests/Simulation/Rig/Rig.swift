@@ -43,6 +43,10 @@ package final class Rig {
         var lastUnreachableStep: Int?
         /// How far the node's wall clock is ahead, in milliseconds.
         var clockLead: Int64 = 0
+        /// Whether the kernel calls it synchronized.
+        var isClockSynchronized = false
+        /// The active version when the node last wrote its `ClockRecord`.
+        var clockVersion = ClusterVersion.legacy
         /// The clock of the node's current process, and the number of its machine's boots.
         var clock: NodeClock?
         var boots: UInt64 = 1
@@ -311,6 +315,8 @@ package final class Rig {
             let own = NodeClock(
                 clock.clusterTime(at: now), at: reading.now, confirmed: clock.confirmedTime)
             disks[node].clockRecord = ClockRecord(own, reading)
+            nodes[node].clockVersion =
+                rigWorkers[workers(of: node)].first?.worker.sendBuffer.versions.active ?? .legacy
         }
         roles?.recordExit(of: node)
         dead.insert(node)
@@ -565,6 +571,9 @@ package final class Rig {
         nodes[node].clockLead += jump
     }
 
+    /// Starts a node's time service, without changing its clock.
+    package func synchronizeClock(of node: Int) { nodes[node].isClockSynchronized = true }
+
     /// The longest time that a block has taken over a slow link.
     private(set) var slowestLink = Duration.zero
 
@@ -577,22 +586,28 @@ package final class Rig {
     }
 
     /// Restarts the machine of a dead node, which resets its boot clock.
-    func reboot(_ node: Int) {
+    package func reboot(_ node: Int) {
         (nodes[node].boots, nodes[node].bootedAt) = (nodes[node].boots + 1, now)
     }
 
     private func clockReading(of node: Int) -> ClockRecord.Reading {
         let uptime = Instant(nanoseconds: now.nanoseconds(since: nodes[node].bootedAt))
-        return .init(boot: nodes[node].boots, now: uptime, wallTime: wallTime(of: node))
+        return .init(
+            boot: nodes[node].boots, now: uptime, wallTime: wallTime(of: node),
+            isSynchronized: nodes[node].isClockSynchronized)
     }
 
     /// All loops share the rig's `now`, so the node's clock is moved from its uptime to that.
     private func resumeClock(of node: Int) -> NodeClock {
         let reading = clockReading(of: node)
-        guard let clock = disks[node].clockRecord?.resume(at: reading) else {
+        let trust = ClockRecord.Trust(
+            version: nodes[node].clockVersion, isAlone: options.nodes == 1)
+        guard let clock = disks[node].clockRecord?.resume(at: reading, trust: trust) else {
             return NodeClock(reading.wallTime, at: now)
         }
-        return NodeClock(clock.steadyTime(at: reading.now), at: now, confirmed: clock.confirmedTime)
+        return NodeClock(
+            clock.steadyTime(at: reading.now), at: now, confirmed: clock.confirmedTime,
+            claim: clock.claim)
     }
 
     private func advance() {

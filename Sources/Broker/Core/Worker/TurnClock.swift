@@ -22,7 +22,9 @@ struct TurnClock {
     private(set) var readTime: Instant
     private var messageClock: MessageClock
     private var isInTurn = false
-    private let origin: Int64
+    private var origin: Int64
+    /// Whether `origin` may still change: see `NodeClock.lateDowntime`.
+    private var isDowntimeOpen: Bool
     /// The lead of `wallTime` over `steadyTime` from which `wallOffset` was computed.
     private var wallLead: Int64 = 0
     let node: NodeClock
@@ -32,8 +34,9 @@ struct TurnClock {
         readTime = now
         self.wallTime = wallTime
         self.node = node
+        isDowntimeOpen = node.lateDowntime == nil
         origin = node.origin
-        steadyTime = node.steadyTime(at: now)
+        steadyTime = NodeClock.time(at: now, origin: origin)
         messageClock = MessageClock(lead: node.messageLead)
         messageTime = messageClock.time(at: steadyTime)
         reviewWallOffset()
@@ -46,6 +49,7 @@ struct TurnClock {
         if isInTurn, now == self.now { return false }
         self.now = now
         self.wallTime = wallTime
+        if isDowntimeOpen { followOrigin() }
         steadyTime = NodeClock.time(at: now, origin: origin)
         let lead = Int64(truncatingIfNeeded: wallTime.milliseconds &- steadyTime.milliseconds)
         if (lead &- wallLead).magnitude > Self.offsetMin { reviewWallOffset() }
@@ -54,6 +58,22 @@ struct TurnClock {
         recordRead(at: now)
         defer { isInTurn = true }
         return !isInTurn
+    }
+
+    /// Call it before anything new is stored. No more downtime is counted afterwards.
+    mutating func settleDowntime() {
+        guard isDowntimeOpen else { return }
+        node.settle(lateDowntime: 0)
+        followOrigin()
+        steadyTime = NodeClock.time(at: now, origin: origin)
+        messageTime = max(messageTime, messageClock.time(at: steadyTime))
+        reviewWallOffset()
+    }
+
+    @inline(never)
+    private mutating func followOrigin() {
+        isDowntimeOpen = node.lateDowntime == nil
+        origin = node.origin
     }
 
     mutating func endTurn() { isInTurn = false }

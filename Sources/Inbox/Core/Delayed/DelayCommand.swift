@@ -5,7 +5,8 @@ import KV
 package struct DelayCommand: Equatable, Sendable {
     package let tenant: [UInt8]
     let topicHash: UInt32
-    /// The message is due at that range time, but no sooner than this long after it is stored.
+    /// The message is due at that `DelayedID.dueAt`, but no sooner than this long after it is
+    /// stored.
     let dueAt: UInt64
     let delayMilliseconds: UInt64
     /// A `MessageEnvelope`.
@@ -22,6 +23,13 @@ package struct DelayCommand: Equatable, Sendable {
         self.dueAt = dueAt.milliseconds
         self.delayMilliseconds = delayMilliseconds
         self.envelope = envelope
+    }
+
+    /// A message for a wall time, which downtime does not move.
+    package init(tenant: [UInt8], topic: [UInt8], date: WallTime, envelope: [UInt8]) {
+        let dueAt = WallTime(milliseconds: DelayedID(date: date, number: 0).dueAt)
+        self.init(
+            tenant: tenant, topic: topic, dueAt: dueAt, delayMilliseconds: 0, envelope: envelope)
     }
 
     package var shard: SessionName {

@@ -1,15 +1,28 @@
 import Base
 import MQTT
 
-/// Identifies a delayed message within its shard. IDs are in the order of publishing.
+/// Identifies a delayed message within its shard. The IDs of delays come before those of dates,
+/// and each kind is in the order of publishing.
 package struct DelayedID: Comparable, Sendable {
-    /// In milliseconds of range time.
+    /// Marks a wall time in `dueAt`, from `ClusterVersion.definitions` on.
+    package static var dateBase: UInt64 { 1 << 56 }
+
+    /// Milliseconds of range time, or `dateBase` plus milliseconds of wall time.
     package let dueAt: UInt64
     package let number: UInt64
 
     package init(dueAt: UInt64, number: UInt64) {
         self.dueAt = dueAt
         self.number = number
+    }
+
+    package init(date: WallTime, number: UInt64) {
+        self.init(dueAt: Self.dateBase &+ date.milliseconds, number: number)
+    }
+
+    /// The wall time at which the message is due. Nil if it is due at a range time.
+    package var date: WallTime? {
+        dueAt >= Self.dateBase ? WallTime(milliseconds: dueAt - Self.dateBase) : nil
     }
 
     package static func < (left: Self, right: Self) -> Bool {

@@ -1,7 +1,7 @@
 import Base
 
-/// The delayed messages of one shard, in the order in which they are due. Each takes 24 bytes; the
-/// message itself is only in the storage engine.
+/// The delayed messages of one shard, in the order of their IDs. Each takes 24 bytes; the message
+/// itself is only in the storage engine.
 ///
 /// Owned by the shard's record, and bounded by `DelayedShards.messagesMax`. No chunk is empty.
 final class DelayedIndex {
@@ -24,7 +24,20 @@ final class DelayedIndex {
     private(set) var count = 0
     private(set) var cost = 0
 
-    var first: Entry? { chunks.first?.first }
+    /// The entry that is due first, and its range time. No date is due without an offset.
+    func next(dateOffset: Int64?) -> (entry: Entry, due: UInt64)? {
+        guard let first = chunks.first?.first else { return nil }
+        let delay = first.id.date == nil ? (entry: first, due: first.id.dueAt) : nil
+        guard let dateOffset, let dated = firstDated, let date = dated.id.date else { return delay }
+        let due = date.shifted(byMilliseconds: 0 &- dateOffset).milliseconds
+        return due < delay?.due ?? .max ? (dated, due) : delay
+    }
+
+    private var firstDated: Entry? {
+        guard chunks.last?.last?.id.date != nil else { return nil }
+        let start = DelayedID(date: .zero, number: 0)
+        return chunks[chunk(for: start)...].joined().first { $0.id >= start }
+    }
 
     func insert(_ entry: Entry) {
         count += 1

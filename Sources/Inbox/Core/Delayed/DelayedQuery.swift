@@ -30,7 +30,7 @@ package struct DelayedQuery: Equatable, Sendable {
     }
 }
 
-/// Some delayed messages of a shard, in the order in which they are due.
+/// Some delayed messages of a shard, in the order of their IDs.
 package struct DelayedPage: Sendable {
     /// All messages of the shard.
     package var total = 0

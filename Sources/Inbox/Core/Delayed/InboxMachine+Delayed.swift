@@ -80,9 +80,22 @@ extension InboxMachine {
         BatchResult(statuses: statuses).encode(into: &output.result)
     }
 
+    package var mayHoldDates: Bool { delayedBytes > 0 }
+
+    package func setDateOffset(_ offset: Int64?) {
+        guard offset != dateOffset else { return }
+        dateOffset = offset
+        guard mayHoldDates, offset != nil else { return }
+        // A timer may be too early, but never too late.
+        var shards: [Int32] = []
+        sessions.forEach { if sessions[$0].pointee.extras?.delayed != nil { shards.append($0) } }
+        for index in shards { schedule(index) }
+    }
+
     func publishDelayed(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
-        while let extras = sessions[index].pointee.extras, extras.delayedDue <= time.milliseconds,
-            let first = extras.delayed?.first, removeDelayed(first.id, of: index, output)
+        while let (first, due) = sessions[index].pointee.extras?.nextDelayed(
+            dateOffset: dateOffset),
+            due <= time.milliseconds, removeDelayed(first.id, of: index, output)
         {
             appendOutbox(
                 index, willNumber: first.id.number, byteCount: first.byteCount, record: nil,

@@ -23,7 +23,8 @@ extension InboxMachine {
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
             if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
             if let stream = extras.stream { due = min(due, stream.due) }
-            due = min(due, extras.delayedDue, extras.group.declared?.removalTime ?? .max)
+            if let next = extras.nextDelayed(dateOffset: dateOffset) { due = min(due, next.due) }
+            due = min(due, extras.group.declared?.removalTime ?? .max)
         }
         return min(due, sourcesExpireAt(index))
     }

@@ -131,8 +131,8 @@ final class SessionExtras {
             && replays.isEmpty && unfinishedReplays.isEmpty && delayed == nil
     }
 
-    /// When the next delayed message enters the outbox, unless that is full.
-    var delayedDue: UInt64 {
-        outbox.count < DelayedShards.outboxMax ? delayed?.first?.id.dueAt ?? .max : .max
+    /// The delayed message that enters the outbox next, unless that is full.
+    func nextDelayed(dateOffset: Int64?) -> (entry: DelayedIndex.Entry, due: UInt64)? {
+        outbox.count < DelayedShards.outboxMax ? delayed?.next(dateOffset: dateOffset) : nil
     }
 }

@@ -518,7 +518,7 @@ package final class ConsensusMachine {
     private func reportLeadership(of group: RangeGroup) {
         let leads =
             group.node.role == .leader && group.appliedTerm == group.node.term
-            && group.move?.ledTerm != group.node.term
+            && group.move?.ledTerm != group.node.term && !awaitsDowntime(group)
         let isSettled = leads || group.node.role != .leader
         var update = Leadership(
             range: group.range, term: group.node.term, isHere: leads,

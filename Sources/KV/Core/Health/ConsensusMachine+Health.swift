@@ -12,6 +12,17 @@ extension ConsensusMachine {
             at: options.tick * peers.ticks)
         let turn = peers.ticks / options.heartbeatTicks
         if turn % MachineHealth.reportStride == 0 { peers.nodes.forEach(sendHealth) }
+        // A leader that `awaitsDowntime` has no other reason to report again.
+        for group in groups.values
+        where group.node.role == .leader && group.reportedLeadership?.isHere != true {
+            markDirty(group)
+        }
+    }
+
+    /// Whether an elected leader must not begin yet: see `PeerClocks.delaysLeader`.
+    func awaitsDowntime(_ group: RangeGroup) -> Bool {
+        health.clocks.isDowntimeOpen && group.reportedLeadership?.isHere != true
+            && health.clocks.delaysLeader(of: group.range, voters: group.members.voters)
     }
 
     /// The most syncs in a row that an election waits for.
@@ -30,7 +41,8 @@ extension ConsensusMachine {
     /// Call it when a link opens too. A peer that has forgotten then learns so before it can vote.
     package func sendHealth(to node: NodeID) {
         guard health.isEnabled else { return }
-        let report = health.report(for: node, synced: options.isFront ? .zero : syncedMark)
+        var report = health.report(for: node, synced: options.isFront ? .zero : syncedMark)
+        report.claim = health.clocks.claim
         sendBuffer.send(.nodeHealth, to: WorkerAddress(node: node, worker: .consensus)) {
             report.encode(into: &$0)
         }

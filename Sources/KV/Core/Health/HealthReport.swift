@@ -6,6 +6,7 @@ import Base
 /// ```
 ///   wall time u64 | certain time u64 | sync time in microseconds u32
 ///   the sender's log, then the receiver's as the sender remembers it: see `LogWitness.Sighting`
+///   only with a `DowntimeClaim`: the cluster time that it claims u64 | its basis u8
 /// ```
 struct HealthReport: Equatable {
     var wallTime = WallTime.zero
@@ -14,6 +15,14 @@ struct HealthReport: Equatable {
     var syncTime = Duration.zero
     var ownLog = LogWitness.Sighting()
     var peerLog = LogWitness.Sighting()
+    /// The sender's `DowntimeClaim`. There is none before `ClusterVersion.definitions`.
+    var claim: Claim?
+
+    /// A `DowntimeClaim` that does not depend on the sender's steady time.
+    struct Claim: Equatable {
+        var time: WallTime
+        var basis: DowntimeClaim.Basis
+    }
 
     init() {}
 
@@ -23,6 +32,9 @@ struct HealthReport: Equatable {
         writer.append(bigEndian: UInt32(clamping: syncTime.nanoseconds / 1_000))
         ownLog.encode(into: &writer)
         peerLog.encode(into: &writer)
+        guard let claim else { return }
+        writer.append(bigEndian: claim.time.milliseconds)
+        writer.append(claim.basis.rawValue)
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -31,5 +43,9 @@ struct HealthReport: Equatable {
         syncTime = .microseconds(try reader.readUInt32(bytes))
         ownLog = try LogWitness.Sighting(bytes, reader: &reader)
         peerLog = try LogWitness.Sighting(bytes, reader: &reader)
+        guard !reader.isAtEnd else { return }
+        claim = Claim(
+            time: WallTime(milliseconds: try reader.readUInt64(bytes)),
+            basis: DowntimeClaim.Basis(rawValue: try reader.readUInt8(bytes)) ?? .contradicted)
     }
 }

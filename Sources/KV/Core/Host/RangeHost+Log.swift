@@ -103,6 +103,7 @@ extension RangeHost {
             if inner.kind == .due {
                 replica.isDueProposed = false
                 earliestDue = min(earliestDue, replica.due)
+                scheduleDateReview(of: replica)
             } else if inner.kind == .fence, replica.isLeading {
                 let payload = bytes.extracting(inner.payload.range)
                 enqueue(.fence, from: address, replica) { $0.append(payload) }
@@ -184,7 +185,9 @@ extension RangeHost {
         do throws(ByteShortage) {
             switch kind {
             case .commands: return try applyCommands(bytes, &reader, from: sender, replica)
-            case .due: return applyDue(replica)
+            case .due:
+                applyDateOffset(bytes, &reader, to: replica)
+                return applyDue(replica)
             case .verify: try applyVerify(bytes, &reader, from: sender, replica)
             case .split: try applySplit(bytes, &reader, replica)
             case .fence: return try applyFence(bytes, &reader, replica)

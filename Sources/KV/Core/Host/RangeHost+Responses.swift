@@ -18,6 +18,7 @@ extension RangeHost {
         output.removeAll()
         replica.nextDue = replica.machine.nextDue
         if !replica.isDueProposed { earliestDue = min(earliestDue, replica.due) }
+        scheduleDateReview(of: replica)
     }
 
     private func give(_ ticket: QueryTicket, _ part: ByteRange, _ replica: RangeReplica) {

@@ -342,12 +342,12 @@ package final class RangeHost {
 
     private func proposeDue(of replica: RangeReplica) {
         if replica.isDueProposed || !replica.isLeading || replica.isFrozen { return }
-        guard replica.due <= steadyTime else {
+        guard replica.due <= steadyTime || hasStaleDateOffset(replica) else {
             earliestDue = min(earliestDue, replica.due)
-            return
+            return scheduleDateReview(of: replica)
         }
         replica.isDueProposed = true
-        enqueue(.due, from: address, replica) { $0.reserve(0) }
+        proposeDueItem(for: replica)
     }
 
     func activate(_ replica: RangeReplica) {

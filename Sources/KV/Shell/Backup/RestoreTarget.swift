@@ -18,8 +18,8 @@ package struct RestoreTarget {
 
     /// Creates the directory of a single node. `load` puts the rows and returns the ranges.
     package func build(
-        cluster: ClusterID, node: NodeID, version: ClusterVersion, process: Int32,
-        now: @escaping @Sendable () -> Instant,
+        cluster: ClusterID, node: NodeID, version: ClusterVersion, clock: ClockRecord,
+        process: Int32, now: @escaping @Sendable () -> Instant,
         _ load: (StateLoader) throws(StoreError) -> [AppliedState]
     ) throws(StoreError) {
         let folder = try StoreError.wrapping { () throws(FileError) in
@@ -35,6 +35,8 @@ package struct RestoreTarget {
         try Self.fill(directory, load)
         // Opening the store creates the log.
         try NodeStore(NodeStoreOptions(directory: directory, now: now), loops: 2) { _ in [] }.stop()
+        // The times of earlier versions are wall times, and need no record.
+        if version >= .budgets { NodeMemory.create(in: directory, clock) }
         try StoreError.wrapping { () throws(FileError) in try moveUp(folder) }
     }
 

@@ -145,6 +145,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
         if gossip?.fired(token) == true { return }
         machine.recordDiskSpace(isFull: store.isDiskFull)
+        store.memory.countLateDowntime(isClustered: cluster != nil)
         machine.tick(now: loop.now, wallTime: loop.wallTime)
         if let conflict = machine.health.copies.conflict, !machine.options.isFront {
             store.retire(after: conflict)

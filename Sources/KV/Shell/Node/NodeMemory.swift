@@ -4,47 +4,96 @@ import EventLoops
 /// The file `memory`: what a node remembers about the time and about its peers' logs.
 ///
 /// ```
-///   version u8 = 1 | `ClockRecord` | `LogWitness` | checksum u32
+///   version u8 | `ClockRecord` | `LogWitness` | checksum u32
 /// ```
+/// Version 2 adds the kernel's status to the record, from `ClusterVersion.definitions` on.
+///
 /// A node can start without it, so a damaged file is ignored, and so is a failed write. The cluster
 /// loop reviews it, and a thread of its own writes it.
 package final class NodeMemory: Sendable {
+    /// The milliseconds by which the wall clock has moved more than the counted downtime, and
+    /// whether that proves that the clock was set.
+    package typealias Uncounted = (milliseconds: Int64, isJump: Bool)
+
     private struct Contents {
         var record: ClockRecord
         var witness = LogWitness()
+        var hasStatus = false
     }
 
     static let name = "memory"
-    private static let version: UInt8 = 1
+    /// How long a start waits for the machine's time service after a reboot, and how often it asks.
+    private static let synchronizationWait = Duration.seconds(10)
+    private static let synchronizationPoll = Duration.milliseconds(100)
 
     package let clock: NodeClock
     /// As of the last process.
     package let witness: LogWitness
-    /// The milliseconds by which the wall clock has moved more than the counted downtime, and
-    /// whether that proves that the clock was set.
-    package let uncounted: (milliseconds: Int64, isJump: Bool)
+    /// As of the start, until `takeUncounted` has returned it.
+    private let uncounted: Guarded<Uncounted?>
+    private let lastRecord: ClockRecord?
     private let path: String
+    private let directory: DataDirectory
     private let outdatedReports = AtomicCells(count: 1)
     private let latest = Guarded<Contents?>(nil)
     private let writer = BlockingPool(threadCount: 1, queueLimit: 2)
 
     init(_ directory: DataDirectory, _ states: [AppliedState], _ recovery: LogRecovery) {
+        self.directory = directory
         path = directory.path + "/" + Self.name
         let stored = (try? FileBytes.read(path, limit: 1 << 20)).flatMap { try? Self.decode($0) }
-        let reading = Clocks.reading
+        let reading = Self.awaitSynchronization(since: stored?.record)
         let times = recovery.lastTimes(after: states)
         // A member of a cluster learns the time from the others.
         let isAlone = states.allSatisfy(\.members.isAlone)
         let estimate = times.map { ClockRecord(estimatedFrom: $0, at: reading.wallTime) }
         let record = stored?.record ?? (isAlone ? estimate : nil)
+        let trust = ClockRecord.Trust(version: directory.format, isAlone: isAlone)
         clock =
-            record?.resume(at: reading, stored: times?.upperBound ?? .zero)
+            record?.resume(at: reading, stored: times?.upperBound ?? .zero, trust: trust)
             ?? NodeClock(reading.wallTime, at: reading.now)
         witness = stored?.witness ?? LogWitness()
-        uncounted = (
-            record?.uncounted(until: reading) ?? 0, record?.isOfSameBoot(as: reading) == true
-        )
+        lastRecord = record
+        uncounted = Guarded(
+            record.map {
+                ($0.uncounted(until: reading, trust: trust), $0.isOfSameBoot(as: reading))
+            })
     }
+
+    /// Returns a value once, when no more downtime can be counted.
+    package func takeUncounted(isClustered: Bool) -> Uncounted? {
+        guard let late = clock.lateDowntime, clock.isSynchronized || !isClustered,
+            let first = uncounted.withLock({ $0.take() })
+        else { return nil }
+        guard !first.isJump, first.milliseconds > 0 else { return first }
+        return (max(0, first.milliseconds - late - clock.clusterLead), false)
+    }
+
+    /// Call at every tick. See `NodeClock.lateDowntime`.
+    func countLateDowntime(isClustered: Bool) {
+        guard clock.lateDowntime == nil else { return }
+        // Other nodes may learn the cluster time from this one at any moment.
+        if isClustered { return clock.settle(lateDowntime: 0) }
+        lastRecord?.countLate(on: clock, at: Clocks.reading)
+    }
+
+    /// Downtime can only be counted before anything new is stored, and clients are quick.
+    private static func awaitSynchronization(since record: ClockRecord?) -> ClockRecord.Reading {
+        var reading = Clocks.reading
+        let deadline = reading.now + synchronizationWait
+        while record?.awaitsSynchronization(at: reading) == true, reading.now < deadline {
+            BlockingPool.pause(synchronizationPoll)
+            reading = Clocks.reading
+        }
+        return reading
+    }
+
+    /// Gives a restored directory the record of its backup, which has no status of the kernel.
+    static func create(in directory: DataDirectory, _ record: ClockRecord) {
+        write(Contents(record: record), to: directory.path + "/" + name)
+    }
+
+    private var hasStatus: Bool { directory.format >= .definitions }
 
     deinit { writer.stop() }
 
@@ -54,8 +103,10 @@ package final class NodeMemory: Sendable {
         let record = ClockRecord(clock, Clocks.reading)
         latest.withLock { latest in
             latest?.witness = witness
-            guard latest?.record.isSuperseded(by: record) != false else { return }
-            let contents = Contents(record: record, witness: witness)
+            let contents = Contents(record: record, witness: witness, hasStatus: hasStatus)
+            if let latest, latest.hasStatus == hasStatus, !latest.record.isSuperseded(by: record) {
+                return
+            }
             if writer.submit({ [path] in Self.write(contents, to: path) }) { latest = contents }
         }
     }
@@ -66,13 +117,14 @@ package final class NodeMemory: Sendable {
     func stop() {
         writer.stop()
         guard let witness = latest.withLock({ $0.take() })?.witness else { return }
-        Self.write(Contents(record: ClockRecord(clock, Clocks.reading), witness: witness), to: path)
+        let record = ClockRecord(clock, Clocks.reading)
+        Self.write(Contents(record: record, witness: witness, hasStatus: hasStatus), to: path)
     }
 
     private static func write(_ contents: Contents, to path: String) {
         var bytes = ByteWriter(capacity: 256)
-        bytes.append(version)
-        contents.record.encode(into: &bytes)
+        bytes.append(contents.hasStatus ? 2 : 1)
+        contents.record.encode(into: &bytes, hasStatus: contents.hasStatus)
         contents.witness.encode(into: &bytes)
         bytes.append(bigEndian: Checksum.crc32c(bytes.array))
         try? FileBytes.replace(path, with: bytes.array)
@@ -81,9 +133,10 @@ package final class NodeMemory: Sendable {
     private static func decode(_ stored: [UInt8]) throws(ByteShortage) -> Contents {
         let bytes = stored.span.bytes
         var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == version else { throw ByteShortage() }
+        let version = try reader.readUInt8(bytes)
+        guard version == 1 || version == 2 else { throw ByteShortage() }
         let contents = Contents(
-            record: try ClockRecord(bytes, reader: &reader),
+            record: try ClockRecord(bytes, reader: &reader, hasStatus: version == 2),
             witness: try LogWitness(bytes, reader: &reader))
         guard try reader.readUInt32(bytes) == Checksum.crc32c(Array(stored.dropLast(4))) else {
             throw ByteShortage()

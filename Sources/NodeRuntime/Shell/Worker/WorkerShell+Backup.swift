@@ -44,12 +44,14 @@ extension BackupRequest {
                 store.requestExportCheckpoint(of: address.worker)
                 return .waiting(address, barrier)
             case .opened(let state):
+                // A restore continues from this time, and that of an idle range is old.
+                let time = max(state.time, store.memory.clock.clusterTime(at: now))
                 return .opened(
                     .init(
                         node: address.node, number: number,
                         cluster: store.directory.identity.cluster.description,
                         clusterVersion: max(state.version, store.directory.format),
-                        end: state.descriptor.bounds.end, time: state.time, term: state.logTerm))
+                        end: state.descriptor.bounds.end, time: time, term: state.logTerm))
             }
         case .read(let number, let offset):
             let part = try exports.read(number, at: offset, now: now)

@@ -149,12 +149,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.loaded?.pass()
         options.loaded?.wait()
         nextNotice = loop.now + .seconds(5)
-        if loop.worker.rawValue == 0 {
-            if let (milliseconds, isJump) = options.store?.memory.uncounted {
-                machine.start(uncounted: milliseconds, isJump: isJump).forEach(options.log)
-            }
-            measureMemory()
-        }
+        if loop.worker.rawValue == 0 { measureMemory() }
         links = options.cluster?.open(
             on: loop, owner: self, framing: LinkMailFraming(kind: MessageKind.linked.rawValue))
     }
@@ -556,6 +551,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.eventPublisher?.tick(now: loop.now)
         renewTicketSecrets()
         reviewCluster()
+        if let uncounted = options.store?.memory.takeUncounted(isClustered: options.cluster != nil)
+        {
+            machine.start(uncounted: uncounted.milliseconds, isJump: uncounted.isJump)
+                .forEach(options.log)
+        }
         let health = options.store?.metrics.health ?? MachineHealth.Status()
         machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
         machine.review(worker.host.clusterView.unfit[options.node]).forEach(options.log)

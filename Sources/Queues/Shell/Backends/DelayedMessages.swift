@@ -8,15 +8,27 @@ import Policy
 /// Lists and cancels the delayed messages of a tenant. Each value serves one request, on a thread
 /// of its own.
 package struct DelayedMessages {
-    /// Identifies a message in its tenant, as `DUE-NUMBER-SHARD`.
-    package struct ID: Comparable, Sendable, CustomStringConvertible {
+    /// Identifies a message in its tenant, as `DUE-NUMBER-SHARD`. If `DUE` is a date, the number of
+    /// shards is added to `SHARD`.
+    package struct ID: Sendable, CustomStringConvertible {
         fileprivate let inShard: DelayedID
         fileprivate let shard: Int
 
-        package var description: String { "\(inShard.dueAt)-\(inShard.number)-\(shard)" }
+        package var description: String {
+            guard let date = inShard.date else {
+                return "\(inShard.dueAt)-\(inShard.number)-\(shard)"
+            }
+            return "\(date.milliseconds)-\(inShard.number)-\(shard + DelayedShards.count)"
+        }
 
-        package static func < (left: Self, right: Self) -> Bool {
-            (left.inShard, left.shard) < (right.inShard, right.shard)
+        /// `offset` is the milliseconds from range time to wall time.
+        fileprivate func dueAt(_ offset: Int64) -> WallTime {
+            inShard.date ?? WallTime(milliseconds: inShard.dueAt).shifted(byMilliseconds: offset)
+        }
+
+        fileprivate func precedes(_ other: ID, _ offset: Int64) -> Bool {
+            (dueAt(offset), inShard.number, shard)
+                < (other.dueAt(offset), other.inShard.number, other.shard)
         }
     }
 
@@ -69,39 +81,60 @@ package struct DelayedMessages {
     /// In the order in which they are due. A page may be empty although more follows.
     package func list(_ wanted: Selection, from start: ID?, limit: Int) throws(QueueError) -> Page {
         let hash = wanted.topic.map(DelayedShards.hash)
-        let first = start?.inShard ?? DelayedID(dueAt: 0, number: 0)
-        let offset = Int64(channel.wallTime.milliseconds) - Int64(channel.messageTime.milliseconds)
+        let offset = wallOffset
         var result = Page()
+        var nexts: [ID] = []
         for shard in hash.map({ [DelayedShards.shard(of: $0)] }) ?? Array(0..<DelayedShards.count) {
-            let own = DelayedID(
-                dueAt: first.dueAt, number: first.number + (shard < start?.shard ?? 0 ? 1 : 0))
-            let query = DelayedQuery(self[shard].session, from: own, limit: limit, topicHash: hash)
-            guard let page = DelayedPage.decode(try self[shard].query(.delayed(query))) else {
-                throw QueueError(.refused(.busy))
-            }
-            result.total += page.total
-            if let next = page.next.map({ ID(inShard: $0, shard: shard) }) {
-                result.next = min(result.next ?? next, next)
-            }
-            for (id, envelope) in page.items {
+            let pages = try pages(of: shard, from: start, offset: offset, limit: limit, hash)
+            result.total += pages[0].total
+            nexts += pages.compactMap(\.next).map { ID(inShard: $0, shard: shard) }
+            for (inShard, envelope) in pages.flatMap(\.items) {
                 let user = MessageEnvelope(envelope).user
                 guard wanted.user == nil || wanted.user == user,
                     let queued = Self.preview(envelope),
                     wanted.topic == nil || wanted.topic == queued.message.topic
                 else { continue }
-                result.items.append(
-                    (
-                        ID(inShard: id, shard: shard),
-                        WallTime(milliseconds: id.dueAt).shifted(byMilliseconds: offset), user,
-                        queued
-                    ))
+                let id = ID(inShard: inShard, shard: shard)
+                result.items.append((id, id.dueAt(offset), user, queued))
             }
         }
-        let known = result.items.filter { item in result.next.map { item.id < $0 } ?? true }.sorted
-        { $0.id < $1.id }
+        let next = nexts.min { $0.precedes($1, offset) }
+        let known = result.items.filter { item in next.map { item.id.precedes($0, offset) } ?? true
+        }
+        .sorted { $0.id.precedes($1.id, offset) }
         return Page(
             total: result.total, items: Array(known.prefix(limit)),
-            next: known.dropFirst(limit).first?.id ?? result.next)
+            next: known.dropFirst(limit).first?.id ?? next)
+    }
+
+    /// The milliseconds from range time to wall time. It is rounded, so that successive pages merge
+    /// delays and dates in the same way.
+    private var wallOffset: Int64 {
+        let step = 100.0
+        return Int64(
+            (Double(channel.wallTime.lead(over: channel.messageTime)) / step).rounded() * step)
+    }
+
+    /// A shard's page of delays, and then its page of dates if it may have any.
+    private func pages(of shard: Int, from start: ID?, offset: Int64, limit: Int, _ hash: UInt32?)
+        throws(QueueError) -> [DelayedPage]
+    {
+        func page(from first: DelayedID) throws(QueueError) -> DelayedPage {
+            let query = DelayedQuery(
+                self[shard].session, from: first, limit: limit, topicHash: hash)
+            guard let page = DelayedPage.decode(try self[shard].query(.delayed(query))) else {
+                throw QueueError(.refused(.busy))
+            }
+            return page
+        }
+        let date = start?.dueAt(offset)
+        let number = start.map { $0.inShard.number + (shard < $0.shard ? 1 : 0) } ?? 0
+        let rangeTime = date?.shifted(byMilliseconds: -offset) ?? .zero
+        var delays = try page(from: DelayedID(dueAt: rangeTime.milliseconds, number: number))
+        if delays.next == nil, delays.items.last?.id.date == nil { return [delays] }
+        delays.items.removeAll { $0.id.date != nil }
+        if delays.next?.date != nil { delays.next = nil }
+        return [delays, try page(from: DelayedID(date: date ?? .zero, number: number))]
     }
 
     private static func preview(_ envelope: [UInt8]) -> AdminQueuedMessage? {
@@ -146,10 +179,14 @@ extension DelayedMessages.ID {
         let parts = text.split(separator: "-", omittingEmptySubsequences: false).map {
             Int($0) ?? -1
         }
-        guard parts.count == 3, !parts.contains(-1), parts[2] < DelayedShards.count else {
+        guard parts.count == 3, !parts.contains(-1), parts[2] < 2 * DelayedShards.count else {
             return nil
         }
-        self.init(
-            inShard: DelayedID(dueAt: UInt64(parts[0]), number: UInt64(parts[1])), shard: parts[2])
+        let (due, number) = (UInt64(parts[0]), UInt64(parts[1]))
+        let inShard =
+            parts[2] < DelayedShards.count
+            ? DelayedID(dueAt: due, number: number)
+            : DelayedID(date: WallTime(milliseconds: due), number: number)
+        self.init(inShard: inShard, shard: parts[2] % DelayedShards.count)
     }
 }

@@ -132,11 +132,17 @@ package final class MachineRun {
         for node in nodes { rig.kill(node, losesPower: random.chance(percent: 50)) }
         for node in stepped where !isBefore { rig.setClock(of: node, byMilliseconds: step) }
         run(for: 1)
-        for node in nodes where random.chance(percent: 50) { rig.reboot(node) }
+        let rebooted = nodes.filter { _ in random.chance(percent: 50) }
+        rebooted.forEach(rig.reboot)
         nodes.forEach(rig.revive)
         recover()
         run(for: 10)
-        expect(resume("long") == 3, "a session or its messages expired early")
+        // To the nodes, this is a power failure that lasted as long as the step.
+        if rebooted.count == 3, stepped.count > 1, !isBefore, step > 0 {
+            expect(resume("long") == 0, "a downtime on which most clocks agree did not count")
+        } else {
+            expect(resume("long") == 3, "a session or its messages expired early")
+        }
         expect(resume("short") == 0, "a session did not expire")
         publish(1, on: nodes[random.below(3)])
         let wanted = rig.wallTime.shifted(byMilliseconds: stepped.count > 1 ? step : 0)

@@ -31,6 +31,7 @@ extension Worker {
                 because: EventCause("an empty client id needs a clean session and MQTT 3.1.1 or 5"))
             return
         }
+        clock.settleDowntime()
         session.pointee.transition(.connectReceived)
         authenticate(packet, session)
     }

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 import MQTT
 import NodeAPI
 import Policy
@@ -29,18 +30,23 @@ struct DelayedTopic {
     var prefixed: [UInt8] { [UInt8(topic.count >> 8), UInt8(topic.count & 0xFF)] + topic }
 
     /// `message` has the topic behind the prefix. `client` is nil for the API.
-    func command(for message: inout Message, of client: ClientIdentity?, on node: NodeID)
-        -> DelayCommand
-    {
+    func command(
+        for message: inout Message, of client: ClientIdentity?, on node: NodeID,
+        version: ClusterVersion
+    ) -> DelayCommand {
         var envelope = Array(message.record().bytes)
         if let client { MessageEnvelope.wrap(&envelope, of: client, on: node) }
         let isDate = seconds > Self.secondsMax
-        // The offset of the wall time is known only to within `TurnClock.offsetMin`.
-        let date = WallTime(milliseconds: seconds * 1_000 + TurnClock.offsetMin).shifted(
-            byMilliseconds: -message.wallOffset)
+        let date = WallTime(milliseconds: seconds * 1_000 + RangeHost.dateErrorMax)
+        let rangeTime = date.shifted(byMilliseconds: -message.wallOffset)
+        // A date that has passed is due at once, in the order of its arrival.
+        if isDate, version >= .definitions, rangeTime > message.publishedAt {
+            return DelayCommand(
+                tenant: Array(message.tenantName), topic: topic, date: date, envelope: envelope)
+        }
         return DelayCommand(
             tenant: Array(message.tenantName), topic: topic,
-            dueAt: isDate ? date : message.publishedAt.advanced(bySeconds: seconds),
+            dueAt: isDate ? rangeTime : message.publishedAt.advanced(bySeconds: seconds),
             delayMilliseconds: isDate ? 0 : seconds * 1_000, envelope: envelope)
     }
 }

@@ -40,7 +40,8 @@ extension Worker {
                     tenants[tenant].pointee.settings.stamps, user: session.pointee.principal
                 ) {
                     let command = delayed.command(
-                        for: &$0, of: storedIdentity(session), on: address.node)
+                        for: &$0, of: storedIdentity(session), on: address.node,
+                        version: sendBuffer.versions.active)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored

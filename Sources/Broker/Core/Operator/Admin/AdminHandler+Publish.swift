@@ -27,6 +27,7 @@ extension AdminHandler {
             respond(ticket, .refused(failure))
             return nil
         }
+        worker.clock.settleDowntime()
         guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
@@ -54,7 +55,9 @@ extension AdminHandler {
         var command = DelayCommand?.none
         source.topic = delayed.topic
         withMessage(source, tenant) {
-            command = delayed.command(for: &$0, of: nil, on: worker.address.node)
+            command = delayed.command(
+                for: &$0, of: nil, on: worker.address.node,
+                version: worker.sendBuffer.versions.active)
         }
         return command
     }

@@ -60,6 +60,7 @@ extension AdminHandler {
 
     /// Both commands go through one lane, so the inbox applies them in order.
     func prepare(_ session: SessionPreparation, _ ticket: UInt64) {
+        worker.clock.settleDowntime()
         let name = session.name.tenant
         let key = InboxKeys.routingKey(session.name.inboxName)
         guard worker.tenants.admits(name) else { return respond(ticket, .refused(.tenantUnknown)) }

@@ -66,6 +66,7 @@ extension Worker {
         }
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
+        clock.settleDowntime()
         guard let tenant = tenants.register(name) else { return putBack(task) }
         if let command = DelayCommand(outboxEntry: ready.record) {
             return store(command, tenant, for: task)

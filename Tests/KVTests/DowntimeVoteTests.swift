@@ -1,0 +1,58 @@
+import Base
+import KV
+import Testing
+
+@Suite("The voters decide how much downtime counts")
+struct DowntimeVoteTests {
+    private static let hour: Int64 = 3_600_000
+
+    private func rebooted(
+        _ hours: Int64, _ basis: DowntimeClaim.Basis = .unconfirmed, stoppedHoursEarlier: Int64 = 0
+    ) -> DowntimeVote.Ballot {
+        .init(
+            claim: DowntimeClaim(lead: hours * Self.hour, basis: basis), clusterLead: 0,
+            certainLead: -stoppedHoursEarlier * Self.hour)
+    }
+
+    private func running(_ hours: Int64) -> DowntimeVote.Ballot {
+        .init(claim: nil, clusterLead: hours * Self.hour, certainLead: 0)
+    }
+
+    private func hours(_ ballots: DowntimeVote.Ballot..., of voters: Int = 3) -> Int64? {
+        DowntimeVote(ballots, voterCount: voters).lead.map { $0 / Self.hour }
+    }
+
+    @Test("a majority overrules a clock, even a synchronized one", arguments: [0, 99])
+    func majority(wrong: Int64) {
+        #expect(hours(rebooted(12), rebooted(wrong, .synchronized), rebooted(12)) == 12)
+    }
+
+    @Test("clocks that disagree, or are too few, count nothing")
+    func noMajority() {
+        #expect(hours(rebooted(12), rebooted(50), rebooted(99)) == nil)
+        #expect(hours(rebooted(12), rebooted(12), of: 5) == nil)
+        #expect(hours(rebooted(12), of: 1) == nil)
+        #expect(hours(rebooted(12, .contradicted), rebooted(12, .contradicted)) == nil)
+    }
+
+    @Test("without a majority, the earliest synchronized clock counts")
+    func synchronized() {
+        #expect(hours(rebooted(0), rebooted(12, .synchronized), rebooted(99, .synchronized)) == 12)
+        #expect(hours(rebooted(0), rebooted(12, .synchronized, stoppedHoursEarlier: 1)) == nil)
+    }
+
+    @Test("a voter that has not rebooted limits the downtime")
+    func limit() {
+        #expect(hours(running(12), rebooted(12)) == 12)
+        #expect(hours(running(1), rebooted(99), rebooted(99)) == 1)
+        #expect(hours(running(0), rebooted(99, .synchronized)) == 0)
+        #expect(hours(running(5), running(5)) == nil)
+    }
+
+    @Test("a missing voter is awaited only if the others disagree")
+    func waiting() {
+        #expect(DowntimeVote([rebooted(12), rebooted(0)], voterCount: 3).needsMoreBallots)
+        #expect(!DowntimeVote([rebooted(12), rebooted(12)], voterCount: 3).needsMoreBallots)
+        #expect(!DowntimeVote([rebooted(12), rebooted(0)], voterCount: 2).needsMoreBallots)
+    }
+}
