@@ -49,6 +49,19 @@ struct MembershipTests {
             peers.sendMessage(peers.head(.ping, from: NodeID(1)), about: ScriptedPeers.own).isEmpty)
     }
 
+    @Test("a node refutes a later epoch of its own that has ended", arguments: [false, true])
+    func ownLaterEpoch(hasLeft: Bool) {
+        var peers = ScriptedPeers(peers: 3)
+        var later = ScriptedPeers.alive(ScriptedPeers.own, incarnation: 3)
+        later.epoch = LivenessEpoch(2)
+        later.address = hasLeft ? ScriptedPeers.address(of: NodeID(77)) : peers.machine.address
+        if hasLeft { later.state = .left }
+        peers.hear([later])
+        #expect(peers.warnings.isEmpty && peers.machine.isGossiping)
+        let own = peers.machine.member(ScriptedPeers.own)
+        #expect(own?.epoch == later.epoch && own?.state == .alive)
+    }
+
     @Test("a node of another cluster is rejected with a reason, and reported once a minute")
     func otherCluster() {
         var peers = ScriptedPeers(peers: 1)

@@ -106,6 +106,7 @@ extension MembershipMachine {
     /// same ID.
     private mutating func applyUpdateAboutSelf(_ heard: MemberUpdate, _ now: Instant) {
         if heard.epoch > own.epoch {
+            if !heard.state.isPresent || heard.address == own.address { return outlive(heard) }
             phase = .superseded
             return warn(.ownNodeTaken(by: heard.address, isSuperseded: true), now)
         }
@@ -117,6 +118,17 @@ extension MembershipMachine {
         own.incarnation = heard.incarnation + 1
         counters.refutations += 1
         if phase == .member { health.worsen() }
+        broadcastOwnState()
+    }
+
+    /// Refutes an update about a later process that has ended. Front nodes remember one when the
+    /// stores are put back from copies. Whether this node's data may be used is not decided here.
+    private mutating func outlive(_ heard: MemberUpdate) {
+        guard let index = table.index(of: own.node) else { return }
+        own.epoch = heard.epoch
+        own.incarnation = heard.incarnation + 1
+        table.change(index) { $0.metadata.move(to: heard.epoch) }
+        counters.refutations += 1
         broadcastOwnState()
     }
 

@@ -67,6 +67,9 @@ package struct NodeMetadata: Equatable, Sendable {
 
     package init(epoch: LivenessEpoch) { self.epoch = epoch }
 
+    /// Keeps the local node's own entries under a later epoch.
+    mutating func move(to later: LivenessEpoch) { epoch = later }
+
     package var present: [MetadataEntry] { metadata.filter { $0.value != nil } }
 
     /// Sets one of the local node's own entries, or deletes it if `value` is nil. Returns the
