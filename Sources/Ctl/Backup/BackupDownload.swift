@@ -88,6 +88,10 @@ struct BackupDownload {
         guard manifest.cluster.isEmpty || manifest.cluster == cluster else {
             throw CtlError(.refused, "\(client.address) now belongs to another cluster")
         }
+        // A restore counts the downtime from this date, so it should not depend on this machine.
+        if manifest.cluster.isEmpty, let wallTime = export["wallTime"]?.integer {
+            manifest.startedAt = WallTime(milliseconds: UInt64(clamping: wallTime))
+        }
         manifest.cluster = cluster
         manifest.clusterVersion = max(manifest.clusterVersion, ClusterVersion(rawValue: version))
         manifest.time = max(manifest.time, WallTime(milliseconds: UInt64(clamping: time)))

@@ -31,7 +31,7 @@ enum BackupEndpoint {
         let id, cluster: String
         let clusterVersion: UInt8
         let end: String?
-        let time, term: UInt64
+        let time, wallTime, term: UInt64
     }
 
     static func open(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -50,7 +50,8 @@ enum BackupEndpoint {
                 id: "\(export.node.rawValue)-\(export.number)",
                 cluster: export.cluster, clusterVersion: export.clusterVersion.rawValue,
                 end: export.end.map { RangeNotation.text(of: $0) },
-                time: export.time.milliseconds, term: export.term),
+                time: export.time.milliseconds, wallTime: request.wallTime.milliseconds,
+                term: export.term),
             status: .created)
     }
 

@@ -79,7 +79,7 @@ async function readExport(opened, append) {
  * @param {string[]} fileLines
  */
 function manifest(startedAt, ranges, fileLines) {
-  const [{ cluster }] = ranges;
+  const [{ cluster, wallTime = startedAt }] = ranges;
   if (ranges.some((range) => range.cluster !== cluster)) {
     throw new Error("this address now belongs to another cluster");
   }
@@ -87,7 +87,7 @@ function manifest(startedAt, ranges, fileLines) {
   const highest = (name) => Math.max(...ranges.map((range) => range[name]));
   const text = [
     "apus backup 1", `cluster ${cluster}`, `cluster-version ${highest("clusterVersion")}`,
-    `started ${startedAt}`, `time ${highest("time")}`, `term ${highest("term")}`, ...fileLines, "",
+    `started ${wallTime}`, `time ${highest("time")}`, `term ${highest("term")}`, ...fileLines, "",
   ].join("\n");
   return new Blob([`${text}checksum ${crc32c(encoder.encode(text))}\n`]);
 }

@@ -77,6 +77,7 @@ interface NodeConfiguration {
 }
 interface RangeExport {
   id: string; cluster: string; clusterVersion: number; end?: string; time: number; term: number;
+  wallTime?: number;
 }
 
 interface ClusterNode {
