@@ -125,11 +125,11 @@ struct ForkTests {
     @Test("a leader shows the end of its log to a follower that is ahead of it, and not in a loop")
     func revealed() throws {
         let leader = try IsolatedConsensus(SimulatedDisk(seed: 1))
-        leader.open(1, term: 1, on: [2], learners: [3])
+        leader.open(1, term: 1, on: [2], learners: [1, 3])
         func response(term: UInt64) -> RaftMessage? {
             leader.respond(
                 to: RaftMessage(
-                    .appendResponse, to: ReplicaID(1), from: ReplicaID(2), term: term, index: 50))
+                    .appendResponse, to: ReplicaID(1), from: ReplicaID(3), term: term, index: 50))
         }
         let term = try #require(leader.stored?.vote.term)
         let end = try #require(response(term: term))

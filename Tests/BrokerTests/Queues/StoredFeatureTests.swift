@@ -16,7 +16,7 @@ struct StoredFeatureTests {
     private static let kafka = """
         "servers": ["a:1"], \(tls), "sasl": {"mechanism": "PLAIN", "user": "u", "passwordFile": "p"}
         """
-    private static let database = #""database": "d", "user": "u", "statement": "SELECT 1""#
+    private static let database = #""database": "d", "user": "u", "statement": "CALL p(${topic})""#
 
     /// Together they have every object that a definition can have.
     private static let sinks = [
@@ -44,7 +44,7 @@ struct StoredFeatureTests {
     }
 
     private static func rules(_ text: String) throws -> StoredChange {
-        try .put(StoredRules(tenant: nil, text: text))
+        try .put(StoredRules(tenant: nil, text: text + "\ndefault deny"))
     }
 
     private static func group(_ edit: (inout StoredGroup) -> Void) throws -> StoredChange {
