@@ -216,7 +216,7 @@ package final class Rig {
         nodes[node].configuration = ConfigurationStore(tenants: options.tenants)
         settings.configurationStore = nodes[node].configuration
         if let process = monitor?.start(node, as: disk.node, isFront: settings.consensus.isFront) {
-            settings.load = process.load
+            (settings.load, settings.peerDirectory) = (process.load, process.peers)
             settings.accounts = TenantAccountTable()
         }
         settings.node = disk.node

@@ -71,7 +71,8 @@ struct ClientExperience {
             for wait in Wait.allCases {
                 let (own, other) = (longest(wait, in: phase), control.longest(wait, in: phase))
                 guard own > other + Self.margin(wait, isEarly: isEarly) else { continue }
-                found.append("\(name), \(wait.rawValue) took \(own) ms, against \(other) ms")
+                let began = waits[wait]?.last { $0.length == own }?.began ?? 0
+                found.append("at \(began), \(wait.rawValue) took \(own) ms, against \(other) ms")
             }
             for incident in Incident.allCases {
                 let (own, other) = (count(incident, in: phase), control.count(incident, in: phase))

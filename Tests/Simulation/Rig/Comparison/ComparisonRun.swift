@@ -36,7 +36,10 @@ package struct ComparisonRun {
             control.failures.map { "with the node dead: \($0)" } + trial.failures
             + trial.experience.shortfalls(against: control.experience, ranges: control.rangeCount)
         if !report.failures.isEmpty {
-            report.failures.append("by time: " + trial.history.joined(separator: ", "))
+            report.failures += [
+                "by time: " + trial.history.joined(separator: ", "),
+                "with the node dead: " + control.history.joined(separator: ", "),
+            ]
         }
         return report
     }

@@ -92,6 +92,7 @@ final class FaultTrial {
         gatherLeaders()
         start = rig.milliseconds
         fault = LastingFault(kind, on: faulty, of: rig, seed: seed ^ 0xFA17)
+        note("fault of \(faulty)")
         let connections = clients.map(\.client.connectionCount)
         run(for: Self.loadTime) {
             messages.publish(&journal)
@@ -186,6 +187,9 @@ final class FaultTrial {
 
     private var elapsed: Int { rig.milliseconds - start }
 
+    /// Nodes are numbered from 0.
+    private func note(_ text: String) { history.append("\(elapsed) \(text)") }
+
     private func observe() {
         for probe in probes {
             guard let outcome = probe.act(&random) else { continue }
@@ -198,7 +202,7 @@ final class FaultTrial {
         sampleLeaders()
         for probe in probes where !probe.isReady {
             experience.record(.unready, at: elapsed)
-            history.append("\(elapsed) node \(probe.node) is unready: \(probe.obstacles.prefix(1))")
+            note("\(probe.node) lacks \(probe.obstacles.prefix(1).joined())")
         }
     }
 
@@ -212,9 +216,10 @@ final class FaultTrial {
                 leaders[range.id] = (range.leaderTerm, node)
                 guard before != nil else { continue }
                 experience.record(.leaderChange, at: elapsed)
-                guard node == rig.id(of: faulty) else { continue }
-                experience.record(.rangeReturn, at: elapsed)
-                history.append("\(elapsed) the faulty node \(faulty) leads \(range.id)")
+                if node == rig.id(of: faulty) { experience.record(.rangeReturn, at: elapsed) }
+                note(
+                    "\(range.id.store) \(range.id.number) to \(node.rawValue - 1) in \(range.leaderTerm)"
+                )
             }
         }
     }
@@ -231,7 +236,7 @@ final class FaultTrial {
         while rig.now < end {
             rig.step()
             for node in rig.reviveEnded() {
-                history.append("\(elapsed) fenced \(node)")
+                note("fenced \(node)")
                 if node != faulty { journal.fail("healthy node \(node) was declared dead") }
             }
             fault?.act()
