@@ -214,12 +214,12 @@ final class FaultTrial {
                     continue
                 }
                 leaders[range.id] = (range.leaderTerm, node)
-                guard before != nil else { continue }
+                guard let before else { continue }
+                note("\(range.id.store) \(range.id.number) at \(node.rawValue - 1)")
+                // A leader that moves to another loop of its node begins a new term too.
+                guard node != before.node else { continue }
                 experience.record(.leaderChange, at: elapsed)
                 if node == rig.id(of: faulty) { experience.record(.rangeReturn, at: elapsed) }
-                note(
-                    "\(range.id.store) \(range.id.number) to \(node.rawValue - 1) in \(range.leaderTerm)"
-                )
             }
         }
     }
