@@ -34,5 +34,6 @@ struct FsckCommand: ParsableCommand {
 
     private static let remedy =
         "The directory is damaged. A node rebuilds a damaged log or state store from the other "
-        + "nodes when it starts. If they have no copy, restore a backup."
+        + "nodes when it starts. If they have no copy, keep this directory, and restore a backup "
+        + "into a new one."
 }
