@@ -25,7 +25,7 @@ import Testing
     func holdOff() {
         var node = Node()
         var lengths: [Int] = []
-        for pause in [0, 1, 599, 1, 1, 600] {
+        for pause in [0, 1, 598, 1, 1, 599] {
             node.run(seconds: pause)
             node.run(seconds: 3, with: .hungDisk)
             lengths.append(node.recover())
@@ -37,7 +37,7 @@ import Testing
     func restart() {
         var node = Node()
         node.run(seconds: 1, with: .slowDisk)
-        node.run(seconds: 9)
+        node.run(seconds: 8)
         #expect(node.fitness.unfitness == Unfitness(.slowDisk, isRecovering: true))
         node.run(seconds: 1, with: .fullDisk)
         #expect(node.fitness.unfitness == Unfitness(.fullDisk))
