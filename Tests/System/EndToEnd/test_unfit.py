@@ -12,14 +12,16 @@ class UnfitNodeTests(unittest.TestCase):
         healthy, _, full = cluster.start(3)
         full.options["limits.diskReserve"] = "1000000GiB"
         full.stop()
+        full.listeners = {}
         full.launch()
+        wait_until(lambda: not full.is_ready() and full.listeners, "the node listens")
 
         def own():
             return next(one for one in full.api("GET", "/cluster/nodes").json["nodes"] if one["isSelf"])
 
-        wait_until(lambda: not full.is_ready() and "NODE_UNFIT fullDisk" in full.log)
+        wait_until(lambda: "NODE_UNFIT fullDisk" in full.log)
         wait_until(lambda: "unfit(fullDisk)" in healthy.ctl("cluster", "status").stdout)
-        wait_until(lambda: not full.is_ready() and full.login() == 0)
+        wait_until(lambda: full.login() == 0)
         wait_until(lambda: (own()["unfitReason"], own()["rangesLed"]) == ("fullDisk", 0))
         self.assertEqual(full.metrics()["apus_node_unfit"], 1)
         self.assertIn("diskFull", [one["code"] for one in full.request("GET", "/readyz").json["reasons"]])
