@@ -40,7 +40,7 @@ final class Connectivity {
     private var stoppingChangedAt = Duration.zero
     private var reported = (number: UInt64(0), at: Duration.zero)
 
-    /// Returns the next view, without `unfit`. Call it once per heartbeat, after refreshing `links`.
+    /// Returns the next view, without `unfit`. Call it each heartbeat, after refreshing `links`.
     func review(_ quorums: Quorums, closeAfter: Duration, at time: Duration) -> ClusterView {
         self.time = time
         let serving = quorums.hasSystem ? links.majority : []
