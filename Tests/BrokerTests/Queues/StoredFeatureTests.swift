@@ -92,7 +92,6 @@ struct StoredFeatureTests {
         ]
         fields += choices.joined().map { "\(type(of: $0)) \($0)" }
         fields += (UInt8.min...UInt8.max).map { "strategy \(GroupStrategy(code: $0))" }
-            .filter { !$0.contains("level") }
         fields += SettingTable.rows.map { "setting \($0.number) \($0.name)" }
         for (role, samples) in [(StoredConnector.Role.sink, sinks), (.source, sources)] {
             for sample in samples {
