@@ -38,8 +38,6 @@ final class RangeGroup {
     var leaderCommit: UInt64 = 0
     /// The most recently detected loss of log entries on this replica.
     var loss: LostEntries?
-    /// A tick: see `ConsensusMachine.revealEnd`.
-    var mayRevealEndAt = 0
     /// The replica set that the leader is moving towards, or nil if the members already match it.
     /// Set on the leader only.
     var reconfiguration: ReconfigureRequest?

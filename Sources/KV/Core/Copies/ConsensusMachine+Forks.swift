@@ -38,10 +38,8 @@ extension ConsensusMachine {
     func revealEnd(after refused: RaftMessage, _ group: RangeGroup) {
         let last = group.node.lastEntry
         guard refused.kind == .appendResponse, group.node.role == .leader,
-            refused.index > last.index, peers.ticks >= group.mayRevealEndAt
+            refused.index > last.index, health.copies.beginReveal(of: group.range, at: peers.ticks)
         else { return }
-        // A follower that finds no fork responds in the same way again.
-        group.mayRevealEndAt = peers.ticks + options.heartbeatTicks
         let message = RaftMessage(
             .append, to: refused.from, from: group.node.id, term: group.node.term,
             index: last.index, logTerm: last.term)

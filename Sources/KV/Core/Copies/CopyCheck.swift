@@ -2,8 +2,8 @@ import Base
 
 /// Compares this node's log with what its peers remember of it, and theirs with what it remembers.
 ///
-/// Owned by `MachineHealth`, and bounded by the peers. Invariants: the first `conflict` is final,
-/// and no report of a front node causes one. A front node has no data to offer instead.
+/// Owned by `MachineHealth`, and bounded by the peers and the ranges. Invariants: the first
+/// `conflict` is final, and no report of a front node causes one, because it has no data to offer.
 package struct CopyCheck {
     package private(set) var witness: LogWitness
     package private(set) var conflict: CopyConflict?
@@ -12,6 +12,8 @@ package struct CopyCheck {
     private let process: UInt64
     /// Nil if the log was found damaged, in which case its replicas are being rebuilt already.
     private let startMark: LogMark?
+    /// The ranges that have revealed the end of their log in this tick.
+    private var revealed: (tick: Int, ranges: Set<RangeID>) = (0, [])
 
     package init(_ witness: LogWitness, process: UInt64, _ recovery: LogRecovery) {
         self.witness = witness
@@ -42,6 +44,13 @@ package struct CopyCheck {
     }
 
     mutating func record(_ found: CopyConflict) { conflict = conflict ?? found }
+
+    /// Allows `ConsensusMachine.revealEnd` once a tick. A follower that finds no fork responds to
+    /// it in the same way again, and the two would never stop.
+    mutating func beginReveal(of range: RangeID, at tick: Int) -> Bool {
+        if revealed.tick != tick { revealed = (tick, []) }
+        return revealed.ranges.insert(range).inserted
+    }
 
     mutating func remove(_ peer: NodeID) {
         witness.remove(peer)
