@@ -3,6 +3,7 @@
 # nodes, one on five and one on seven. Every hundredth runs twice, and must do the same again.
 # One seed in four also has front nodes, and store nodes among the others.
 # Two in five have tiny tables for deduplication, unless they stay at the oldest version.
+# The seeds without front nodes also compare a faulty node with a dead one.
 # cluster.sh SIMULATE FIRST COUNT
 set -euo pipefail
 simulate=$1 first=$2 count=$3
