@@ -4,20 +4,31 @@ import Base
 /// or else a transfer of leadership, or else a move of a home. It starts none while another loop is
 /// known to be waiting for a split or a transfer.
 extension RangeHost {
-    func decide(_ options: BalancerOptions, mayTransfer: Bool) {
+    /// `published` lacks this loop's newest report, like the views of the other loops. Returns
+    /// whether a transfer waits until they have that report.
+    func decide(_ options: BalancerOptions, mayTransfer: Bool, published: ClusterLoad) -> Bool {
         guard options.isEnabled, !nodeRegistry.isBalancerPaused, isKnown, !balancer.isChanging,
             !isMovingHome, !replicas.isEmpty
-        else { return }
-        let view = BalancerView(
-            balancer.cluster, nodeRegistry: nodeRegistry, unfit: Set(clusterView.unfit.keys),
-            busyLoad: options.busyLoad)
-        guard !view.isChanging, !splitIfWanted(view, options) else { return }
+        else { return false }
+        let view = balancerView(of: balancer.cluster, options)
+        guard !view.isChanging, !splitIfWanted(view, options) else { return false }
         if mayTransfer, let proposal = view.leaderTransfer, proposal.source == address {
+            // Ranges that have moved together become movable together. Each loop would see only its
+            // own as movable, and all of them would move again, for ever.
+            let agreed = balancerView(of: published, options).leaderTransfer
+            guard agreed?.source == address else { return true }
             let ticket = balancer.begin(decision(.transferLeader, proposal))
             requestTransfer(proposal.move.range, to: proposal.target.node, ticket: ticket)
         } else if let proposal = view.homeMove(on: address.node), proposal.source == address {
             beginHomeMove(proposal, options)
         }
+        return false
+    }
+
+    private func balancerView(of load: ClusterLoad, _ options: BalancerOptions) -> BalancerView {
+        BalancerView(
+            load, nodeRegistry: nodeRegistry, unfit: Set(clusterView.unfit.keys),
+            busyLoad: options.busyLoad)
     }
 
     /// Whether the balancer may change a range now. It never changes `system`, which has no load

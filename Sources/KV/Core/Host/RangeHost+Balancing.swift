@@ -96,9 +96,10 @@ extension RangeHost {
         let isSettled = balancer.registryAge(at: now) >= options.settleTime
         // A node that has just started knows no reports, and its links may still be opening.
         if !isSettled { balancer.exchange.refreshSoon() }
+        let published = balancer.cluster
         balancer.cluster.record(loopReport(options), at: now)
-        decide(options, mayTransfer: isSettled)
-        guard isSettled, !balancer.isChanging, !isMovingHome,
+        let isDeferred = decide(options, mayTransfer: isSettled, published: published)
+        guard isSettled, !isDeferred, !balancer.isChanging, !isMovingHome,
             replicas.allSatisfy({ isAtRest($0, options) })
         else { return }
         balancer.schedule.sleep(until: now + options.interval * BalancerLimits.idleIntervals)

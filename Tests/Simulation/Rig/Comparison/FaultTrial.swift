@@ -49,6 +49,8 @@ final class FaultTrial {
     private var experience = ClientExperience()
     private var history: [String] = []
     private var leaders: [RangeID: (term: UInt64, node: NodeID)] = [:]
+    /// The ranges whose leader has changed since the detection time.
+    private var movedLate: Set<RangeID> = []
     /// When the fault began, and when the nodes are sampled next, in milliseconds.
     private var start = 0
     private var sampleDue = 0
@@ -219,6 +221,9 @@ final class FaultTrial {
                 // A leader that moves to another loop of its node begins a new term too.
                 guard node != before.node else { continue }
                 experience.record(.leaderChange, at: elapsed)
+                if elapsed >= ClientExperience.detectionTime, !movedLate.insert(range.id).inserted {
+                    journal.fail("\(range.id) moves back and forth")
+                }
                 if node == rig.id(of: faulty) { experience.record(.rangeReturn, at: elapsed) }
             }
         }
