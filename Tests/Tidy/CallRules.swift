@@ -24,6 +24,8 @@ enum CallRules {
         "Sources/NodeSetup/Shell/", "Sources/Ctl/",
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
+        // The cluster keys, which a reload replaces. Loops read them only when a timer fires.
+        "Sources/Cluster/Shell/ClusterKeyring", "Sources/Cluster/Shell/Links/LinkTLS",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
         "Sources/NodeRuntime/Shell/Worker/AuthDispatcher", "Sources/NodeRuntime/Shell/NodeHandle",
         "Sources/Broker/Core/Cluster/Node/NodeLimitStore",
