@@ -5,6 +5,10 @@ import Base
 ///
 /// A cluster must observe a fault before it can avoid the node. The first `detectionTime` is
 /// therefore compared with margins for that. Afterwards, the faulty node must cost nothing.
+///
+/// The balancer moves leaders between the healthy nodes at different times in the two trials. A new
+/// leader waits for the leases that its predecessor may have granted, also to a dead node. Waits
+/// near such a move therefore count with those of the detection time.
 struct ClientExperience {
     /// The longest wait of each kind and phase is compared. The raw value is its name in reports.
     enum Wait: String, CaseIterable {
@@ -38,6 +42,8 @@ struct ClientExperience {
     static let detectionMargin = 3_000
     /// The two trials draw different random delays. This is less than any timeout or stall.
     static let noiseMargin = 250
+    /// Two lease times, and the interval at which a change of leader is noticed.
+    private static let moveTime = 2_000 + sampleInterval
     static let sampleInterval = 250
 
     private var waits: [Wait: [(began: Int, length: Int)]] = [:]
@@ -54,8 +60,15 @@ struct ClientExperience {
     /// The kinds of wait that the workload failed to produce.
     var unmeasured: [Wait] { Wait.allCases.filter { waits[$0] == nil } }
 
-    func longest(_ wait: Wait, in phase: Range<Int> = .min ..< .max) -> Int {
-        waits[wait]?.filter { phase.contains($0.began) }.map(\.length).max() ?? 0
+    func longest(_ wait: Wait) -> Int { waits[wait]?.map(\.length).max() ?? 0 }
+
+    private func longest(_ wait: Wait, isEarly: Bool) -> (began: Int, length: Int) {
+        let moves = incidents[.leaderChange] ?? []
+        let counted = waits[wait]?.filter { began, _ in
+            let isNearMove = moves.contains { abs($0 - began) <= Self.moveTime }
+            return isEarly == (began < Self.detectionTime || isNearMove)
+        }
+        return counted?.max { $0.length < $1.length } ?? (0, 0)
     }
 
     func count(_ incident: Incident, in phase: Range<Int> = .min ..< .max) -> Int {
@@ -69,9 +82,9 @@ struct ClientExperience {
             let phase = isEarly ? .min..<Self.detectionTime : Self.detectionTime ..< .max
             let name = isEarly ? "during detection" : "after detection"
             for wait in Wait.allCases {
-                let (own, other) = (longest(wait, in: phase), control.longest(wait, in: phase))
+                let (began, own) = longest(wait, isEarly: isEarly)
+                let other = control.longest(wait, isEarly: isEarly).length
                 guard own > other + Self.margin(wait, isEarly: isEarly) else { continue }
-                let began = waits[wait]?.last { $0.length == own }?.began ?? 0
                 found.append("at \(began), \(wait.rawValue) took \(own) ms, against \(other) ms")
             }
             for incident in Incident.allCases {
