@@ -8,7 +8,9 @@ import Base
 ///
 /// The balancer moves leaders between the healthy nodes at different times in the two trials. A new
 /// leader waits for the leases that its predecessor may have granted, also to a dead node. Waits
-/// near such a move therefore count with those of the detection time.
+/// near such a move therefore count with those of the detection time. So does the wait of a new
+/// client when the faulty node stops again: it has served clients in between, and a SUBACK waits
+/// until its lease on the routes has expired.
 struct ClientExperience {
     /// The longest wait of each kind and phase is compared. The raw value is its name in reports.
     enum Wait: String, CaseIterable {
@@ -47,6 +49,8 @@ struct ClientExperience {
     static let sampleInterval = 250
 
     private var waits: [Wait: [(began: Int, length: Int)]] = [:]
+    /// When the faulty node's process crashed or stalled.
+    var stops: [Int] = []
     private var incidents: [Incident: [Int]] = [:]
 
     mutating func record(_ wait: Wait, from began: Int, to ended: Int) {
@@ -63,7 +67,7 @@ struct ClientExperience {
     func longest(_ wait: Wait) -> Int { waits[wait]?.map(\.length).max() ?? 0 }
 
     private func longest(_ wait: Wait, isEarly: Bool) -> (began: Int, length: Int) {
-        let moves = incidents[.leaderChange] ?? []
+        let moves = (incidents[.leaderChange] ?? []) + (wait == .newClient ? stops : [])
         let counted = waits[wait]?.filter { began, _ in
             let isNearMove = moves.contains { abs($0 - began) <= Self.moveTime }
             return isEarly == (began < Self.detectionTime || isNearMove)

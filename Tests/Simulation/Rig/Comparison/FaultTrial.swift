@@ -244,7 +244,7 @@ final class FaultTrial {
                 note("fenced \(node)")
                 if node != faulty { journal.fail("healthy node \(node) was declared dead") }
             }
-            fault?.act()
+            if fault?.act() == true { experience.stops.append(elapsed) }
             for client in clients { client.act(&random, &journal) }
             wills.receive()
             if isDone() { return true }

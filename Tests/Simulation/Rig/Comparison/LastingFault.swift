@@ -30,15 +30,18 @@ struct LastingFault {
         }
     }
 
-    /// Call this after each step.
-    mutating func act() {
+    /// Call this after each step. Returns whether the node's process has just stopped.
+    mutating func act() -> Bool {
         let isDown = cycle.end(ofStallAt: rig.now) != nil
         if kind == .stallingProcess, isDown == rig.paused.isEmpty {
             rig.paused = isDown ? [node] : []
+            return isDown
         } else if kind == .crashLoop, isDown, rig.dead.isEmpty {
             rig.kill(node, losesPower: random.chance(percent: 50))
+            return true
         } else if kind == .crashLoop, !isDown, !rig.dead.isEmpty {
             rig.revive(node)
         }
+        return false
     }
 }
