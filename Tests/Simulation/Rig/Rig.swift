@@ -13,22 +13,6 @@ import RangeSimulation
 /// offsets), and then runs the end-of-turn work. Frames between two workers stay in order, as in
 /// the real shell.
 package final class Rig {
-    /// Identifies a connection by worker index and key.
-    package struct Link: Hashable, Sendable {
-        package let worker: Int
-        package let key: ConnectionKey
-    }
-
-    /// One direction of the link between two nodes, by node index from 0.
-    package struct Direction: Hashable {
-        var from: Int
-        var to: Int
-
-        package init(from: Int, to: Int) { (self.from, self.to) = (from, to) }
-
-        package var reversed: Direction { Direction(from: to, to: from) }
-    }
-
     /// The rig's state of a node, apart from its loops.
     private struct NodeState {
         var restarts = 0
