@@ -12,11 +12,13 @@ extension ConsensusMachine {
             at: options.tick * peers.ticks)
         let turn = peers.ticks / options.heartbeatTicks
         if turn % MachineHealth.reportStride == 0 { peers.nodes.forEach(sendHealth) }
-        // A leader that `awaitsDowntime` has no other reason to report again.
-        for group in groups.values
-        where group.node.role == .leader && group.reportedLeadership?.isHere != true {
-            markDirty(group)
-        }
+        for group in groups.values where isDelayedLeader(group) { settle(group) }
+    }
+
+    /// A leader that `awaitsDowntime` has no output, so nothing else would report it again.
+    private func isDelayedLeader(_ group: RangeGroup) -> Bool {
+        group.node.role == .leader && group.reportedLeadership?.isHere != true
+            && group.appliedTerm == group.node.term && group.move == nil && !group.isClosed
     }
 
     /// Whether an elected leader must not begin yet: see `PeerClocks.delaysLeader`.
