@@ -35,6 +35,9 @@ package protocol RangeMachine: AnyObject {
     /// `RangeHost+Dates`. The offset is not stored, so nothing but `applyDue` may depend on it.
     func setDateOffset(_ offset: Int64?)
 
+    /// The offset that was last set.
+    var dateOffset: Int64? { get }
+
     /// Fences a node's epochs up to `epoch`: releases everything that its connections, routes and
     /// group members held here, as if each had been lost. Large amounts are released in slices by
     /// `applyDue`.
@@ -200,6 +203,7 @@ extension RangeMachine {
     package func continueSplit(steps: Int, output: MachineOutput) -> Bool { true }
     package var mayHoldDates: Bool { false }
     package func setDateOffset(_ offset: Int64?) {}
+    package var dateOffset: Int64? { nil }
     package var summary: [UInt8] { [] }
     package func load(summary: RawSpan) {}
     /// The summary and all rows by default.

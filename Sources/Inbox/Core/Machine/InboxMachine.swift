@@ -56,7 +56,7 @@ package final class InboxMachine: RangeMachine {
     var streams = RangeStreams()
     var delayedBytes = 0
     /// See `setDateOffset`.
-    var dateOffset: Int64?
+    package internal(set) var dateOffset: Int64?
     /// The range time: the latest timestamp seen so far.
     var time = WallTime.zero
     /// The cluster version of the item that is being applied.

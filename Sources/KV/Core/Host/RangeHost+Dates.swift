@@ -37,14 +37,15 @@ extension RangeHost {
             date = confirmed
         }
         let offset = date.lead(over: time(of: replica))
-        guard let known = replica.dateOffset, (offset &- known).magnitude <= Self.dateErrorMax
+        guard let known = replica.machine.dateOffset,
+            (offset &- known).magnitude <= Self.dateErrorMax
         else { return offset }
         return known
     }
 
     /// Whether a leader must propose a `due` item only to correct the offset.
     func hasStaleDateOffset(_ replica: RangeReplica) -> Bool {
-        replica.machine.mayHoldDates && dateOffset(of: replica) != replica.dateOffset
+        replica.machine.mayHoldDates && dateOffset(of: replica) != replica.machine.dateOffset
     }
 
     func scheduleDateReview(of replica: RangeReplica) {
@@ -53,12 +54,10 @@ extension RangeHost {
     }
 
     func applyDateOffset(_ item: RawSpan, _ reader: inout ByteReader, to replica: RangeReplica) {
-        replica.dateOffset = nil
-        if let offset = try? reader.readUInt64(item), let measuredAt = try? reader.readUInt64(item),
+        guard let offset = try? reader.readUInt64(item),
+            let measuredAt = try? reader.readUInt64(item),
             replica.time.lead(over: WallTime(milliseconds: measuredAt)) <= Self.dateOffsetAgeMax
-        {
-            replica.dateOffset = Int64(bitPattern: offset)
-        }
-        replica.machine.setDateOffset(replica.dateOffset)
+        else { return replica.machine.setDateOffset(nil) }
+        replica.machine.setDateOffset(Int64(bitPattern: offset))
     }
 }

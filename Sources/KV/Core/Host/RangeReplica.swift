@@ -43,8 +43,6 @@ final class RangeReplica {
     /// The highest cluster version in the log so far. Replicated.
     var version = ClusterVersion.legacy
     var clock = RangeClock()
-    /// The date offset of the last `due` item that was applied: see `RangeHost+Dates`.
-    var dateOffset: Int64?
     var queue = HostQueue()
     /// Whether the replica is in the host's list of replicas with pending work.
     var isActive = false
