@@ -27,7 +27,8 @@ extension AdminHandler {
             respond(ticket, .refused(failure))
             return nil
         }
-        worker.clock.settleDowntime()
+        // The node publishes its $SYS topics from the start.
+        if !publish.isSystem { worker.clock.settleDowntime() }
         guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
