@@ -25,10 +25,6 @@ struct UnreadableMarkTests {
         return store.recovery
     }
 
-    private static func mark(_ path: String) throws(StoreError) -> UnreadableMark? {
-        try UnreadableMark(try DataDirectory(path, newNode: NodeID(1), process: 1))
-    }
-
     @Test("a single node starts only after the file is deleted", arguments: contents)
     func single(content: [UInt8]) throws {
         let folder = try TemporaryDirectory()
@@ -37,25 +33,23 @@ struct UnreadableMarkTests {
         #expect(try DirectoryCheck(path).faults.isEmpty)
         try FileBytes.replace(path + "/synced", with: content)
         #expect(try DirectoryCheck(path).faults.contains { $0.hasSuffix("`synced` is unreadable") })
-        #expect(throws: StoreError.self) { try Self.mark(path) }
         #expect(throws: StoreError.self) { try Self.run(path, nodes: 1) }
         try Directory.remove(file: path + "/synced")
         #expect(try Self.run(path, nodes: 1).damage.isEmpty)
         withExtendedLifetime(folder) {}
     }
 
-    @Test("a member waits for all others, and then gives up its log", arguments: contents)
+    @Test("a member does not start either, and keeps its log", arguments: contents)
     func member(content: [UInt8]) throws {
         let folder = try TemporaryDirectory()
         let path = folder.file("data")
         try Self.run(path, nodes: 3)
-        #expect(try Self.mark(path) == nil)
+        let segments = try Directory.names(in: path + "/log").sorted()
         try FileBytes.replace(path + "/synced", with: content)
-        #expect(try Self.mark(path)?.awaited.keys.sorted() == [NodeID(2), NodeID(3)])
-        #expect(try !Self.run(path, nodes: 3).damage.isEmpty)
-        #expect(try Self.mark(path) == nil)
-        // Its peers may remember segments that are lost.
-        #expect(try Self.run(path, nodes: 3).end.segment > 1_000)
+        #expect(throws: StoreError.self) { try Self.run(path, nodes: 3) }
+        #expect(try Directory.names(in: path + "/log").sorted() == segments)
+        try Directory.remove(file: path + "/synced")
+        #expect(try Self.run(path, nodes: 3).damage.isEmpty)
         withExtendedLifetime(folder) {}
     }
 }

@@ -69,7 +69,6 @@ extension NodeOptions {
             configuration.dataDirectory,
             newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
         let begins = try enterCluster(directory, configuration.cluster, notice: notice)
-        try awaitOtherCopies(of: directory, configuration.cluster)
         let workers = loops.workers
         let rangeCounts = rangeCounts
         let initialMembers = begins ? self.initialMembers.keys.sorted() : []

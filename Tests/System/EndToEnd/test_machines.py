@@ -136,17 +136,15 @@ class LostDataTests(MachineTest):
         self.assertIn("LOG_DAMAGED", third.log)
         self.expect_queued(third, 20)
 
-    def test_a_node_with_an_unreadable_mark_waits_for_the_other_copies(self):
+    def test_a_node_with_an_unreadable_mark_keeps_its_log(self):
         nodes = first, _, third = self.cluster.start(3)
         self.queue(first, 20)
         for node in nodes:
             node.kill()
         (third.data / "synced").write_bytes(b"")
-        third.launch()
-        wait_until(lambda: "LOG_DAMAGED waiting for" in third.log)
-        for node in nodes[:2]:
-            node.launch()
-        third.wait_ready()
+        self.expect_refusal(third, "`synced` is unreadable")
+        (third.data / "synced").unlink()
+        self.cluster.restart()
         self.expect_queued(third, 20)
 
     def test_a_front_node_restarts_when_its_store_is_put_back(self):

@@ -139,7 +139,7 @@ package final class NodeStore: RangeSource, Sendable {
         }
     }
 
-    /// Throws if the log has lost data of which no other node has a copy.
+    /// Throws if the log has lost data of which no other node has a copy, or may be the last copy.
     private static func openLog(
         _ options: NodeStoreOptions, _ states: [AppliedState], isMarked: Bool
     ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
@@ -152,6 +152,15 @@ package final class NodeStore: RangeSource, Sendable {
                 .corruption, directory.logPath,
                 "is empty, but the state has ranges: is its volume mounted? If the log is lost, "
                     + "keep this directory, and start with a new one (in a cluster, as a new node)")
+        }
+        // Such a log must not vote, but opening it would delete it. It is probably whole, and the
+        // other copies may be worse, so only an operator can decide.
+        if disk.syncedMark == nil, !directory.isDisposable, try !disk.segments().isEmpty {
+            throw StoreError(
+                .corruption, directory.logPath,
+                "\(LogRecovery.unreadableMark). If the other nodes of a cluster are ready, keep "
+                    + "this directory and replace the node. Otherwise \(lossRemedy(directory.path))"
+                    + "; see Docs/Run/RECOVERY.md")
         }
         func failure(_ damage: LogRecovery.Damage, _ remedy: String = "") -> StoreError {
             StoreError(

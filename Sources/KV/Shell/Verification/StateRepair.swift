@@ -58,7 +58,7 @@ package struct StateRepair: Sendable {
     /// Whether other nodes can be expected to rebuild every replica. The stored members may be
     /// outdated or unreadable. A wrong guess destroys nothing: the files are kept, and a replica is
     /// given up only when the leader of its range, on another node, asks for it.
-    var hasOtherCopies: Bool {
+    private var hasOtherCopies: Bool {
         if directory.isDisposable { return true }
         let nodeCount = (try? directory.nodes())?.count ?? 0
         guard nodeCount >= 2 else { return false }
