@@ -13,7 +13,7 @@
 package final class NodeClock: Sendable {
     private enum Cell: Int, CaseIterable {
         case clusterLead, confirmed, isSynchronized, hasLeads, lowLead, highLead
-        case hasMajorityLead, majorityLead, lateDowntime
+        case hasMajorityLead, majorityLead, lateDowntime, isDateInDoubt
     }
 
     /// The value of `Cell.lateDowntime` until it is settled.
@@ -54,6 +54,13 @@ package final class NodeClock: Sendable {
         var expected = Self.undecided
         _ = cells.exchange(
             Cell.lateDowntime.rawValue, expected: &expected, desired: UInt64(max(0, milliseconds)))
+    }
+
+    /// Whether the machine has rebooted, and its time service has not confirmed the wall clock yet.
+    /// A range without other voters publishes no message for a date meanwhile.
+    package var isDateInDoubt: Bool {
+        get { cells.acquire(Cell.isDateInDoubt.rawValue) != 0 }
+        set { cells.publish(Cell.isDateInDoubt.rawValue, newValue ? 1 : 0) }
     }
 
     @inlinable

@@ -27,7 +27,7 @@ extension RangeHost {
         }
     }
 
-    /// The offset for a leader's next `due` item. Nil while no other clock confirms the date.
+    /// The offset for a leader's next `due` item. Nil while the date needs a confirmation.
     private func dateOffset(of replica: RangeReplica) -> Int64? {
         guard replica.descriptor.id.store == .inbox, sendBuffer.versions.active >= .definitions
         else { return nil }
@@ -35,6 +35,8 @@ extension RangeHost {
         if let clock, replica.members.voters.count > 1 {
             guard let confirmed = clock.reachedByMajority(wallTime, at: now) else { return nil }
             date = confirmed
+        } else if clock?.isDateInDoubt == true {
+            return nil
         }
         let offset = date.lead(over: time(of: replica))
         guard let known = replica.machine.dateOffset,

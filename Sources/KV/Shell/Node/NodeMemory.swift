@@ -25,8 +25,11 @@ package final class NodeMemory: Sendable {
     /// How long a start waits for the machine's time service after a reboot, and how often it asks.
     private static let synchronizationWait = Duration.seconds(10)
     private static let synchronizationPoll = Duration.milliseconds(100)
+    /// How long dates wait for it. A machine may have lost its time service for good.
+    private static let dateWait = Duration.seconds(600)
 
     package let clock: NodeClock
+    private let datesWaitUntil: Instant
     /// As of the last process.
     package let witness: LogWitness
     /// As of the start, until `takeUncounted` has returned it.
@@ -52,6 +55,8 @@ package final class NodeMemory: Sendable {
         clock =
             record?.resume(at: reading, stored: times?.upperBound ?? .zero, trust: trust)
             ?? NodeClock(reading.wallTime, at: reading.now)
+        clock.isDateInDoubt = record?.awaitsSynchronization(at: reading) == true
+        datesWaitUntil = reading.now + Self.dateWait
         witness = stored?.witness ?? LogWitness()
         lastRecord = record
         uncounted = Guarded(
@@ -99,6 +104,10 @@ package final class NodeMemory: Sendable {
 
     /// Call about once a second.
     func review(_ witness: LogWitness, isClustered: Bool) {
+        if clock.isDateInDoubt {
+            let reading = Clocks.reading
+            clock.isDateInDoubt = reading.isSynchronized != true && reading.now < datesWaitUntil
+        }
         guard clock.isSynchronized || !isClustered else { return }
         let record = ClockRecord(clock, Clocks.reading)
         latest.withLock { latest in
