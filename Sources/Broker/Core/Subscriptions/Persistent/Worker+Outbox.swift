@@ -71,6 +71,11 @@ extension Worker {
         if let command = DelayCommand(outboxEntry: ready.record) {
             return store(command, tenant, for: task)
         }
+        // The message is acknowledged and stored, so it waits for space instead of being dropped. A
+        // will must not wait, because the publishes of its client's next connection follow it.
+        if !ready.isWill, nodeLoad.isDiskFull, !backlogAllowance(tenant).admitsEveryQueue {
+            return putBack(task)
+        }
         if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
             return startDelayed(task, tenant)
         }

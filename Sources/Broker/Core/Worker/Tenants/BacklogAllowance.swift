@@ -28,6 +28,7 @@ package struct BacklogAllowance: Equatable {
     private let lacksMemory: Bool
     /// Whether the tenant is within its share of the disk, with all that it stores.
     package let hasDiskSpace: Bool
+    private let used: Int
 
     /// `used` is what the tenant has queued, of all its bytes `onDisk`. Quota 0 is unlimited.
     package init(
@@ -35,6 +36,7 @@ package struct BacklogAllowance: Equatable {
         lacksMemory: Bool = false
     ) {
         self.lacksMemory = lacksMemory
+        self.used = used
         let left = min(space.left, .max / Self.refusalFactor)
         let guaranteed = min(space.budget / Self.guaranteedDivisor, Self.guaranteedBytesMax)
         // What the tenant adds also reduces what is left.
@@ -60,6 +62,9 @@ package struct BacklogAllowance: Equatable {
         size * min(commands, receivers) + receivers * min(size, InboxLimits.sharedEntryBytes)
             <= room
     }
+
+    /// Whether every queue of the tenant may grow, even one that holds all its messages.
+    var admitsEveryQueue: Bool { level == .withinLimit && queueBytesMax > UInt64(clamping: used) }
 
     /// Delayed messages may wait for months, so they leave at least as much room as they take.
     package func hasRoom(besidesDelayed bytes: Int) -> Bool {
