@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import signal
+import time
 import unittest
 
 import harness
@@ -124,3 +125,25 @@ class DiskUseTests(harness.ClusterTest):
         self.assertGreater(self.state_bytes(), 8 << 20)
         self.node.api("DELETE", "/sessions/away?discard=true")
         harness.wait_until(lambda: self.state_bytes() < 1 << 20, "the state store has shrunk")
+
+    def test_a_delayed_message_waits_while_the_disk_is_full(self) -> None:
+        with harness.Cluster() as cluster:
+            node = cluster.start(1, {"limits.queuedBytes": "8MiB", "tenants.default.ExtendedTopics": True})[0]
+
+            def set_reserve(reserve: str, is_full: bool) -> None:
+                node.config.write_text(f"limits: {{diskReserve: {reserve}}}\n")
+                node.reload()
+                harness.wait_until(lambda: node.metrics()["apus_disk_full"] == is_full)
+
+            with node.connect("away", version=4, clean=False) as away:
+                away.subscribe("a")
+            device = self.connect(node)
+            # That is more than a tenant may always use.
+            for _ in range(10):
+                self.assertEqual(device.publish("a", os.urandom(100_000)), 0)
+            self.assertEqual(device.publish("$delayed/3/a", "late"), 0)
+            set_reserve("1000000GiB", is_full=True)
+            time.sleep(4)
+            set_reserve("1MiB", is_full=False)
+            away = self.connect(node, "away", version=4, clean=False, timeout=harness.PATIENCE_SECONDS)
+            self.assertEqual([away.receive().payload for _ in range(11)][-1], b"late")
