@@ -41,7 +41,13 @@ package struct LatencyHistogram: Sendable {
 
     package mutating func add(_ other: LatencyHistogram) {
         guard other.count > 0 else { return }
-        histogram.add(other.flushed)
+        let digits = histogram.numberOfSignificantValueDigits
+        if other.histogram.numberOfSignificantValueDigits == digits {
+            return histogram.add(other.flushed)
+        }
+        for bucket in other.flushed.recordedValues() {
+            _ = histogram.record(min(bucket.value, Self.nanosecondsMax), count: bucket.count)
+        }
     }
 
     package mutating func reset() {
@@ -57,5 +63,37 @@ package struct LatencyHistogram: Sendable {
     /// The latency in microseconds at a percentile between 0 and 100.
     package func value(at percentile: Double) -> Double {
         count > 0 ? Double(flushed.valueAtPercentile(percentile)) / 1_000 : 0
+    }
+}
+
+/// Only the buckets that are in use are encoded, as pairs of nanoseconds and count.
+extension LatencyHistogram: Codable {
+    /// No run records as many values, and the sum of many decoded histograms cannot overflow.
+    private static let decodedCountMax: UInt64 = 1 << 48
+
+    private enum CodingKeys: String, CodingKey {
+        case digits, buckets
+    }
+
+    package init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        self.init(try fields.decode(SignificantDigits.self, forKey: .digits))
+        var buckets = try fields.nestedUnkeyedContainer(forKey: .buckets)
+        while !buckets.isAtEnd {
+            let nanoseconds = try buckets.decode(UInt64.self)
+            let count = try buckets.decode(UInt64.self)
+            guard count <= Self.decodedCountMax - histogram.totalCount else {
+                throw DecodingError.dataCorruptedError(
+                    forKey: .buckets, in: fields, debugDescription: "too many values")
+            }
+            _ = histogram.record(min(nanoseconds, Self.nanosecondsMax), count: count)
+        }
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encode(histogram.numberOfSignificantValueDigits, forKey: .digits)
+        let buckets = count > 0 ? flushed.recordedValues().flatMap { [$0.value, $0.count] } : []
+        try fields.encode(buckets, forKey: .buckets)
     }
 }
