@@ -66,10 +66,12 @@ struct AutoRateCommand: ParsableCommand {
         options.lag = 0
         let observer = try Observers(common)
         let latency = latency.asMillisecondOption
-        var search = RateSearch(
-            start: start, rateMax: maximum, latencyMax: .microseconds(Int64(latency * 1000)),
-            percentile: percentile)
-        _ = try search.run(shape, options, observer)
+        var search = RateSearch(start: start, rateMax: maximum)
+        try LatencyGoal(latencyMax: .microseconds(Int64(latency * 1000)), percentile: percentile)
+            .run(&search, shape, options, observer)
+        if search.isGeneratorBound {
+            observer.began("the generator was the limit, not the broker; raise --loops")
+        }
         guard let rate = search.highestHeld else {
             throw ValidationError("no rate passed; try a lower --start or a higher --latency")
         }

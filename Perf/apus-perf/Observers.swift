@@ -11,6 +11,8 @@ final class Observers: RunObserver {
     private var outcome: LoadOutcome?
     /// The latest run, for its report.
     private(set) var record: RunRecord?
+    /// The runs before it, in a search for a scenario's capacity.
+    private(set) var earlierRecords: [RunRecord] = []
 
     init(_ arguments: RunArguments) throws {
         terminal = arguments.quiet ? nil : TerminalLines()
@@ -28,12 +30,13 @@ final class Observers: RunObserver {
 
     func head(_ head: RunHead) {
         var head = head
-        terminal?.showsClients = head.scenario == "run"
+        terminal?.showsClients = head.isFromFile
         if let name { head.name = name }
         head.options = Redaction.arguments(Array(CommandLine.arguments.dropFirst()))
         head.commit = SourceCommit.ofThisProgram()
         if let pid = head.broker.pid { head.broker.describe(process: pid) }
         head.startedAt = Date().ISO8601Format()
+        if let record, head.rateScale != nil { earlierRecords.append(record) }
         record = RunRecord(head: head)
         write(.head(head))
     }
@@ -149,7 +152,28 @@ struct TerminalLines {
         memory(end)
         for owner in end.bytesByOwner ?? [] { line(Self.owner(owner, end.connections ?? 0)) }
         for warning in end.warnings ?? [] { line("warning: \(warning)") }
+        if end.isGeneratorBound == true, end.stages != nil {
+            line("warning: the generator was saturated, and may have caused the failure")
+        }
+        if let stages = end.stages { table([RunStage.columns] + stages.flatMap(\.rows)) }
         if let groups = end.groups, let checks = end.checks { scenario(groups, checks) }
+        if let capacity = end.capacity {
+            table([RunCapacity.columns] + capacity.rows)
+            line("\n" + capacity.summary)
+        }
+    }
+
+    /// The first row has the titles. A column without values is left out.
+    private func table(_ rows: [[String]]) {
+        let columns = rows[0].indices.filter { column in
+            rows.dropFirst().contains { $0[column] != NumberText.none }
+        }
+        guard !columns.isEmpty else { return }
+        let widths = columns.map { column in rows.map { $0[column].count }.max() ?? 0 }
+        line("")
+        for row in rows {
+            line(zip(columns, widths).map { row[$0].fitted(to: $1) }.joined(separator: "  "))
+        }
     }
 
     private func scenario(_ groups: [RunGroup], _ checks: [RunCheck]) {
@@ -159,9 +183,7 @@ struct TerminalLines {
                 let counts = RunGroup.columns.map { "\(group.counts[$0] ?? 0)" }
                 return [group.name] + counts + [group.latency.map { Self.time($0.p99) } ?? "-"]
             }
-        let widths = rows[0].indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
-        line("")
-        for row in rows { line(zip(row, widths).map { $0.fitted(to: $1) }.joined(separator: "  ")) }
+        table(rows)
         line("")
         for check in checks {
             line("\(check.passed ? "ok    " : "FAILED") \(check.condition): \(check.found)")

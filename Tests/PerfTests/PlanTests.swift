@@ -78,17 +78,17 @@ struct PlanTests {
             700.0, 5_000, 37_123, 1_000_000,
         ])
     func search(limit: Double) throws {
-        var search = RateSearch(start: 1000, rateMax: 1e6, latencyMax: .milliseconds(5))
+        var search = RateSearch(start: 1000, rateMax: 1e6)
         while let rate = search.next { search.note(rate, holds: rate <= limit) }
         let found = try #require(search.highestHeld)
         #expect(found <= limit)
         #expect(found >= min(limit, 1e6) * 0.94)
-        #expect(search.runs < 30)
+        #expect(search.rates < 30)
     }
 
     @Test("a rate passes if it is reached within the latency limit and without faults")
     func holds() {
-        let search = RateSearch(start: 1000, rateMax: 1e6, latencyMax: .milliseconds(5))
+        let goal = LatencyGoal(latencyMax: .milliseconds(5))
         func end(p99: Double, lost: Int = 0, rate: Double = 1000) -> RunEnd {
             var end = RunEnd()
             end.latency = LatencyCurve(
@@ -98,21 +98,21 @@ struct PlanTests {
             end.receivedPerSecond = rate
             return end
         }
-        #expect(search.holds(end(p99: 5000), rate: 1000, copies: 1))
-        #expect(!search.holds(end(p99: 5001), rate: 1000, copies: 1))
-        #expect(!search.holds(end(p99: 1, lost: 1), rate: 1000, copies: 1))
-        #expect(!search.holds(end(p99: 1, rate: 900), rate: 1000, copies: 1))
-        #expect(!search.holds(end(p99: 1), rate: 1000, copies: 2))
-        #expect(!search.holds(RunEnd(), rate: 1000, copies: 1))
+        #expect(goal.holds(end(p99: 5000), rate: 1000, copies: 1))
+        #expect(!goal.holds(end(p99: 5001), rate: 1000, copies: 1))
+        #expect(!goal.holds(end(p99: 1, lost: 1), rate: 1000, copies: 1))
+        #expect(!goal.holds(end(p99: 1, rate: 900), rate: 1000, copies: 1))
+        #expect(!goal.holds(end(p99: 1), rate: 1000, copies: 2))
+        #expect(!goal.holds(RunEnd(), rate: 1000, copies: 1))
         for fault in [\RunEnd.duplicates, \.orderViolations] {
             var faulty = end(p99: 1)
             faulty[keyPath: fault] = 1
-            #expect(!search.holds(faulty, rate: 1000, copies: 1))
+            #expect(!goal.holds(faulty, rate: 1000, copies: 1))
         }
         for fault in [\RunEnd.misrouted, \.corrupt] {
             var faulty = end(p99: 1)
             faulty[keyPath: fault] = 1
-            #expect(!search.holds(faulty, rate: 1000, copies: 1))
+            #expect(!goal.holds(faulty, rate: 1000, copies: 1))
         }
     }
 

@@ -90,8 +90,7 @@ extension LoadWorker {
         case .late: if !isRetained { countViolation(\.late, client) }
         case .inOrder: break
         }
-        ledger.tallies[group].received += 1
-        ledger.tallies[group].latency.record(now - min(now, stamp.intended))
+        tallyDelivery(stamp, to: group, ledger, now)
         countReceived(stamp, now)
     }
 

@@ -95,6 +95,8 @@ final class ScenarioLedger {
     private func sentCount(_ stream: Int) -> UInt32 { UInt32(exchange.sent.acquire(stream)) }
     private func overdueCount(_ stream: Int) -> UInt32 { UInt32(exchange.overdue.acquire(stream)) }
 
+    func kind(of stream: UInt32) -> Int? { routes.senders[Int(stream)].kind }
+
     func payloadBytes(of stream: UInt32) -> Int? {
         stream < routes.senders.count ? routes.senders[Int(stream)].payloadBytes : nil
     }

@@ -59,6 +59,8 @@ struct StreamRoutes: Sendable {
         let isTracked: Bool
         /// Whether it uses QoS 1 or 2.
         let isAcknowledged: Bool
+        /// Its index among the groups, if it is one of several kinds of message.
+        let kind: Int?
     }
 
     /// A scenario keeps about four times as much for a pair of publisher and subscriber as other
@@ -78,10 +80,10 @@ struct StreamRoutes: Sendable {
     init(_ plan: LoadPlan) throws(ScenarioError) {
         var random = SeededRandom(seed: plan.seed)
         var roots: [String: Level] = [:]
-        for group in plan.groups {
+        for (number, group) in plan.groups.enumerated() {
             let root = roots[group.tenant] ?? Level()
             roots[group.tenant] = root
-            addPublishers(of: group, to: root, plan.target, &random)
+            addPublishers(of: group, number, to: root, plan.target, &random)
         }
         var pairs = 0
         for (number, group) in plan.groups.enumerated() {
@@ -119,12 +121,13 @@ struct StreamRoutes: Sendable {
     }
 
     private mutating func addPublishers(
-        of group: ClientGroup, to root: Level, _ target: TargetOptions, _ random: inout SeededRandom
+        of group: ClientGroup, _ number: Int, to root: Level, _ target: TargetOptions,
+        _ random: inout SeededRandom
     ) {
         guard let publishing = group.publishing else { return }
         let sender = Sender(
             payloadBytes: publishing.payloadBytes, isTracked: publishing.isChecked,
-            isAcknowledged: publishing.qos != .atMostOnce)
+            isAcknowledged: publishing.qos != .atMostOnce, kind: group.owner == nil ? nil : number)
         senders += repeatElement(sender, count: group.count)
         let isUnstamped = publishing.payload?.hasStamp == false
         if isUnstamped, !publishing.topic.isFixed { unstampedTopics = nil }

@@ -31,7 +31,7 @@ struct LoadClient {
     var isVisiting = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
-    /// The index of the client's publisher, or -1.
+    /// The index of the client's first publisher, or -1.
     var publisher: Int32 = -1
     /// The index of the client's first tracker, or -1.
     var tracker: Int32 = -1
@@ -50,9 +50,13 @@ struct LoadClient {
     }
 }
 
-/// The publishing state of one client, stored separately from its `LoadClient` record.
+/// The state of one kind of message of one client, stored separately from its `LoadClient` record.
 struct Publisher {
     var client: Int32
+    /// The group that says what it publishes. See `ClientGroup.owner`.
+    var group: Int16
+    /// The index of the client's next publisher, or -1.
+    var next: Int32 = -1
     /// The publisher's position among all publishers of its group. Determines its intended send
     /// times.
     var ordinal: Int32

@@ -185,7 +185,12 @@ extension LoadWorker {
         guard client.pointee.publisher >= 0 else {
             return refuse(client, "acknowledgement for a client that does not publish")
         }
-        let publisher = publishers + Int(client.pointee.publisher)
+        var publisher = publishers + Int(client.pointee.publisher)
+        while case let next = Int(publisher.pointee.next), next >= 0,
+            packet.packetID > publishers[next].window.base
+        {
+            publisher = publishers + next
+        }
         // A repeated PUBREL may get a PUBCOMP with a failure code.
         let isRefused = packet.reasonCode.rawValue >= 0x80 && type != .pubcomp
         let step: PacketIDWindow.Step
@@ -211,11 +216,9 @@ extension LoadWorker {
                 let latency = now > intended ? now - intended : 0
                 state.pointee.acknowledgement.record(latency)
                 state.pointee.intervalAcknowledgement.record(latency)
-                if !isPlain {
-                    ledger?.tallies[Int(client.pointee.group)].acknowledgement.record(latency)
-                }
             }
-            activate(client.pointee.publisher)
+            if !isPlain { tallyResponse(to: publisher, isRefused: isRefused, due: intended, now) }
+            activate(Int32(publisher - publishers))
         }
     }
 }

@@ -96,6 +96,7 @@ extension LoadWorker {
             setPending(client, client.pointee.isWanted)
         } else {
             state.pointee.counters.openFailures += 1
+            count(.failedConnects, client)
             client.pointee.openings &+= 1
         }
         guard
@@ -225,6 +226,10 @@ extension LoadWorker {
         }
         let now = clock
         state.pointee.connack.record(now &- client.pointee.since)
+        if ledger != nil {
+            state.pointee.stages.recordConnack(
+                to: Int(client.pointee.group), sent: client.pointee.since, now: now)
+        }
         client.pointee.since = now
         if packet.sessionPresent { state.pointee.counters.sessionsPresent += 1 }
         if !packet.sessionPresent {
@@ -236,7 +241,7 @@ extension LoadWorker {
         if !forgets {
             // The birth message takes one place in the broker's window.
             let room = Int(packet.properties.receiveMaximum) - (group.birth == nil ? 0 : 1)
-            resumePublisher(client, receiveMaximum: room, hasSession: packet.sessionPresent)
+            resumePublishers(client, receiveMaximum: room, hasSession: packet.sessionPresent)
             if let birth = group.birth { announce(birth, client) }
             if !group.cleanStart, client.pointee.hasSubscribed, !packet.sessionPresent {
                 count(.lostSessions, client)
@@ -259,7 +264,7 @@ extension LoadWorker {
         state.pointee.openingCount -= 1
         state.pointee.counters.ready += 1
         state.pointee.counters.opened += 1
-        activate(client.pointee.publisher)
+        forEachPublisher(of: client) { activate($0) }
         if ledger != nil { enterScenario(client) }
     }
 

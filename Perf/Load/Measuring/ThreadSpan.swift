@@ -7,7 +7,7 @@ import FoundationEssentials
 package struct ThreadSpan: Sendable {
     /// Clock ticks by thread at the start of the interval.
     private let ticks: [String: Double]
-    private static let ticksPerSecond = 100.0
+    static let ticksPerSecond = 100.0
     /// With fewer ticks than this, the error of one tick is too large.
     private static let ticksMin = 20.0
 

@@ -27,6 +27,8 @@ package struct LoadPlan: Sendable {
     var isDisturbed = false
     /// Whether messages without a stamp of this run count as received.
     var countsForeign = false
+    /// For a scenario: the number of its stages, including the drain.
+    var stageCount = 0
 
     package init(target: TargetOptions, groups: [ClientGroup]) {
         self.target = target
@@ -101,6 +103,14 @@ package struct TargetOptions: Sendable {
 
     package init(addresses: [ListenerAddress]) { self.addresses = addresses }
 
+    var versionName: String {
+        switch version {
+        case .v31: "3.1"
+        case .v311: "3.1.1"
+        case .v5: "5.0"
+        }
+    }
+
     package var transportName: String {
         switch (tls != nil, webSocketPath != nil) {
         case (false, false): "tcp"
@@ -123,6 +133,9 @@ package struct ClientGroup: Sendable {
     package var sessionExpiry: UInt32 = 0
     package var subscriptions: [SubscribePlan] = []
     package var publishing: PublishPlan?
+    /// Set if this is one of several kinds of message that an earlier group publishes. It then has
+    /// publishers but no clients: publisher `i` uses the connection of that group's client `i`.
+    package var owner: Int?
     package var expectation = StreamExpectation.anything
     /// Set if one publisher sends to many topics, because order across topics is not guaranteed.
     package var ignoresOrder = false

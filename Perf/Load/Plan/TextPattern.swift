@@ -112,6 +112,24 @@ package struct TextPattern: Sendable, Equatable {
     }
 }
 
+extension TextPattern: CustomStringConvertible {
+    /// The pattern as it was written.
+    package var description: String {
+        parts.map { part in
+            switch part {
+            case .literal(let bytes): String(decoding: bytes, as: UTF8.self)
+            case .number: "%i"
+            case .numberModulo(let divisor): "%mod_\(divisor)"
+            case .clientID: "%c"
+            case .username: "%u"
+            case .sequence: "%s"
+            case .random(let bound): "%rand_\(bound)"
+            case .time: "%time"
+            }
+        }.joined()
+    }
+}
+
 /// The values for a pattern's placeholders.
 package struct PatternValues: Sendable {
     package var number: Int

@@ -19,6 +19,10 @@ enum LoadCommand: Sendable {
     case pace(group: Int, perSecond: Double, from: Instant)
     /// Acts on the clients of a group whose indices are in `clients`.
     case direct(ClientAction, group: Int, clients: Range<Int>, perSecond: Double)
+    /// A stage of a scenario begins.
+    case stage(Int, at: Instant)
+    /// Hands over a scenario's tallies by stage. Unlike `audit`, it changes nothing.
+    case tally
     /// Hands over the results so far, as if the run ended now.
     case audit
     case finish
@@ -35,6 +39,8 @@ final class LoadExchange: @unchecked Sendable {
     let commands = Guarded<[LoadCommand]>([])
     let samples = Guarded<SampleBox>(SampleBox())
     let results = Guarded<[LoopResult]>([])
+    /// By loop, stage and group.
+    let stageTallies = Guarded<[[[GroupTally]]]>([])
     /// Failure messages, with the number of occurrences of each.
     let failures = Guarded<[String: Int]>([:])
     let counters: AtomicCells

@@ -187,7 +187,10 @@ package struct LoadOutcome: Sendable {
         expected += owed
         guard distinct < owed else { return }
         lost += owed - distinct
-        guard plan.promises(stream, to: group) else { return }
+        guard plan.promises(stream, to: group) else {
+            if !tallies.isEmpty { tallies[group][.dropped] += owed - distinct }
+            return
+        }
         lostPromised += owed - distinct
         if !tallies.isEmpty { tallies[group][.lost] += owed - distinct }
     }

@@ -80,7 +80,7 @@ package final class LoadRun {
             throw PlanError(
                 description: "too many publisher-subscriber pairs to track; use fewer clients")
         }
-        let clients = plan.groups.reduce(0) { sum, group in
+        let clients = plan.groups.filter { $0.owner == nil }.reduce(0) { sum, group in
             let connected = Int(Double(group.count) * group.connectedPercent / 100)
             return sum + min(group.count, connected + plan.openingMax * plan.loops)
         }
@@ -185,6 +185,12 @@ package final class LoadRun {
     func audit() -> LoadOutcome {
         perform(.audit)
         return takeResults()
+    }
+
+    /// The tallies of a scenario so far, by loop, stage and group.
+    func stageTallies() -> [[[GroupTally]]] {
+        perform(.tally)
+        return exchange.stageTallies.withLock { Swift.exchange(&$0, with: []) }
     }
 
     private func takeResults() -> LoadOutcome {

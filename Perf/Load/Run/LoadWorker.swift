@@ -72,6 +72,7 @@ final class LoadWorker: LoopHandler {
         state = .allocate(capacity: 1)
         state.initialize(
             to: WorkerState(seed: plan.seed &+ UInt64(number) &* 0x9E37_79B9))
+        state.pointee.stages = StageTallies(stages: plan.stageCount, groups: plan.groups.count)
         let layout = WorkerLayout(plan, loop: number)
         groups = layout.makeGroups()
         clientCount = layout.clientCount
@@ -174,6 +175,10 @@ final class LoadWorker: LoopHandler {
             pace(group, perSecond: perSecond, from: start)
         case .direct(let action, let group, let indices, let perSecond):
             direct(action, group, indices, perSecond: perSecond)
+        case .stage(let stage, let start): state.pointee.stages.begin(stage, at: start.nanoseconds)
+        case .tally:
+            let tallies = state.pointee.stages.tallies
+            exchange.stageTallies.withLock { $0.append(tallies) }
         case .audit:
             prepareAudit()
             let result = makeResult()

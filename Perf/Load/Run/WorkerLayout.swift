@@ -31,9 +31,10 @@ struct WorkerLayout {
 
     private mutating func add(_ group: ClientGroup) {
         let own = loop < group.count ? (group.count - loop + plan.loops - 1) / plan.loops : 0
+        let clients = Int32(group.owner == nil ? own : 0)
         var state = GroupState(
-            total: Int32(group.count), clientBase: Int32(clientCount), clientCount: Int32(own),
-            openNext: Int32(own))
+            total: Int32(group.count), clientBase: Int32(clientCount), clientCount: clients,
+            openNext: clients)
         state.checks = StreamCheck(group)
         state.acknowledges = group.acknowledges
         state.decodeOptions = .client((group.target ?? plan.target).version)
@@ -46,6 +47,7 @@ struct WorkerLayout {
         }
         if let publishing = group.publishing {
             state.publisherBase = Int32(publisherCount)
+            state.publisherCount = Int32(own)
             state.qos = publishing.qos
             state.retain = publishing.retain
             state.payloadBytes = Int32(max(publishing.payloadBytes, MessageStamp.size))
@@ -58,8 +60,15 @@ struct WorkerLayout {
             publisherCount += own
             payloadMax = max(payloadMax, Int(state.payloadBytes))
         }
-        clientCount += own
+        clientCount += Int(clients)
         states.append(state)
+    }
+
+    /// The groups whose publishers use the connections of a group, in the order of their ids.
+    private func senders(on number: Int) -> [Int] {
+        states.indices.filter {
+            states[$0].publisherBase >= 0 && plan.groups[$0].owner ?? $0 == number
+        }
     }
 
     func makeGroups() -> UnsafeMutablePointer<GroupState> {
@@ -81,13 +90,12 @@ struct WorkerLayout {
         var tracker = 0
         for (number, state) in states.enumerated() {
             if state.checks.kind == .shared { tracker += Int(state.checks.streams) }
+            let first = senders(on: number).first
             for position in 0..<Int(state.clientCount) {
                 let index = loop + position * plan.loops
                 var client = LoadClient(index: Int32(index), group: Int16(number))
                 client.usesFrames = plan.target(of: number).webSocketPath != nil
-                if state.publisherBase >= 0 {
-                    client.publisher = state.publisherBase + Int32(position)
-                }
+                if let first { client.publisher = states[first].publisherBase + Int32(position) }
                 client.tracker = Int32(tracker)
                 tracker += state.checks.trackerCount(index: index)
                 (slot + Int(state.clientBase) + position).initialize(to: client)
@@ -108,11 +116,17 @@ struct WorkerLayout {
         var random = SeededRandom(seed: plan.seed)
         for (number, state) in states.enumerated() where state.publisherBase >= 0 {
             let group = plan.groups[number]
-            for position in 0..<Int(state.clientCount) {
+            let senders = senders(on: group.owner ?? number)
+            let idsBefore = senders.filter { $0 < number }.reduce(0) { $0 + states[$1].windowMax }
+            let next = senders.first { $0 > number }
+            for position in 0..<Int(state.publisherCount) {
                 let index = loop + position * plan.loops
                 var publisher = Publisher(
-                    client: state.clientBase + Int32(position), ordinal: Int32(index),
+                    client: states[group.owner ?? number].clientBase + Int32(position),
+                    group: Int16(number), ordinal: Int32(index),
                     stream: state.firstStream + UInt32(index))
+                publisher.window = PacketIDWindow(base: UInt16(idsBefore))
+                if let next { publisher.next = states[next].publisherBase + Int32(position) }
                 if let publishing = group.publishing, publishing.topic.isFixed,
                     publishing.payload == nil
                 {
@@ -146,7 +160,7 @@ extension ClientGroup {
 
     /// One context for all clients, one for each if their certificates differ, or none without TLS.
     func makeContexts(_ common: TargetOptions) throws -> [TLSContext] {
-        guard var options = (target ?? common).tls else { return [] }
+        guard owner == nil, var options = (target ?? common).tls else { return [] }
         guard target?.expandsSecrets == true, let files = options.certificate,
             files.chain.contains("%")
         else { return [try .client(options)] }

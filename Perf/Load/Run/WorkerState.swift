@@ -38,6 +38,7 @@ struct WorkerState: ~Copyable {
     var downloads: [Int: Download] = [:]
     /// By group, the rates before the current one.
     var earlierPaces: [Int: [Pace]] = [:]
+    var stages = StageTallies()
     var pingTick = 0
     var isFinishing = false
     var finishBy = Instant.distantFuture
@@ -83,6 +84,8 @@ struct GroupState {
     var clientCount: Int32
     /// The index of the group's first publisher, or -1. Either every client publishes or none does.
     var publisherBase: Int32 = -1
+    /// It equals `clientCount`, except that a kind of message has no clients of its own.
+    var publisherCount: Int32 = 0
     var checks = StreamCheck()
 
     // Connecting: the next client to open, and when the group's first client is due.

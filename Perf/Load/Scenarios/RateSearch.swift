@@ -1,88 +1,60 @@
-import Base
-import PerfReport
-
-/// Finds the highest rate at which latency stays below a bound and nothing is lost.
+/// Finds the highest rate that holds. `autorate` and `run --capacity` share it.
 ///
 /// ```
 ///   start, x2, x2 ... until a rate fails (or all pass) | bisect between the highest rate
 ///   that passed and the lowest that failed, until they are within the precision
 /// ```
-/// Each rate is a separate run and is reported to the observer, so that a report can show latency
-/// against offered load. The search logic is pure: `next` returns the rate to try, and `note`
-/// records the result.
+/// The search is pure: `next` returns the rate to try, and `note` records the result.
 package struct RateSearch: Sendable {
-    package let latencyMax: Duration
-    /// The percentile that `latencyMax` applies to, from 0 to 100.
-    package let percentile: Double
     /// The search ends when the remaining interval is this fraction of the rate.
-    package let precision: Double
+    private static let precision = 0.05
+    private static let ratesMax = 40
+
     package private(set) var highestHeld: Double?
     package private(set) var lowestFailed: Double?
+    /// Whether the generator was the bottleneck at `lowestFailed`. The broker may then carry more
+    /// than `highestHeld`.
+    package private(set) var isGeneratorBound = false
+    /// The number of rates that have held or failed.
+    package private(set) var rates = 0
     private let start: Double
+    private let rateMin: Double
     private let rateMax: Double
-    package private(set) var runs = 0
-    static let runsMax = 40
+    /// A rate fails once it has failed in this many runs.
+    private let attempts: Int
+    /// The failed runs at the current rate, and whether the generator had CPU to spare in one.
+    private var misses = 0
+    private var hasBrokerMissed = false
 
-    package init(
-        start: Double, rateMax: Double, latencyMax: Duration, percentile: Double = 99,
-        precision: Double = 0.05
-    ) {
-        self.start = start
-        self.rateMax = rateMax
-        self.latencyMax = latencyMax
-        self.percentile = percentile
-        self.precision = precision
+    package init(start: Double, rateMin: Double = 1, rateMax: Double, attempts: Int = 1) {
+        (self.start, self.rateMin, self.rateMax) = (start, rateMin, rateMax)
+        self.attempts = attempts
     }
 
     /// The next rate to try; nil when the search is over.
     package var next: Double? {
-        guard runs < Self.runsMax else { return nil }
+        guard rates < Self.ratesMax else { return nil }
         switch (highestHeld, lowestFailed) {
         case (nil, nil): return min(start, rateMax)
         case (let held?, nil): return held >= rateMax ? nil : min(held * 2, rateMax)
-        case (nil, let failed?): return failed < 2 ? nil : failed / 2
+        case (nil, let failed?): return failed / 2 < rateMin ? nil : failed / 2
         case (let held?, let failed?):
-            return failed - held <= held * precision ? nil : (held + failed) / 2
+            return failed - held <= held * Self.precision ? nil : (held + failed) / 2
         }
     }
 
-    /// Records whether a rate passed.
-    package mutating func note(_ rate: Double, holds: Bool) {
-        runs += 1
+    /// Records the result of a run at the rate that `next` has returned.
+    package mutating func note(_ rate: Double, holds: Bool, isGeneratorBound: Bool = false) {
         if holds {
-            highestHeld = max(highestHeld ?? 0, rate)
+            highestHeld = rate
         } else {
-            lowestFailed = min(lowestFailed ?? .infinity, rate)
+            misses += 1
+            hasBrokerMissed = hasBrokerMissed || !isGeneratorBound
+            guard misses >= attempts else { return }
+            lowestFailed = rate
+            self.isGeneratorBound = !hasBrokerMissed
         }
-    }
-
-    /// A rate passes if it was reached, the latency is within the limit, and every message reached
-    /// its intended subscribers exactly once, intact and in order.
-    package func holds(_ end: RunEnd, rate: Double, copies: Int) -> Bool {
-        guard let latency = end.latency?.value(at: percentile), end.lost == 0,
-            end.duplicates == 0, end.orderViolations == 0, end.misrouted ?? 0 == 0,
-            end.corrupt ?? 0 == 0
-        else { return false }
-        return latency <= Double(latencyMax.nanoseconds) / 1000
-            && end.receivedPerSecond >= rate * Double(copies) * 0.98
-    }
-
-    /// Runs a traffic shape at one rate after another. Returns the last run that passed, if any.
-    package mutating func run(
-        _ shape: TrafficShape, _ options: LoadOptions, _ observer: any RunObserver
-    ) throws -> RunEnd? {
-        var best: RunEnd?
-        while let rate = next {
-            var options = options
-            options.perSecond = rate
-            let copies = shape.groups(options).compactMap { $0.publishing?.copies }.max() ?? 1
-            observer.began("offering \(Int(rate)) messages per second")
-            let end = try Throughput(shape, options).run(observer)
-            let isHeld = holds(end, rate: rate, copies: copies)
-            note(rate, holds: isHeld)
-            observer.began(isHeld ? "\(Int(rate))/s passed" : "\(Int(rate))/s failed")
-            if isHeld { best = end }
-        }
-        return best
+        rates += 1
+        (misses, hasBrokerMissed) = (0, false)
     }
 }

@@ -84,11 +84,7 @@ extension RunHead {
         broker.loops = options.brokerLoops
         broker.pid = options.brokerPIDs.first
         broker.address = options.target.addresses.first.map { "\($0)" }
-        switch options.target.version {
-        case .v31: protocolVersion = "3.1"
-        case .v311: protocolVersion = "3.1.1"
-        case .v5: protocolVersion = "5.0"
-        }
+        protocolVersion = options.target.versionName
         transport = options.target.transportName
         qos = Int(options.qos.rawValue)
         payloadBytes = max(options.payloadBytes, MessageStamp.size)

@@ -48,7 +48,7 @@ extension LoadWorker {
     ) -> UInt64 {
         let position = group.position(count, publisher.pointee.ordinal)
         guard position < group.pace.origin else { return group.pace.time(of: position) }
-        let earlier = state.pointee.earlierPaces[Int(clients[Int(publisher.pointee.client)].group)]
+        let earlier = state.pointee.earlierPaces[Int(publisher.pointee.group)]
         return (earlier?.last { $0.origin <= position } ?? group.pace).time(of: position)
     }
 
@@ -76,8 +76,18 @@ extension LoadWorker {
         }
     }
 
-    private func range(of group: GroupState) -> Range<Int> {
-        Int(group.publisherBase)..<Int(group.publisherBase + group.clientCount)
+    func range(of group: GroupState) -> Range<Int> {
+        Int(group.publisherBase)..<Int(group.publisherBase + group.publisherCount)
+    }
+
+    /// Calls `body` with the index of each of the client's publishers.
+    @inline(__always)
+    func forEachPublisher(of client: UnsafeMutablePointer<LoadClient>, _ body: (Int32) -> Void) {
+        var index = client.pointee.publisher
+        while index >= 0 {
+            body(index)
+            index = publishers[Int(index)].next
+        }
     }
 
     /// Schedules a publisher to be serviced before the turn ends.
@@ -98,16 +108,31 @@ extension LoadWorker {
 
     func outputDrained(_ connection: ConnectionID) {
         let position = Int(loop.slot(of: connection))
-        if position >= 0 { activate(clients[position].publisher) }
+        if position >= 0 { forEachPublisher(of: clients + position) { activate($0) } }
     }
 
-    /// Prepares the publisher for a new connection, and sends again what was in flight.
-    func resumePublisher(
+    /// Prepares the client's publishers for a new connection. They share the broker's window.
+    func resumePublishers(
         _ client: UnsafeMutablePointer<LoadClient>, receiveMaximum: Int, hasSession: Bool
     ) {
-        let group = groups[Int(client.pointee.group)]
-        guard client.pointee.publisher >= 0, group.qos != .atMostOnce else { return }
-        let publisher = publishers + Int(client.pointee.publisher)
+        func hasWindow(_ index: Int32) -> Bool {
+            groups[Int(publishers[Int(index)].group)].qos != .atMostOnce
+        }
+        var windows = 0
+        forEachPublisher(of: client) { if hasWindow($0) { windows += 1 } }
+        forEachPublisher(of: client) { index in
+            guard hasWindow(index) else { return }
+            resume(
+                publishers + Int(index), receiveMaximum: receiveMaximum / windows,
+                hasSession: hasSession)
+        }
+    }
+
+    /// Sends again what was in flight.
+    private func resume(
+        _ publisher: UnsafeMutablePointer<Publisher>, receiveMaximum: Int, hasSession: Bool
+    ) {
+        let group = groups[Int(publisher.pointee.group)]
         guard publisher.pointee.window.inFlight > 0 else {
             return publisher.pointee.window.reset(
                 capacity: min(Int(group.windowMax), receiveMaximum))
@@ -116,13 +141,14 @@ extension LoadWorker {
             if !message.isReleased {
                 var mark = stamp(publisher, message.intended)
                 mark.sequence = message.sequence
-                render(mark, packetID: message.id, isRepeat: hasSession, client, group)
+                render(mark, packetID: message.id, isRepeat: hasSession, publisher, group)
             } else if hasSession {
                 acknowledge(.pubrel, message.id)
             } else {
                 _ = publisher.pointee.window.finish(message.id, wasReleased: true)
                 state.pointee.counters.acknowledged += 1
                 state.pointee.counters.unacknowledged -= 1
+                count(.acknowledged, of: Int(publisher.pointee.group))
             }
         }
     }
@@ -144,7 +170,7 @@ extension LoadWorker {
     }
 
     private func markDue(_ group: UnsafeMutablePointer<GroupState>, _ now: UInt64) {
-        guard group.pointee.clientCount > 0 else { return }
+        guard group.pointee.publisherCount > 0 else { return }
         while group.pointee.cycle < group.pointee.countMax {
             let index = group.pointee.publisherBase + group.pointee.member
             let publisher = publishers + Int(index)
@@ -162,7 +188,7 @@ extension LoadWorker {
                 publisher.pointee.roundBase &-= 1
             }
             group.pointee.member += 1
-            if group.pointee.member == group.pointee.clientCount {
+            if group.pointee.member == group.pointee.publisherCount {
                 group.pointee.member = 0
                 group.pointee.cycle &+= 1
             }
@@ -176,7 +202,7 @@ extension LoadWorker {
         let publisher = publishers + Int(index)
         publisher.pointee.isActive = false
         let client = clients + Int(publisher.pointee.client)
-        let group = groups + Int(client.pointee.group)
+        let group = groups + Int(publisher.pointee.group)
         guard client.pointee.phase == .ready, group.pointee.isPublishing,
             // If the output is full, `outputDrained` reactivates the publisher.
             loop.outputCount(client.pointee.connection) <= plan.outputMax
@@ -197,11 +223,12 @@ extension LoadWorker {
         if !isPlain, ledger != nil {
             exchange.sent.publish(
                 Int(publisher.pointee.stream), UInt64(publisher.pointee.sequence) + UInt64(sent))
+            state.pointee.stages.countSent(sent, by: Int(publisher.pointee.group))
         }
         if publisher.pointee.template >= 0, !group.pointee.isEmpty {
             sendTemplates(publisher, client, group.pointee, sent, now)
         } else {
-            for _ in 0..<sent { sendRendered(publisher, client, group.pointee, now) }
+            for _ in 0..<sent { sendRendered(publisher, group.pointee, now) }
         }
         state.pointee.counters.sent += UInt64(sent)
         if group.pointee.qos != .atMostOnce {
@@ -253,23 +280,23 @@ extension LoadWorker {
 
     /// Encodes and sends a message without a template, for topics that change with each message.
     private func sendRendered(
-        _ publisher: UnsafeMutablePointer<Publisher>, _ client: UnsafeMutablePointer<LoadClient>,
-        _ group: GroupState, _ now: UInt64
+        _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState, _ now: UInt64
     ) {
         let mark = stamp(publisher, intendedTime(publisher, group, now))
         let packetID =
             group.qos == .atMostOnce
             ? 0 : publisher.pointee.window.take(intended: mark.intended, sequence: mark.sequence)
-        render(mark, packetID: packetID, isRepeat: false, client, group)
+        render(mark, packetID: packetID, isRepeat: false, publisher, group)
         if group.isEmpty { publisher.pointee.uncounted &+= 1 }
         publisher.pointee.sequence &+= 1
     }
 
     private func render(
         _ mark: MessageStamp, packetID: UInt16, isRepeat: Bool,
-        _ client: UnsafeMutablePointer<LoadClient>, _ group: GroupState
+        _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState
     ) {
-        guard let publishing = plan.groups[Int(client.pointee.group)].publishing else { return }
+        guard let publishing = plan.groups[Int(publisher.pointee.group)].publishing else { return }
+        let client = clients + Int(publisher.pointee.client)
         let group = group.isEmpty ? group.withoutPayload : group
         var values = PatternValues(
             number: plan.groups[Int(client.pointee.group)].firstNumber
@@ -278,8 +305,7 @@ extension LoadWorker {
             values = plan.groups[Int(client.pointee.group)].values(
                 Int(client.pointee.index), plan.target, &state.pointee.random)
         }
-        values.sequence = UInt64(
-            mark.sequence &- publishers[Int(client.pointee.publisher)].roundBase)
+        values.sequence = UInt64(mark.sequence &- publisher.pointee.roundBase)
         let text =
             group.isEmpty ? nil : publishing.payload?.text(mark, values)
         let fields = PublishFields(

@@ -25,16 +25,23 @@ extension LoadWorker {
                 client.pointee.isStalled = action == .stall
                 if client.pointee.phase == .ready { applyStall(client) }
                 resumeReading(client)
-            case .broadcast:
-                group.pointee.isPublishing = true
-                publishers[Int(client.pointee.publisher)].due += 1
-                activate(client.pointee.publisher)
+            case .broadcast: break
             }
         }
+        if action == .broadcast { broadcast(group, indices) }
         guard action.opens else { return }
         (group.pointee.forgets, group.pointee.openNext) = (action == .forget, 0)
         group.pointee.openStep = perSecond > 0 ? 1e9 / perSecond : 0
         group.pointee.openStart = clock
+    }
+
+    private func broadcast(_ group: UnsafeMutablePointer<GroupState>, _ indices: Range<Int>) {
+        for index in range(of: group.pointee)
+        where indices.contains(Int(clients[Int(publishers[index].client)].index)) {
+            group.pointee.isPublishing = true
+            publishers[index].due += 1
+            activate(Int32(index))
+        }
     }
 
     func setWanted(_ client: UnsafeMutablePointer<LoadClient>, _ isWanted: Bool) {
@@ -51,6 +58,7 @@ extension LoadWorker {
 
     /// The client has become ready.
     func enterScenario(_ client: UnsafeMutablePointer<LoadClient>) {
+        count(.connects, client)
         ledger?.subscribe(client.pointee)
         setWanted(client, !client.pointee.isVisiting)
         if client.pointee.isVisiting { return close(client, isAbrupt: false) }
@@ -131,7 +139,36 @@ extension LoadWorker {
     }
 
     func count(_ kind: GroupTally.Count, _ client: UnsafeMutablePointer<LoadClient>) {
-        ledger?.tallies[Int(client.pointee.group)][kind] += 1
+        count(kind, of: Int(client.pointee.group))
+    }
+
+    func count(_ kind: GroupTally.Count, of group: Int) {
+        guard let ledger else { return }
+        ledger.tallies[group][kind] += 1
+        state.pointee.stages.count(kind, of: group)
+    }
+
+    /// A delivery counts for its subscriber's group, and for its kind of message.
+    @inline(__always)
+    func tallyDelivery(
+        _ stamp: MessageStamp, to group: Int, _ ledger: ScenarioLedger, _ now: UInt64
+    ) {
+        ledger.tallies[group].received += 1
+        state.pointee.stages.recordDelivery(to: group, due: stamp.intended, now: now)
+        guard let kind = ledger.kind(of: stamp.stream) else { return }
+        ledger.tallies[kind].received += 1
+        state.pointee.stages.recordDelivery(to: kind, due: stamp.intended, now: now)
+    }
+
+    /// The broker has given its last response to a publish.
+    func tallyResponse(
+        to publisher: UnsafeMutablePointer<Publisher>, isRefused: Bool, due: UInt64, _ now: UInt64
+    ) {
+        guard let ledger else { return }
+        let group = Int(publisher.pointee.group)
+        guard !isRefused else { return count(.refused, of: group) }
+        ledger.tallies[group].acknowledged += 1
+        state.pointee.stages.recordAcknowledgement(to: group, due: due, now: now)
     }
 
     func note(_ failure: String, _ client: UnsafeMutablePointer<LoadClient>) {

@@ -9,6 +9,8 @@ package struct Scenario: Sendable {
     /// A file with the broker's process IDs, which is read again every second.
     package var pidFile: String?
     package var keepsSessions = false
+    /// Whether all stages run, even if the scenario can no longer pass.
+    package var keepsGoing = false
 
     package init() {}
 }

@@ -20,6 +20,11 @@ package final class ScenarioRun {
     private var rates: [Int: Double] = [:]
     private var undos: [(at: Instant, command: LoadCommand)] = []
     private var commands: [(text: String, process: SpawnedProcess)] = []
+    private var results: ScenarioResults
+    /// The index of the running stage in `results`.
+    private var current = 0
+    private var load: GeneratorLoad
+    private var watch: FailureWatch
 
     package init(_ scenario: Scenario, _ options: LoadOptions, _ observer: any RunObserver) throws {
         (self.scenario, self.options, self.observer) = (scenario, options, observer)
@@ -35,31 +40,39 @@ package final class ScenarioRun {
         plan.routes = try StreamRoutes(plan)
         plan.countsForeign = true
         plan.drain = scenario.drain
+        results = ScenarioResults(scenario)
+        watch = FailureWatch(scenario)
+        plan.stageCount = results.stages.count
         run = try LoadRun(plan)
         zero = run.now
+        load = GeneratorLoad(at: zero)
         sampler = SecondSampler(run, ProcessProbe(options.brokerPIDs), observer, zero: zero)
         sampler.pidFile = scenario.pidFile
     }
 
     package func perform() throws -> RunEnd {
         var head = RunHead(options, scenario: "run")
-        (head.name, head.warmUpSeconds) = (scenario.name, nil)
-        head.transport = Set(scenario.groups.compactMap(\.target?.transportName)).sorted().joined(
-            separator: ", ")
+        scenario.describe(in: &head)
         observer.head(head)
         Interruption.expect()
         run.measure(from: zero, until: .distantFuture)
-        for stage in scenario.stages where !Interruption.hasOccurred { try perform(stage) }
+        for (index, stage) in scenario.stages.enumerated() where !isStopping {
+            try perform(stage, from: begin(index))
+        }
         pass { undos.isEmpty && !commands.contains(where: \.process.isRunning) }
         var end = RunEnd()
         end.durationSeconds = (run.now - zero).seconds
+        begin(scenario.stages.count)
         let outcome = drain()
+        endStage(at: run.now)
         end.take(outcome)
         end.receivedPerSecond = Double(end.received) / (run.now - zero).seconds
         end.connections = Int(outcome.counters.ready)
         end.memoryAfterBytes = sampler.broker.memoryBytes
-        end.groups = zip(scenario.groups, outcome.tallies).map { RunGroup($0.name, $1) }
-        end.checks = Threshold.check(scenario, outcome.tallies, peakMemory: sampler.peakMemory)
+        results.groups = outcome.tallies
+        for tallies in run.stageTallies() { results.add(tallies) }
+        results.peakMemory = sampler.peakMemory
+        results.write(into: &end, thresholds: scenario.thresholds)
         for (text, process) in commands {
             guard let status = process.exitStatus, status != 0 else { continue }
             end.checks?.append(RunCheck(text, found: "exit status \(status)", passed: false))
@@ -75,8 +88,31 @@ package final class ScenarioRun {
 
     // MARK: Stages
 
-    private func perform(_ stage: Stage) throws {
-        let start = run.now
+    private var isStopping: Bool { Interruption.hasOccurred || results.endedEarly != nil }
+
+    /// Ends the running stage, and returns when the next one begins.
+    @discardableResult
+    private func begin(_ stage: Int) -> Instant {
+        let now = run.now
+        endStage(at: now)
+        current = stage
+        results.stages[stage].startSeconds = (now - zero).seconds
+        run.perform(.stage(stage, at: now))
+        return now
+    }
+
+    private func endStage(at now: Instant) {
+        guard let start = results.stages[current].startSeconds else { return }
+        results.stages[current].seconds = (now - zero).seconds - start
+        measureLoad()
+    }
+
+    private func measureLoad() {
+        let highest = results.stages[current].generatorLoad
+        results.stages[current].generatorLoad = max(highest, load.take(at: run.now))
+    }
+
+    private func perform(_ stage: Stage, from start: Instant) throws {
         observer.fault(RunFault(atSeconds: (start - zero).seconds, text: stage.name))
         for (action, group) in stage.actions {
             let clients =
@@ -98,6 +134,7 @@ package final class ScenarioRun {
             waitForClients(of: stage.actions.map(\.group))
             pass { process?.isRunning != true }
         }
+        if current + 1 < scenario.stages.count { endIfHopeless() }
         let counters = run.counters
         guard counters.opened + counters.loginsRefused == 0, let failure = run.failures.first else {
             return
@@ -107,7 +144,7 @@ package final class ScenarioRun {
 
     private func ramp(to targets: [Int: Double], from start: Instant, over duration: Duration) {
         let (initial, end) = (rates, start + duration)
-        while run.now < end, !Interruption.hasOccurred {
+        while run.now < end, !isStopping {
             let next = min(run.now + Self.rampStep, end)
             let share = ((run.now - start) + (next - start)) / (duration * 2)
             for (group, target) in targets {
@@ -124,9 +161,9 @@ package final class ScenarioRun {
     }
 
     @discardableResult
-    private func waitForClients(of groups: [Int]) -> Bool {
+    private func waitForClients(of groups: [Int], isCleanup: Bool = false) -> Bool {
         var least = (count: Int.max, at: run.now)
-        pass {
+        pass(isCleanup: isCleanup) {
             let (count, counters) = (groups.map(run.pending).reduce(0, +), run.counters)
             if count < least.count { least = (count, run.now) }
             let isHopeless = counters.opened == 0 && counters.openFailures > 0
@@ -136,11 +173,17 @@ package final class ScenarioRun {
         return least.count == 0
     }
 
-    /// Samples, and undoes the actions that are due, until the condition holds or Ctrl-C.
-    private func pass(until isDone: () -> Bool) {
-        while !isDone(), !Interruption.hasOccurred {
+    /// Samples, and undoes the actions that are due, until the condition holds or the run stops.
+    /// Only Ctrl-C stops a cleanup.
+    private func pass(isCleanup: Bool = false, until isDone: () -> Bool) {
+        while !isDone(), isCleanup ? !Interruption.hasOccurred : !isStopping {
             run.pass(until: min(run.now + Self.tick, sampler.next))
-            sampler.sampleIfDue()
+            if run.now >= sampler.next {
+                sampler.sample()
+                guard !isCleanup else { continue }
+                measureLoad()
+                endIfHopeless()
+            }
             while let due = undos.firstIndex(where: { $0.at <= run.now }) {
                 run.perform(undos.remove(at: due).command)
             }
@@ -148,6 +191,26 @@ package final class ScenarioRun {
     }
 
     // MARK: The end
+
+    /// Skips the remaining stages if the run can no longer pass. A later command may undo what an
+    /// earlier one has done to a machine, so a run never ends during or between its commands.
+    private func endIfHopeless() {
+        let hasLaterCommand = scenario.stages[(current + 1)...].contains { $0.command != nil }
+        guard !scenario.keepsGoing, !isStopping, commands.isEmpty || !hasLaterCommand,
+            !commands.contains(where: \.process.isRunning)
+        else { return }
+        if let failed = commands.first(where: { $0.process.exitStatus ?? 0 != 0 }) {
+            results.endedEarly = "the command of the stage '\(failed.text)' failed"
+            return
+        }
+        let failures = run.failures
+        guard !failures.isEmpty else { return }
+        var tallies = Array(repeating: GroupTally.empty, count: scenario.groups.count)
+        for stage in run.stageTallies().flatMap({ $0.prefix(current + 1) }) {
+            for group in stage.indices { tallies[group].addCounts(stage[group]) }
+        }
+        results.endedEarly = watch.reason(tallies, mayRecover: hasLaterCommand, now: run.now)
+    }
 
     private func directAll(_ action: ClientAction, _ groups: [Int]) {
         for group in groups {
@@ -169,14 +232,15 @@ package final class ScenarioRun {
                 outcome.counters, outcome.tallies.reduce(0) { $0 + $1[.absent] }
             )
             let progress = [
-                Int(counters.sent), Int(counters.unacknowledged), outcome.lost,
+                // A publish without a response is no progress.
+                Int(counters.sent) - Int(counters.unacknowledged), outcome.lost,
                 outcome.lost > 0 ? Int(counters.downloadedBytes + counters.readingTicks) : 0,
             ]
             let quiet = progress == last.progress ? run.now - last.at : .zero
             if quiet == .zero { last = (progress, run.now) }
             let isOpen = outcome.lostPromised + absent > 0 || counters.unacknowledged > 0
             if quiet > (isOpen ? scenario.drain : .zero)
-                || Interruption.hasOccurred && run.now - began > .seconds(2)
+                || isStopping && run.now - began > .seconds(2)
             {
                 return outcome
             }
@@ -193,7 +257,7 @@ package final class ScenarioRun {
         observer.began("deleting the sessions")
         directAll(.disconnect, Array(scenario.groups.indices))
         directAll(.forget, persistent)
-        return waitForClients(of: persistent) ? [] : warning
+        return waitForClients(of: persistent, isCleanup: true) ? [] : warning
     }
 
     private func warnings(_ outcome: LoadOutcome) -> [String] {
@@ -201,26 +265,17 @@ package final class ScenarioRun {
             "the messages of \($0.name) are only counted: their topic varies, or they lack %stamp"
         }
         for (group, tally) in zip(scenario.groups, outcome.tallies)
-        where !group.subscriptions.isEmpty && tally.received == 0 {
+        where !group.subscriptions.isEmpty && tally.received == 0 && results.endedEarly == nil {
             warnings.append("\(group.name) received nothing; check its filters")
         }
         if outcome.counters.foreign > 0 {
             warnings.append(
                 "\(outcome.counters.foreign) messages without a stamp of this run were not checked")
         }
-        if Interruption.hasOccurred {
-            warnings.append("interrupted; messages that count as lost may still be on their way")
+        if isStopping {
+            let cause = Interruption.hasOccurred ? "interrupted" : "ended early"
+            warnings.append("\(cause); messages that count as lost may still be on their way")
         }
         return warnings + outcome.failures.prefix(16).map { "\($0.count) times: \($0.text)" }
-    }
-}
-
-extension RunGroup {
-    fileprivate init(_ name: String, _ tally: GroupTally) {
-        self.init(
-            name: name,
-            counts: Dictionary(
-                uniqueKeysWithValues: GroupTally.Count.allCases.map { ($0.rawValue, tally[$0]) }),
-            latency: tally.latency.count > 0 ? tally.latency.summary : nil)
     }
 }

@@ -1,22 +1,27 @@
 import PerfReport
 
-/// A condition on the results of a scenario, such as `backend.latency.p99 < 200ms`.
-package struct Threshold: Sendable {
+/// A condition on the results of a scenario, such as `backend.latency.p99 < 200ms during steady`.
+package struct Threshold: Sendable, Codable {
     /// What is compared.
-    package enum Metric: Equatable, Sendable {
-        case count(GroupTally.Count)
-        /// In microseconds, at a percentile.
-        case latency(Double), acknowledgement(Double)
+    package enum Metric: Equatable, Sendable, Codable {
+        case count(GroupTally.Count, Unit)
+        /// In microseconds.
+        case time(GroupTally.Time, percentile: Double)
         /// The broker's peak, in bytes.
         case memory
     }
 
+    /// How a count is expressed.
+    package enum Unit: Sendable, Codable {
+        case total, perSecond, percent
+    }
+
     /// The raw value is the operator.
-    package enum Comparison: String, CaseIterable, Sendable {
+    package enum Comparison: String, CaseIterable, Sendable, Codable {
         case atMost = "<=", atLeast = ">=", equal = "==", below = "<", above = ">"
     }
 
-    /// These counts must be 0 in each group for which no threshold names them.
+    /// These counts must be 0 in each group and stage for which no threshold names them.
     private static let faults: KeyValuePairs<GroupTally.Count, String> = [
         .lost: "acknowledged and lost", .violations: "out of order, repeated, misrouted or corrupt",
         .unacknowledged: "never acknowledged", .refusedLogins: "logins refused",
@@ -27,56 +32,65 @@ package struct Threshold: Sendable {
     private let text: String
     /// Nil for all groups together.
     private let group: Int?
-    private let metric: Metric
+    /// The name of one or more stages; nil for the whole run.
+    private let stage: String?
+    let metric: Metric
     private let comparison: Comparison
     private let limit: Double
 
     package init(
-        _ text: String, group: Int?, _ metric: Metric, _ comparison: Comparison, _ limit: Double
+        _ text: String, group: Int?, stage: String? = nil, _ metric: Metric,
+        _ comparison: Comparison, _ limit: Double
     ) {
-        (self.text, self.group, self.metric) = (text, group, metric)
-        (self.comparison, self.limit) = (comparison, limit)
+        (self.text, self.group, self.stage) = (text, group, stage)
+        (self.metric, self.comparison, self.limit) = (metric, comparison, limit)
+    }
+
+    /// Whether it is about this count in a group. `owner` is the group's `ClientGroup.owner`.
+    func names(_ count: GroupTally.Count, of group: Int, owner: Int?) -> Bool {
+        guard case .count(count, _) = metric else { return false }
+        return self.group == nil || self.group == group || self.group == owner
     }
 
     /// The scenario's own thresholds, and the implied ones that have failed.
-    static func check(_ scenario: Scenario, _ tallies: [GroupTally], peakMemory: Int?) -> [RunCheck]
-    {
-        let total = tallies.reduce(into: GroupTally()) { $0.add($1) }
-        var checks = scenario.thresholds.map {
-            $0.check($0.group.map { tallies[$0] } ?? total, peakMemory)
+    static func check(
+        _ thresholds: [Threshold], _ results: ScenarioResults
+    ) -> [(check: RunCheck, stage: String?)] {
+        thresholds.map { ($0.check(results), $0.stage) }
+            + results.groups.indices.flatMap { implied(thresholds, results, $0) }.map { ($0, nil) }
+    }
+
+    private static func implied(
+        _ thresholds: [Threshold], _ results: ScenarioResults, _ group: Int
+    ) -> [RunCheck] {
+        let (name, tally) = (results.names[group], results.groups[group])
+        func naming(_ count: GroupTally.Count) -> [Threshold] {
+            thresholds.filter { $0.names(count, of: group, owner: results.owner(of: group)) }
         }
-        for (group, tally) in tallies.enumerated() {
-            let name = scenario.groups[group].name
-            func isImplied(_ count: GroupTally.Count) -> Bool {
-                !scenario.thresholds.contains {
-                    $0.metric == .count(count) && $0.group ?? group == group
-                }
-            }
-            for (count, words) in faults where tally[count] > 0 && isImplied(count) {
-                let found = "\(tally[count]) \(words)"
-                checks.append(RunCheck("\(name).\(count) == 0", found: found, passed: false))
-            }
-            if tally.hasWaited, !tally.hasDeliveries, isImplied(.received) {
-                let found = "none of the messages that were published for it"
-                checks.append(RunCheck("\(name).received > 0", found: found, passed: false))
-            }
+        /// The part of a count that the scenario's own thresholds judge.
+        func judged(_ count: GroupTally.Count) -> Int {
+            let stages = Set(naming(count).map(\.stage))
+            if stages.contains(nil) { return tally[count] }
+            return stages.flatMap(results.stages).reduce(0) { $0 + $1.groups[group][count] }
+        }
+        var checks: [RunCheck] = []
+        for (count, words) in faults where tally[count] > 0 {
+            // A refused publish is also unacknowledged.
+            let rest =
+                tally[count] - judged(count) - (count == .unacknowledged ? judged(.refused) : 0)
+            guard rest > 0 else { continue }
+            checks.append(
+                RunCheck("\(name).\(count) == 0", found: "\(rest) \(words)", passed: false))
+        }
+        if tally.hasWaited, !tally.hasDeliveries, naming(.received).isEmpty {
+            let found = "none of the messages that were published for it"
+            checks.append(RunCheck("\(name).received > 0", found: found, passed: false))
         }
         return checks
     }
 
-    private func check(_ tally: GroupTally, _ peakMemory: Int?) -> RunCheck {
-        func time(_ histogram: LatencyHistogram, _ percentile: Double) -> (Double, String)? {
-            let value = histogram.value(at: percentile)
-            return histogram.count == 0 ? nil : (value, String(value / 1_000, decimals: 1) + " ms")
-        }
-        let found: (Double, String)? =
-            switch metric {
-            case .count(let count): (Double(tally[count]), "\(tally[count])")
-            case .latency(let percentile): time(tally.latency, percentile)
-            case .acknowledgement(let percentile): time(tally.acknowledgement, percentile)
-            case .memory: peakMemory.map { (Double($0), "\($0 >> 20) MiB") }
-            }
-        guard let (value, shown) = found else {
+    private func check(_ results: ScenarioResults) -> RunCheck {
+        guard let (value, shown) = measure(results) else {
             return RunCheck(text, found: "not measured", passed: false)
         }
         let passed =
@@ -87,6 +101,33 @@ package struct Threshold: Sendable {
             case .below: value < limit
             case .above: value > limit
             }
-        return RunCheck(text, found: shown, passed: passed)
+        var check = RunCheck(text, found: shown, passed: passed)
+        if case .time = metric { (check.microseconds, check.limitMicroseconds) = (value, limit) }
+        return check
+    }
+
+    private func measure(_ results: ScenarioResults) -> (value: Double, shown: String)? {
+        guard results.stages(named: stage).contains(where: { $0.startSeconds != nil }) else {
+            return nil
+        }
+        let tally = results.tally(of: group, during: stage)
+        switch metric {
+        case .count(let count, .total):
+            return (Double(tally[count]), "\(tally[count])")
+        case .count(let count, .perSecond):
+            let seconds = results.seconds(during: stage)
+            let rate = Double(tally[count]) / seconds
+            return seconds > 0 ? (rate, NumberText.rate(rate)) : nil
+        case .count(let count, .percent):
+            let whole = count.whole.reduce(0) { $0 + tally[$1] }
+            let percent = 100 * Double(tally[count]) / Double(whole)
+            let shown = "\(NumberText.number(percent)) % (\(tally[count]) of \(whole))"
+            return whole > 0 ? (percent, shown) : nil
+        case .time(let time, let percentile):
+            let value = tally[time].value(at: percentile)
+            return tally[time].count > 0 ? (value, String(value / 1_000, decimals: 1) + " ms") : nil
+        case .memory:
+            return results.peakMemory.map { (Double($0), "\($0 >> 20) MiB") }
+        }
     }
 }

@@ -66,6 +66,7 @@ enum LoadSection {
     private static func steps(_ group: ReportRuns.Group) -> [Step] {
         let offered = group.entries.filter {
             ($0.record.head.offeredPerSecond ?? 0) > 0 && $0.record.end != nil
+                && !$0.record.head.isFromFile
         }
         let byRate = Dictionary(grouping: offered) { $0.record.head.offeredPerSecond ?? 0 }
         return byRate.map { Step(offered: $0.key, entries: $0.value) }.sorted {

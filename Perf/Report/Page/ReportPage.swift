@@ -7,9 +7,12 @@ package struct ReportPage {
     /// When the page was written, as text for the footer.
     package var writtenAt: String
     private let runs: ReportRuns
+    private let capacities: Markup
 
     package init(runs: [RunRecord], title: String = "", writtenAt: String = "") {
-        self.runs = ReportRuns(runs.map { $0.bounded() })
+        let bounded = runs.map { $0.bounded() }
+        capacities = CapacitySection.make(bounded)
+        self.runs = ReportRuns(CapacitySection.selected(from: bounded))
         self.title = title.isEmpty ? Self.title(of: self.runs.entries.map(\.record.head)) : title
         self.writtenAt = writtenAt
     }
@@ -47,7 +50,7 @@ package struct ReportPage {
             <body><main>
             <header><h1><bdi>\(title)</bdi></h1>
             <p>\(subtitle) · \(count) \(count == 1 ? "run" : "runs")</p></header>
-            \(content(plots))</main>
+            \(capacities)\(content(plots))</main>
             <footer><p>Written by apus-perf\(writtenAt.isEmpty ? "" : ", \(writtenAt)"). Latency \
             is measured from a message's scheduled send time.</p></footer>
             </body></html>

@@ -127,13 +127,14 @@ enum RunTrait: CaseIterable, Sendable {
         case .poller: head.broker.poller.flatMap(Self.word)
         case .protocolVersion: Self.word(head.protocolVersion)
         case .transport: Self.word(head.transport)
-        case .qos: "QoS \(head.qos)"
-        case .payload: "\(NumberText.count(head.payloadBytes)) B"
+        case .qos: head.isFromFile ? nil : "QoS \(head.qos)"
+        case .payload: head.isFromFile ? nil : "\(NumberText.count(head.payloadBytes)) B"
         case .publishers: head.publishers.map { "\(NumberText.count($0)) publishers" }
         case .subscribers: head.subscribers.map { "\(NumberText.count($0)) subscribers" }
         case .generatorLoops: head.generatorLoops.map { "\($0) generator loops" }
         case .rate:
-            head.offeredPerSecond.map { NumberText.rate($0) } ?? "no limit"
+            head.offeredPerSecond.map { NumberText.rate($0) }
+                ?? (head.isFromFile ? nil : "no limit")
         }
     }
 

@@ -53,14 +53,35 @@ extension RunRecord {
             positive($0.user) == nil || positive($0.system) == nil ? nil : $0
         }
         end.latency = end.latency.map(bounded)
-        end.groups = end.groups?.map {
-            RunGroup(
-                name: $0.name, counts: $0.counts.mapValues(count),
-                latency: $0.latency.flatMap(bounded))
+        end.groups = end.groups?.map(bounded)
+        end.stages = end.stages?.prefix(faultsMax).filter { isTime($0.seconds) }.map { stage in
+            var stage = stage
+            stage.groups = stage.groups.map(bounded)
+            return stage
         }
+        end.capacity = end.capacity.map(bounded)
         end.bytesByOwner = end.bytesByOwner?.map {
             OwnerBytes(owner: $0.owner, bytes: count($0.bytes), count: $0.count.map(count))
         }
+    }
+
+    private static func bounded(_ group: RunGroup) -> RunGroup {
+        var result = RunGroup(
+            name: group.name, counts: group.counts.mapValues(count),
+            latency: group.latency.flatMap(bounded))
+        result.acknowledgement = group.acknowledgement.flatMap(bounded)
+        result.connack = group.connack.flatMap(bounded)
+        return result
+    }
+
+    private static func bounded(_ capacity: RunCapacity) -> RunCapacity {
+        let trials = capacity.trials.prefix(RunRecordReader.runsMax).filter { trial in
+            let times = trial.checks.flatMap { [$0.microseconds, $0.limitMicroseconds] }
+            return (times + [trial.perSecond, trial.p99]).allSatisfy { positive($0) == $0 }
+        }
+        return RunCapacity(
+            limit: capacity.limit, held: positive(capacity.held), failed: positive(capacity.failed),
+            trials: trials)
     }
 
     private static func bounded(_ curve: LatencyCurve) -> LatencyCurve {

@@ -1,4 +1,4 @@
-/// The thresholds and the groups of each run of a scenario file.
+/// The thresholds, the groups and the stages of each run of a scenario file.
 enum ScenarioSection {
     static func make(_ runs: ReportRuns) -> Markup {
         var result: Markup = ""
@@ -19,7 +19,21 @@ enum ScenarioSection {
                 return (Markup(text: group.name), counts + [NumberText.latency(group.latency?.p99)])
             }
             result += table.markup()
+            result += stages(entry)
         }
         return result
+    }
+
+    private static func stages(_ entry: ReportRuns.Entry) -> Markup {
+        var table = HTMLTable(caption: "Stages of \(entry.title)", columns: RunStage.columns)
+        table.rows = (entry.record.end?.stages ?? []).flatMap(\.rows).map {
+            (Markup(text: $0[0]), Array($0.dropFirst()))
+        }
+        guard !table.rows.isEmpty else { return "" }
+        return """
+            \(table.markup())<p class="note">A rate counts what happened during the stage. A time \
+            belongs to the stage in which its message was due or its CONNECT was sent.</p>
+
+            """
     }
 }

@@ -2,6 +2,8 @@
 /// group.
 enum SetupSection {
     private static let valueScalarsMax = 4_000
+    /// The most groups, and the most stages, of one scenario that are listed.
+    private static let partsMax = 1_000
 
     static func make(_ runs: ReportRuns) -> Markup {
         let all = runs.entries.map { description(of: $0.record) }
@@ -63,9 +65,7 @@ enum SetupSection {
                 ("name", head.name), ("scenario", head.scenario), ("started", head.startedAt),
             ] + brokerDescription(head.broker) + [
                 ("protocol", head.protocolVersion), ("transport", head.transport),
-                ("QoS", "\(head.qos)"),
-                ("payload", "\(NumberText.count(head.payloadBytes)) bytes"),
-                ("offered rate", head.offeredPerSecond.map { NumberText.rate($0) } ?? "no limit"),
+            ] + load(head) + [
                 ("publishers", head.publishers.map { NumberText.count($0) }),
                 ("subscribers", head.subscribers.map { NumberText.count($0) }),
                 ("generator loops", head.generatorLoops.map(String.init)),
@@ -87,6 +87,21 @@ enum SetupSection {
         return (optional + sysctls.map { ($0.key, $0.value) }).compactMap { name, value in
             value.flatMap { $0.isEmpty ? nil : (name, $0) }
         }
+    }
+
+    private static func load(_ head: RunHead) -> [(String, String?)] {
+        let rate = RunTrait.rate.text(head)
+        guard head.isFromFile else {
+            let payload = "\(NumberText.count(head.payloadBytes)) bytes"
+            return [("QoS", "\(head.qos)"), ("payload", payload), ("offered rate", rate)]
+        }
+        let groups: [(String, String?)] = (head.groups ?? []).prefix(partsMax).map {
+            ("group \(NumberText.short($0.name))", $0.text)
+        }
+        let stages: [(String, String?)] = (head.stages ?? []).prefix(partsMax).enumerated().map {
+            ("stage \($0 + 1)", "\($1.name): \($1.text)")
+        }
+        return groups + stages + [("peak offered rate", rate)]
     }
 
     private static func brokerDescription(_ broker: BrokerDescription) -> [(String, String?)] {

@@ -41,7 +41,7 @@ struct TimeSections {
         ].compactMap { $0 }
     }
 
-    var hasStages: Bool { entries.contains { $0.record.head.scenario == "run" } }
+    var hasStages: Bool { entries.contains { $0.record.head.isFromFile } }
 
     private func gauge(
         _ subject: String, _ unit: String, _ explanation: Markup, _ value: (RunSample) -> Double?

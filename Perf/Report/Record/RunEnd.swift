@@ -15,7 +15,12 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var tls: [String]?
     /// Of a scenario file.
     package var groups: [RunGroup]?
+    package var stages: [RunStage]?
     package var checks: [RunCheck]?
+    /// Why a scenario's remaining stages were skipped.
+    package var endedEarly: String?
+    /// Set in the last run of a search.
+    package var capacity: RunCapacity?
     package var orderViolations = 0
     /// Deliveries to a client that did not subscribe to them, and deliveries whose payload was
     /// altered.
@@ -55,6 +60,8 @@ package struct RunEnd: Sendable, Equatable, Codable {
         case sent, expected, received, lost, duplicates
         case orderViolations = "order_violations"
         case misrouted, corrupt, unacknowledged, tls, groups, checks
+        case stages, capacity
+        case endedEarly = "ended_early"
         case allowedDuplicates = "allowed_duplicates"
         case receivedPerSecond = "received_per_second"
         case latency = "latency_us"

@@ -3,13 +3,15 @@ package struct RunGroup: Sendable, Equatable, Codable {
     /// The counts that a table shows.
     package static let columns = [
         "sent", "unacknowledged", "received", "lost", "excused", "duplicates", "violations",
-        "disconnects",
+        "disconnects", "dropped",
     ]
 
     package var name: String
     /// By their names in thresholds.
     package var counts: [String: Int]
     package var latency: LatencySummary?
+    package var acknowledgement: LatencySummary?
+    package var connack: LatencySummary?
 
     package init(name: String, counts: [String: Int], latency: LatencySummary?) {
         (self.name, self.counts, self.latency) = (name, counts, latency)
@@ -18,6 +20,8 @@ package struct RunGroup: Sendable, Equatable, Codable {
     private enum CodingKeys: String, CodingKey {
         case name, counts
         case latency = "latency_us"
+        case acknowledgement = "acknowledgement_us"
+        case connack = "connack_us"
     }
 }
 
@@ -26,8 +30,17 @@ package struct RunCheck: Sendable, Equatable, Codable {
     package var condition: String
     package var found: String
     package var passed: Bool
+    /// Of a threshold on a time.
+    package var microseconds: Double?
+    package var limitMicroseconds: Double?
 
     package init(_ condition: String, found: String, passed: Bool) {
         (self.condition, self.found, self.passed) = (condition, found, passed)
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case condition, found, passed
+        case microseconds = "found_us"
+        case limitMicroseconds = "limit_us"
     }
 }

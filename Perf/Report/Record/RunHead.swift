@@ -26,11 +26,17 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var protocolVersion = ""
     /// `tcp`, `tls`, `ws` or `wss`.
     package var transport = "tcp"
+    /// For a scenario file, the highest and the largest of its messages.
     package var qos = 0
     package var payloadBytes = 0
     /// The offered rate in messages per second of all publishers together; nil for as fast as
     /// possible.
     package var offeredPerSecond: Double?
+    /// In a search for a scenario's capacity: the factor for the file's rates.
+    package var rateScale: Double?
+    /// Of a scenario file.
+    package var groups: [RunPart]?
+    package var stages: [RunPart]?
     package var publishers: Int?
     package var subscribers: Int?
     package var generatorLoops: Int?
@@ -38,6 +44,9 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var warmUpSeconds: Double?
 
     package init() {}
+
+    /// Whether a scenario file has run. It has no single QoS, payload size or rate.
+    package var isFromFile: Bool { scenario == "run" }
 
     private enum CodingKeys: String, CodingKey {
         case format, name, scenario
@@ -47,7 +56,8 @@ package struct RunHead: Sendable, Equatable, Codable {
         case transport, qos
         case payloadBytes = "payload_bytes"
         case offeredPerSecond = "offered_per_second"
-        case publishers, subscribers
+        case rateScale = "rate_scale"
+        case groups, stages, publishers, subscribers
         case generatorLoops = "generator_loops"
         case seed
         case warmUpSeconds = "warm_up_seconds"

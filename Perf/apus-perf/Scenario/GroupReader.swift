@@ -14,9 +14,61 @@ struct GroupReader {
 
     let fields: ScenarioFields
 
-    func group(_ name: String, prefix: String, firstStream: Int, _ connection: ConnectionArguments)
-        throws -> ClientGroup
-    {
+    /// A client's windows need distinct packet ids.
+    private static let windowsMax = 60_000
+    private static let kindsMax = 16
+
+    static func isName(_ text: String) -> Bool {
+        text.allSatisfy { $0.isLetter || $0.isNumber || "_-".contains($0) }
+    }
+
+    /// The group, and then its named kinds of message. They are to follow the `earlier` groups.
+    func groups(
+        _ name: String, after earlier: [ClientGroup], prefix: String,
+        _ connection: ConnectionArguments
+    ) throws -> [ClientGroup] {
+        var groups = [try group(name, prefix: prefix, connection)]
+        var streams = earlier.reduce(0) { $0 + ($1.publishing?.streams ?? 0) }
+        let messages = try fields.list("publish").map {
+            try ScenarioFields($0, ["topic", "qos", "retain", "size", "payload", "window", "name"])
+        }
+        guard messages.count <= Self.kindsMax else {
+            throw fields.error("publish", "has more than \(Self.kindsMax) kinds of message")
+        }
+        for message in messages {
+            if message["name"] != nil || messages.count > 1 {
+                groups.append(try kind(message, of: groups))
+                groups[groups.count - 1].owner = earlier.count
+            }
+            var plan = try publishing(message, streams: groups[0].count)
+            plan.firstStream = streams
+            streams += plan.streams
+            groups[groups.count - 1].publishing = plan
+        }
+        guard groups.compactMap(\.publishing?.window).reduce(0, +) <= Self.windowsMax else {
+            throw fields.error("publish", "has windows of more than \(Self.windowsMax) together")
+        }
+        return groups
+    }
+
+    /// `groups` are the group and its earlier kinds.
+    private func kind(_ message: ScenarioFields, of groups: [ClientGroup]) throws -> ClientGroup {
+        guard let name = try message.text("name"), !name.isEmpty, Self.isName(name) else {
+            throw message.error(
+                "name", "is required for each kind of message, with letters, digits, '_' or '-'")
+        }
+        var kind = groups[0]
+        kind.name += ".\(name)"
+        guard !ThresholdReader.isMetric(name), !groups.contains(where: { $0.name == kind.name })
+        else { throw message.error("name", "'\(name)' is taken by a metric or another kind") }
+        kind.subscriptions = []
+        (kind.will, kind.birth, kind.reading) = (nil, nil, (0, 0))
+        return kind
+    }
+
+    private func group(
+        _ name: String, prefix: String, _ connection: ConnectionArguments
+    ) throws -> ClientGroup {
         let clientID = try fields.text("clientID") ?? "\(prefix)-\(name)-%i"
         var group = ClientGroup(
             name: name, count: try fields.whole("count", 1...10_000_000) ?? 1,
@@ -38,8 +90,6 @@ struct GroupReader {
             throw fields.error("subscribe", "mixes shared and other filters; use two groups")
         }
         group.isOrdered = try fields.flag("ordered") ?? false
-        group.publishing = try publishing(streams: group.count)
-        group.publishing?.firstStream = firstStream
         if let read = try fields.fields("read", ["bytes", "messages"]) {
             group.reading = (Double(try read.size("bytes") ?? 0), try read.number("messages") ?? 0)
         }
@@ -132,11 +182,7 @@ struct GroupReader {
         return plan
     }
 
-    private func publishing(streams: Int) throws -> PublishPlan? {
-        guard
-            let own = try fields.fields(
-                "publish", ["topic", "qos", "retain", "size", "payload", "window"])
-        else { return nil }
+    private func publishing(_ own: ScenarioFields, streams: Int) throws -> PublishPlan {
         guard own["size"] == nil || own["payload"] == nil else {
             throw own.error("size", "excludes payload")
         }
@@ -144,7 +190,7 @@ struct GroupReader {
         plan.retain = try own.flag("retain") ?? false
         plan.payloadBytes = try own.size("size") ?? plan.payloadBytes
         plan.payload = try own.value("payload", "text", PayloadTemplate.init)
-        plan.window = try own.whole("window", 1...60_000) ?? 20
+        plan.window = try own.whole("window", 1...Self.windowsMax) ?? 20
         return plan
     }
 }

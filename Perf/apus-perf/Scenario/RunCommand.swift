@@ -21,19 +21,27 @@ struct RunCommand: ParsableCommand {
     @Flag(help: "Checks the file, and prints its stages.")
     var dryRun = false
 
+    @Flag(help: "Runs all stages, even if the scenario can no longer pass.")
+    var keepGoing = false
+
+    @OptionGroup(title: "Capacity") var search: CapacityArguments
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
 
     func run() throws {
-        let scenario: Scenario
+        var scenario: Scenario
+        let capacity: CapacitySearch?
         do {
             scenario = try ScenarioFile(file, connection, common).scenario
+            scenario.keepsGoing = keepGoing
+            capacity = try search.search(scenario)
         } catch {
             TextOutput.standardError.write("Error: \(error)\n")
             throw ExitCode.validationFailure
         }
         guard !dryRun else {
-            let groups = scenario.groups.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
+            let groups = scenario.groups.filter { $0.owner == nil }.map { "\($0.count) \($0.name)" }
+                .joined(separator: ", ")
             throw CleanExit.message(
                 ([groups] + scenario.stages.map { "-- " + $0.name }).joined(separator: "\n"))
         }
@@ -41,11 +49,23 @@ struct RunCommand: ParsableCommand {
             throw ValidationError("--report: \(report) cannot be written")
         }
         let observer = try Observers(common)
+        if let capacity { return try find(capacity, observer) }
         let end = try ScenarioRun(scenario, LoadOptions(connection, common, nil), observer)
             .perform()
         if let report, let record = observer.record {
             try PageFile.write([record], title: nil, to: report)
         }
         try observer.finish(end)
+    }
+
+    private func find(_ search: CapacitySearch, _ observer: Observers) throws {
+        let options = try LoadOptions(connection, common, nil)
+        // If the broker crashes under the load, the earlier runs still get their report.
+        let capacity = Result { try CapacityRun(search, observer).perform(options) }
+        if let report, let record = observer.record {
+            try PageFile.write(observer.earlierRecords + [record], title: nil, to: report)
+        }
+        if Interruption.hasOccurred { throw ExitCode(130) }
+        if try capacity.get()?.hasSucceeded != true { throw ExitCode(1) }
     }
 }

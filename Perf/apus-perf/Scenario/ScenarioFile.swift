@@ -2,7 +2,6 @@ import Base
 import ConfigurationFiles
 import NodeSetup
 import PerfLoad
-import Policy
 
 /// Reads and checks a scenario file. Docs/Reference/SCENARIOS.md describes its fields.
 struct ScenarioFile {
@@ -33,27 +32,29 @@ struct ScenarioFile {
         let stages = try root.list("stages").flatMap { try self.stages($0) }
         let opened = stages.flatMap(\.actions).filter {
             $0.action == .connect || $0.action == .register
-        }.map(\.group)
-        if let unused = groups.indices.first(where: { !opened.contains($0) }).map({ groups[$0] }) {
+        }.map { scenario.groups[$0.group].name }
+        if let unused = groups.first(where: { !opened.contains($0.name) }) {
             throw OptionError(
                 unused.mark,
                 "no stage connects this group; add '- connect: \(unused.name)' to stages")
         }
         scenario.stages = stages
         scenario.thresholds = try root.list("thresholds").map {
-            try threshold($0, hasProcess: common.pid ?? scenario.pidFile != nil)
+            let hasProcess = common.pid ?? scenario.pidFile != nil
+            return try ThresholdReader(scenario: scenario, hasProcess: hasProcess, value: $0)
+                .threshold()
         }
     }
 
     private mutating func addGroup(
         _ entry: OptionEntry, prefix: String, _ connection: ConnectionArguments
     ) throws {
-        guard entry.name.allSatisfy({ $0.isLetter || $0.isNumber || "_-".contains($0) }) else {
+        guard GroupReader.isName(entry.name) else {
             throw OptionError(entry.mark, "a group's name has only letters, digits, '_' and '-'")
         }
-        let streams = scenario.groups.reduce(0) { $0 + ($1.publishing?.streams ?? 0) }
-        let group = try GroupReader(fields: ScenarioFields(entry.value, GroupReader.names))
-            .group(entry.name, prefix: prefix, firstStream: streams, connection)
+        let groups = try GroupReader(fields: ScenarioFields(entry.value, GroupReader.names))
+            .groups(entry.name, after: scenario.groups, prefix: prefix, connection)
+        let group = groups[0]
         let taken = scenario.groups.filter { $0.tenant == group.tenant }.flatMap(\.subscriptions)
             .map(\.filter)
         guard !group.subscriptions.contains(where: { $0.isShared && taken.contains($0.filter) })
@@ -61,7 +62,7 @@ struct ScenarioFile {
             throw OptionError(
                 entry.mark, "another group has the same shared filter; use one group, and percent")
         }
-        scenario.groups.append(group)
+        scenario.groups += groups
     }
 
     private func group(_ name: String, _ mark: OptionOrigin) throws -> Int {
@@ -87,7 +88,12 @@ struct ScenarioFile {
         for action in fields.entries.compactMap({ ClientAction(rawValue: $0.name) }) {
             for item in fields.list(action.rawValue) {
                 let index = try group(ScenarioFields.text(item), item.mark)
-                if action == .broadcast { try requirePublisher(index, isPaced: false, item.mark) }
+                if action == .broadcast {
+                    try requirePublisher(index, isPaced: false, item.mark)
+                } else if let owner = scenario.groups[index].owner {
+                    throw OptionError(
+                        item.mark, "\(action) takes a group; use \(scenario.groups[owner].name)")
+                }
                 stage.actions.append((action, index))
                 words.append("\(action) \(scenario.groups[index].name)")
             }
@@ -131,67 +137,17 @@ struct ScenarioFile {
     private mutating func requirePublisher(_ index: Int, isPaced: Bool, _ mark: OptionOrigin) throws
     {
         let group = scenario.groups[index]
+        let kinds = scenario.groups.filter { $0.owner == index }.map(\.name)
+        guard kinds.isEmpty else {
+            throw OptionError(mark, "name a kind of message: \(kinds.joined(separator: ", "))")
+        }
         guard group.publishing != nil else {
             throw OptionError(mark, "the group \(group.name) has no field publish")
         }
         guard self.isPaced.updateValue(isPaced, forKey: index) != !isPaced else {
             throw OptionError(
-                mark, "\(group.name) cannot both broadcast and have a rate; use two groups")
+                mark, "\(group.name) cannot both broadcast and have a rate; use two groups or kinds"
+            )
         }
-    }
-
-    // MARK: Thresholds
-
-    private func threshold(_ value: OptionValue, hasProcess: Bool) throws -> Threshold {
-        let text = try ScenarioFields.text(value)
-        let compact = text.filter { !$0.isWhitespace }
-        guard
-            let comparison = Threshold.Comparison.allCases.first(where: {
-                compact.contains($0.rawValue)
-            }),
-            let sign = compact.firstRange(of: comparison.rawValue)
-        else { throw OptionError(value.mark, "write a threshold like latency.p99 < 200ms") }
-        var (name, owner) = (compact[..<sign.lowerBound], Int?.none)
-        if Self.metric(name) == nil, let dot = name.firstIndex(of: "."),
-            !["latency", "ack"].contains(name[..<dot])
-        {
-            (owner, name) = (try group(String(name[..<dot]), value.mark), name[dot...].dropFirst())
-        }
-        guard let metric = Self.metric(name) else {
-            let counts = GroupTally.Count.allCases.map(\.rawValue).joined(separator: ", ")
-            throw OptionError(
-                value.mark, "unknown metric '\(name)'; use latency.p99, ack.max, memory, \(counts)")
-        }
-        guard metric != .memory || hasProcess else {
-            throw OptionError(value.mark, "memory needs --pid or pidFile")
-        }
-        let given = String(compact[sign.upperBound...])
-        let (limit, example): (Double?, String) =
-            switch metric {
-            case .count: (Int(given).map(Double.init), "100")
-            case .memory: (Units.bytes(given).map(Double.init), "512MiB")
-            case .latency, .acknowledgement:
-                (
-                    Double(given) == nil
-                        ? Units.duration(given).map { $0 / .microseconds(1) } : nil, "200ms"
-                )
-            }
-        guard let limit else {
-            throw OptionError(value.mark, "\(name) needs a limit such as \(example)")
-        }
-        return Threshold(text, group: owner, metric, comparison, limit)
-    }
-
-    private static func metric(_ name: Substring) -> Threshold.Metric? {
-        if let count = GroupTally.Count(rawValue: String(name)) { return .count(count) }
-        let parts = name.split(separator: ".", maxSplits: 1)
-        guard parts.count == 2 else { return name == "memory" ? .memory : nil }
-        guard
-            let percentile = parts[1] == "max"
-                ? 100 : parts[1].first == "p" ? Double(parts[1].dropFirst()) : nil,
-            (0...100).contains(percentile)
-        else { return nil }
-        return parts[0] == "latency"
-            ? .latency(percentile) : parts[0] == "ack" ? .acknowledgement(percentile) : nil
     }
 }

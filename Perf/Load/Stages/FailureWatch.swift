@@ -1,0 +1,87 @@
+import Base
+import MQTT
+
+/// Decides whether a running scenario can no longer pass. A threshold that names a count takes it
+/// out of this decision.
+///
+/// Confined to the main thread, and bounded by the number of groups.
+package struct FailureWatch {
+    /// A group gets this long, which is three or four attempts, for its first connection.
+    private static let connectPatience = Duration.seconds(10)
+    /// Publishers get this long for their first acknowledgement while their connections close.
+    private static let publishPatience = Duration.seconds(3)
+
+    private let scenario: Scenario
+    /// By group: when its first connection attempt failed.
+    private var failingSince: [Int: Instant] = [:]
+    /// By group: when it first lost connections with publishes in flight, and how many.
+    private var firstDisconnects: [Int: (at: Instant, count: Int)] = [:]
+
+    package init(_ scenario: Scenario) { self.scenario = scenario }
+
+    /// Nil while the run can still pass. `tallies` has the counts so far, by group. `mayRecover`
+    /// says that a command may yet start or repair the broker.
+    package mutating func reason(
+        _ tallies: [GroupTally], mayRecover: Bool, now: Instant
+    ) -> String? {
+        for group in tallies.indices {
+            if let reason = refusal(of: group, tallies[group]) { return reason }
+        }
+        guard !mayRecover else {
+            (failingSince, firstDisconnects) = ([:], [:])
+            return nil
+        }
+        for group in tallies.indices {
+            let reason =
+                unreachable(group, tallies[group], now) ?? closedOnPublish(group, tallies, now)
+            if let reason { return reason }
+        }
+        return nil
+    }
+
+    private func isAllowed(_ counts: [GroupTally.Count], in group: Int) -> Bool {
+        scenario.thresholds.contains { threshold in
+            counts.contains { threshold.names($0, of: group, owner: scenario.groups[group].owner) }
+        }
+    }
+
+    private func refusal(of group: Int, _ tally: GroupTally) -> String? {
+        let refusals: KeyValuePairs<String, [GroupTally.Count]> = [
+            "logins": [.refusedLogins], "filters": [.refusedFilters],
+            "publishes": [.refused, .unacknowledged],
+        ]
+        return refusals.first { tally[$0.value[0]] > 0 && !isAllowed($0.value, in: group) }.map {
+            "the broker refused \($0.key) of \(scenario.groups[group].name)"
+        }
+    }
+
+    private mutating func unreachable(_ group: Int, _ tally: GroupTally, _ now: Instant) -> String?
+    {
+        guard tally[.connects] == 0, tally[.failedConnects] > tally[.refusedLogins],
+            !isAllowed([.absent], in: group)
+        else { return nil }
+        let since = failingSince[group] ?? now
+        failingSince[group] = since
+        guard now - since >= Self.connectPatience else { return nil }
+        return "no client of \(scenario.groups[group].name) can connect"
+    }
+
+    /// Before MQTT 5, a broker can refuse a publish only by closing the connection.
+    private mutating func closedOnPublish(
+        _ group: Int, _ tallies: [GroupTally], _ now: Instant
+    ) -> String? {
+        let own = scenario.groups[group]
+        let disconnects = tallies[own.owner ?? group][.disconnects]
+        guard own.publishing?.qos ?? .atMostOnce != .atMostOnce, tallies[group][.sent] > 0,
+            tallies[group][.acknowledged] == 0, disconnects > 0,
+            !isAllowed([.unacknowledged], in: group)
+        else { return nil }
+        let first = firstDisconnects[group] ?? (at: now, count: disconnects)
+        firstDisconnects[group] = first
+        // A broker that crashes once closes each connection once.
+        guard now - first.at >= Self.publishPatience, disconnects > 2 * first.count else {
+            return nil
+        }
+        return "the broker acknowledges no publish of \(own.name), and closes the connections"
+    }
+}
