@@ -202,6 +202,15 @@ final class ScenarioLedger {
         }
     }
 
+    /// Whether all of a group's clients on this loop have waited for `drain`, are owed an overdue
+    /// message, and have never received one. Nil if the loop has none of its clients.
+    func isStarved(_ group: Int, now: Instant) -> Bool? {
+        guard !waitingSince[group].isEmpty else { return nil }
+        return !tallies[group].hasDeliveries
+            && waitingSince[group].allSatisfy { now >= $0 + plan.drain }
+            && accounts[group].contains { $0.expectsAny(of: overdueCount) }
+    }
+
     // MARK: Deliveries
 
     /// Nil if the client must not get the stream.

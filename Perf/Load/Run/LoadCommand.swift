@@ -23,6 +23,8 @@ enum LoadCommand: Sendable {
     case stage(Int, at: Instant)
     /// Hands over a scenario's tallies by stage. Unlike `audit`, it changes nothing.
     case tally
+    /// Says which groups of a scenario are starved.
+    case findStarved
     /// Hands over the results so far, as if the run ended now.
     case audit
     case finish
@@ -41,6 +43,8 @@ final class LoadExchange: @unchecked Sendable {
     let results = Guarded<[LoopResult]>([])
     /// By loop, stage and group.
     let stageTallies = Guarded<[[[GroupTally]]]>([])
+    /// By group: whether `ScenarioLedger.isStarved` holds on every loop that has its clients.
+    let starved = Guarded<[Int: Bool]>([:])
     /// Failure messages, with the number of occurrences of each.
     let failures = Guarded<[String: Int]>([:])
     let counters: AtomicCells

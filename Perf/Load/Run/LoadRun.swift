@@ -193,6 +193,13 @@ package final class LoadRun {
         return exchange.stageTallies.withLock { Swift.exchange(&$0, with: []) }
     }
 
+    /// The groups of a scenario that have waited in vain for their first message.
+    func starvedGroups() -> [Int] {
+        perform(.findStarved)
+        return exchange.starved.withLock { Swift.exchange(&$0, with: [:]) }.filter(\.value).keys
+            .sorted()
+    }
+
     private func takeResults() -> LoadOutcome {
         let results = exchange.results.withLock { Swift.exchange(&$0, with: []) }
         var outcome = LoadOutcome(results, of: plan, failures: failures)

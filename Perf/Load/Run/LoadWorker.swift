@@ -179,6 +179,7 @@ final class LoadWorker: LoopHandler {
         case .tally:
             let tallies = state.pointee.stages.tallies
             exchange.stageTallies.withLock { $0.append(tallies) }
+        case .findStarved: reportStarved()
         case .audit:
             prepareAudit()
             let result = makeResult()

@@ -1,8 +1,8 @@
 import Base
 import MQTT
 
-/// Decides whether a running scenario can no longer pass. A threshold that names a count takes it
-/// out of this decision.
+/// Decides whether a running scenario can no longer pass. It respects the thresholds that allow a
+/// fault.
 ///
 /// Confined to the main thread, and bounded by the number of groups.
 package struct FailureWatch {
@@ -19,10 +19,11 @@ package struct FailureWatch {
 
     package init(_ scenario: Scenario) { self.scenario = scenario }
 
-    /// Nil while the run can still pass. `tallies` has the counts so far, by group. `mayRecover`
-    /// says that a command may yet start or repair the broker.
+    /// Nil while the run can still pass. `tallies` has the counts so far, by group. `starved` are
+    /// the groups that have waited in vain for their first message. `mayRecover` says that a
+    /// command may yet start or repair the broker.
     package mutating func reason(
-        _ tallies: [GroupTally], mayRecover: Bool, now: Instant
+        _ tallies: [GroupTally], starved: [Int] = [], mayRecover: Bool, now: Instant
     ) -> String? {
         for group in tallies.indices {
             if let reason = refusal(of: group, tallies[group]) { return reason }
@@ -36,13 +37,25 @@ package struct FailureWatch {
                 unreachable(group, tallies[group], now) ?? closedOnPublish(group, tallies, now)
             if let reason { return reason }
         }
-        return nil
+        return starved.first(where: needsDeliveries).map {
+            "the broker accepts the messages for \(scenario.groups[$0].name), but delivers none"
+        }
     }
 
-    private func isAllowed(_ counts: [GroupTally.Count], in group: Int) -> Bool {
-        scenario.thresholds.contains { threshold in
+    private func thresholds(on counts: [GroupTally.Count], of group: Int) -> [Threshold] {
+        scenario.thresholds.filter { threshold in
             counts.contains { threshold.names($0, of: group, owner: scenario.groups[group].owner) }
         }
+    }
+
+    private func isAllowed(_ counts: [GroupTally.Count], _ value: Int, in group: Int) -> Bool {
+        let own = thresholds(on: counts, of: group)
+        return !own.isEmpty && own.allSatisfy { $0.tolerates(value) }
+    }
+
+    private func needsDeliveries(_ group: Int) -> Bool {
+        let own = thresholds(on: [.received], of: group)
+        return own.isEmpty || own.contains { $0.group == group && !$0.holds(0) }
     }
 
     private func refusal(of group: Int, _ tally: GroupTally) -> String? {
@@ -50,7 +63,9 @@ package struct FailureWatch {
             "logins": [.refusedLogins], "filters": [.refusedFilters],
             "publishes": [.refused, .unacknowledged],
         ]
-        return refusals.first { tally[$0.value[0]] > 0 && !isAllowed($0.value, in: group) }.map {
+        return refusals.first {
+            tally[$0.value[0]] > 0 && !isAllowed($0.value, tally[$0.value[0]], in: group)
+        }.map {
             "the broker refused \($0.key) of \(scenario.groups[group].name)"
         }
     }
@@ -58,7 +73,7 @@ package struct FailureWatch {
     private mutating func unreachable(_ group: Int, _ tally: GroupTally, _ now: Instant) -> String?
     {
         guard tally[.connects] == 0, tally[.failedConnects] > tally[.refusedLogins],
-            !isAllowed([.absent], in: group)
+            !isAllowed([.absent], 1, in: group)
         else { return nil }
         let since = failingSince[group] ?? now
         failingSince[group] = since
@@ -74,7 +89,7 @@ package struct FailureWatch {
         let disconnects = tallies[own.owner ?? group][.disconnects]
         guard own.publishing?.qos ?? .atMostOnce != .atMostOnce, tallies[group][.sent] > 0,
             tallies[group][.acknowledged] == 0, disconnects > 0,
-            !isAllowed([.unacknowledged], in: group)
+            !isAllowed([.unacknowledged], 1, in: group)
         else { return nil }
         let first = firstDisconnects[group] ?? (at: now, count: disconnects)
         firstDisconnects[group] = first

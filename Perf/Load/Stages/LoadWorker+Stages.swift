@@ -98,6 +98,13 @@ extension LoadWorker {
         }
     }
 
+    func reportStarved() {
+        for group in plan.groups.indices where !plan.groups[group].subscriptions.isEmpty {
+            guard let isStarved = ledger?.isStarved(group, now: loop.now) else { continue }
+            exchange.starved.withLock { $0[group] = isStarved && $0[group] != false }
+        }
+    }
+
     func endSlowHandshakes() {
         let now = clock
         for position in 0..<clientCount

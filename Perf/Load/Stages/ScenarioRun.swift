@@ -203,13 +203,14 @@ package final class ScenarioRun {
             results.endedEarly = "the command of the stage '\(failed.text)' failed"
             return
         }
-        let failures = run.failures
-        guard !failures.isEmpty else { return }
+        let starved = run.starvedGroups()
+        guard !starved.isEmpty || !run.failures.isEmpty else { return }
         var tallies = Array(repeating: GroupTally.empty, count: scenario.groups.count)
         for stage in run.stageTallies().flatMap({ $0.prefix(current + 1) }) {
             for group in stage.indices { tallies[group].addCounts(stage[group]) }
         }
-        results.endedEarly = watch.reason(tallies, mayRecover: hasLaterCommand, now: run.now)
+        results.endedEarly = watch.reason(
+            tallies, starved: starved, mayRecover: hasLaterCommand, now: run.now)
     }
 
     private func directAll(_ action: ClientAction, _ groups: [Int]) {

@@ -31,7 +31,7 @@ package struct Threshold: Sendable, Codable {
 
     private let text: String
     /// Nil for all groups together.
-    private let group: Int?
+    let group: Int?
     /// The name of one or more stages; nil for the whole run.
     private let stage: String?
     let metric: Metric
@@ -50,6 +50,22 @@ package struct Threshold: Sendable, Codable {
     func names(_ count: GroupTally.Count, of group: Int, owner: Int?) -> Bool {
         guard case .count(count, _) = metric else { return false }
         return self.group == nil || self.group == group || self.group == owner
+    }
+
+    func holds(_ value: Double) -> Bool {
+        switch comparison {
+        case .atMost: value <= limit
+        case .atLeast: value >= limit
+        case .equal: value == limit
+        case .below: value < limit
+        case .above: value > limit
+        }
+    }
+
+    /// Whether it can still hold once its count has reached this value in the whole run.
+    func tolerates(_ count: Int) -> Bool {
+        guard stage == nil, case .count(_, .total) = metric else { return true }
+        return holds(Double(count)) || Double(count) < limit || comparison == .above
     }
 
     /// The scenario's own thresholds, and the implied ones that have failed.
@@ -93,15 +109,7 @@ package struct Threshold: Sendable, Codable {
         guard let (value, shown) = measure(results) else {
             return RunCheck(text, found: "not measured", passed: false)
         }
-        let passed =
-            switch comparison {
-            case .atMost: value <= limit
-            case .atLeast: value >= limit
-            case .equal: value == limit
-            case .below: value < limit
-            case .above: value > limit
-            }
-        var check = RunCheck(text, found: shown, passed: passed)
+        var check = RunCheck(text, found: shown, passed: holds(value))
         if case .time = metric { (check.microseconds, check.limitMicroseconds) = (value, limit) }
         return check
     }
