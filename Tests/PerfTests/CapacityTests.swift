@@ -1,0 +1,130 @@
+import PerfLoad
+import PerfReport
+import Testing
+
+@Suite("The search for a scenario's capacity")
+struct CapacityTests {
+    private static let limit = Threshold(
+        "latency.p99 < 50ms", group: nil, .time(.latency, percentile: 99), .below, 50_000)
+
+    /// Searches from 100 messages per second. `change` turns a run that holds into the real one.
+    private func records(
+        _ scenario: Scenario = .sample([limit]), rateMax: Double = 1e6, attempts: Int = 1,
+        _ change: (Double, inout RunEnd) -> Void
+    ) throws -> [RunRecord] {
+        var search = try CapacitySearch(scenario, rateMax: rateMax, attempts: attempts)
+        var records: [RunRecord] = []
+        while let (rate, scale, scaled) = search.next {
+            #expect(abs(scaled.peakRate - rate) < 1e-6)
+            var end = RunEnd()
+            end.sent = 1_000
+            end.groups = []
+            end.checks = [RunCheck("latency.p99 < 50ms", found: "1.0 ms", passed: true)]
+            end.checks?[0].microseconds = 1_000
+            end.checks?[0].limitMicroseconds = 50_000
+            change(rate, &end)
+            search.judge(&end)
+            var record = RunRecord(head: RunHead())
+            record.head.scenario = "run"
+            record.head.offeredPerSecond = rate
+            record.head.rateScale = scale
+            record.end = end
+            records.append(record)
+        }
+        return records
+    }
+
+    private func verdict(_ records: [RunRecord]) throws -> RunCapacity {
+        #expect(records.dropLast().allSatisfy { $0.end?.capacity == nil })
+        return try #require(records.last?.end?.capacity)
+    }
+
+    private func page(_ records: [RunRecord]) throws -> String {
+        let text = try records.map { try $0.text() }.joined()
+        return ReportPage(runs: try RunRecordReader.read(text, file: "runs")).html()
+    }
+
+    @Test(
+        "it finds the highest rate that holds, above or below the file's", arguments: [9.0, 7_300])
+    func finds(limit: Double) throws {
+        let records = try records { rate, end in end.checks?[0].passed = rate <= limit }
+        let found = try #require(try verdict(records).perSecond)
+        #expect((limit * 0.95...limit).contains(found))
+        let page = try page(records)
+        #expect(page.contains("The capacity is \(NumberText.number(found)) messages per second"))
+        #expect(page.contains("marks the capacity") && page.contains("2 runs"))
+    }
+
+    @Test("it gives no figure if the generator was the limit")
+    func generator() throws {
+        let records = try records { rate, end in
+            end.checks?[0].passed = rate <= 500
+            end.isGeneratorBound = rate > 500
+        }
+        let capacity = try verdict(records)
+        #expect(capacity.limit == .generator && capacity.perSecond == nil && !capacity.hasSucceeded)
+        let page = try page(records)
+        #expect(page.contains("The generator was the limit") && !page.contains("The capacity is"))
+    }
+
+    @Test("a generator that is saturated only far above the broker's limit does not matter")
+    func overshoot() throws {
+        let records = try records { rate, end in
+            end.checks?[0].passed = rate <= 500
+            end.isGeneratorBound = rate > 700
+        }
+        #expect(try verdict(records).perSecond == 500)
+    }
+
+    @Test("a rate that holds in its second attempt has held")
+    func attempts() throws {
+        var tried: Set<Double> = []
+        let records = try records(rateMax: 400, attempts: 2) { rate, end in
+            end.checks?[0].passed = !tried.insert(rate).inserted
+        }
+        #expect(records.map(\.head.offeredPerSecond) == [100, 100, 200, 200, 400, 400])
+        #expect(try verdict(records).summary.hasPrefix("The capacity is at least 400 "))
+    }
+
+    @Test("it gives up soon if no rate holds, and at once if the scenario cannot run")
+    func hopeless() throws {
+        let failing = try verdict(records { _, end in end.checks?[0].passed = false })
+        #expect(failing.trials.count == 6 && failing.summary.hasPrefix("No rate held"))
+        let refused = try verdict(
+            records { _, end in
+                end.checks?[0].passed = false
+                end.endedEarly = "the broker refused logins of devices"
+            })
+        #expect(refused.trials.count == 1 && refused.limit == .unknown)
+    }
+
+    @Test("a rate fails if the broker drops QoS 0 messages or slows the publishers down")
+    func implied() throws {
+        let dropping = try records { rate, end in
+            let counts = ["dropped": rate > 200 ? 1 : 0]
+            end.groups = [RunGroup(name: "backend", counts: counts, latency: nil)]
+        }
+        #expect(try verdict(dropping).perSecond == 200)
+        let slowing = try records(.sample()) { rate, end in
+            let late = RunGroup(
+                name: "devices", counts: ["sent": rate > 400 ? 51 : 50], latency: nil)
+            end.stages = [
+                RunStage(
+                    name: "drain", startSeconds: 3, seconds: 1, generatorLoad: 0, groups: [late])
+            ]
+        }
+        #expect(try verdict(slowing).perSecond == 400)
+    }
+
+    @Test("a scenario's rate is the most that its groups offer together")
+    func peak() {
+        var scenario = Scenario.sample()
+        scenario.stages[1].ramps = [Scenario.backend: 50]
+        scenario.stages[2].rates = [Scenario.alarm: 0, Scenario.backend: 120]
+        #expect(scenario.peakRate == 150)
+        scenario.stages = []
+        #expect(throws: ScenarioError.self) {
+            try CapacitySearch(scenario, rateMax: 1e6, attempts: 1)
+        }
+    }
+}
