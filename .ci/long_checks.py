@@ -53,6 +53,7 @@ NIGHTLY = [
     Check("elastic", limit=30, planned=8, night=2),
     Check("any-node", limit=15, planned=3, night=2),
     Check("stalling-disk STALL_SECONDS=35", limit=10, planned=1, night=2),
+    Check("shards ARGS='-k four_shards -k memory'", limit=15, planned=1, night=2),
 
     Check("cluster-test SEEDS={seed}", limit=60, planned=18, night=3),
     Check("partitions", limit=20, planned=7, night=3),
@@ -94,6 +95,7 @@ RELEASE = [
     Check("upgrade-test PATCHED=1", limit=90, part="patched"),
     Check("rehearsal ARGS='--short --sabotage'", limit=30),
     Check("stalling-disk", limit=15),
+    Check("shards", limit=30),
     Check("measure-memory", limit=120),
     Check("packaging-test", limit=120),
     Check("install-test SUITE=trixie", limit=90),

@@ -67,7 +67,7 @@ def ci_steps() -> list[Step]:
 
     copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
     # These tests also need apus-perf and apus-bench.
-    late = ["fleet", "scenario_stages", "scenarios"]
+    late = ["fleet", "scenario_stages", "scenarios", "shards"]
     files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py")
                    if file.stem.removeprefix("test_") not in late)
     # The longest come first, so that the last ones end together.

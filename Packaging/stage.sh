@@ -51,6 +51,7 @@ install -m 644 "$repository"/LICENSE "$share/doc/apus"
 install -m 644 "$repository"/Packaging/{apus.yaml,apus.service} "$share/doc/apus/examples"
 install -D -m 644 -t "$share/doc/apus/examples/monitoring" "$repository"/Packaging/Monitoring/*
 install -D -m 644 -t "$share/doc/apus/examples/scenarios" "$repository"/Perf/Scenarios/*
+install -D -m 644 -t "$share/doc/apus/examples/kubernetes" "$repository"/Packaging/kubernetes/*
 
 {
     echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception) and"

@@ -259,6 +259,13 @@ rollout: deps ## let 10,000 slow devices fetch 1 MiB within a memory limit [ARGS
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/rollout.py $(ARGS)
 
+.PHONY: shards
+shards: deps ## as root: load three nodes from four generators, and merge them [ARGS="-k memory"]
+	Packaging/install-deps.sh --cluster
+	$(call build,apus)
+	$(call build,apus-perf)
+	Tests/Checker/shards.py $(ARGS)
+
 cluster-costs: deps ## measure CPU and latency per message on three nodes [ARGS="--rounds 5"]
 	$(call build,apus)
 	$(call build,apus-perf)

@@ -31,6 +31,7 @@ final class Observers: RunObserver {
     func head(_ head: RunHead) {
         var head = head
         terminal?.showsClients = head.isFromFile
+        terminal?.shard = head.shard
         if let name { head.name = name }
         head.options = Redaction.arguments(Array(CommandLine.arguments.dropFirst()))
         head.commit = SourceCommit.ofThisProgram()
@@ -52,6 +53,8 @@ final class Observers: RunObserver {
         record?.faults.append(fault)
         write(.fault(fault))
     }
+
+    func ledger(_ ledger: RunLedger) { write(.ledger(ledger)) }
 
     func end(_ end: RunEnd, _ outcome: LoadOutcome) {
         self.outcome = outcome
@@ -85,7 +88,9 @@ final class Observers: RunObserver {
 
 /// Prints a run for a person to read: one line per second, and a summary table at the end.
 struct TerminalLines {
+    var output = TextOutput.standardOutput
     var showsClients = false
+    var shard: ShardHead?
 
     func phase(_ text: String) { line("-- " + text) }
 
@@ -110,6 +115,7 @@ struct TerminalLines {
 
     func end(_ end: RunEnd, _ outcome: LoadOutcome) {
         line("")
+        if let shard { return part(end, of: shard) }
         if end.sent > 0 || end.received > 0 { messages(end) }
         if let rate = end.connectsPerSecond {
             line(
@@ -120,6 +126,11 @@ struct TerminalLines {
         if let refused = end.connectsRefused { line("refused       \(refused) connections") }
         if let storing = end.storing { line("stored        " + Self.cost(storing)) }
         if let latency = end.latency { line("latency       " + Self.curve(latency)) }
+        if let merge = end.merge {
+            line(
+                "shards        \(merge.shards.count) of the run '\(merge.run)'. "
+                    + merge.clockStatement)
+        }
         if outcome.acknowledgement.count > 0 {
             line("acknowledged  " + Self.curve(outcome.acknowledgement.curve))
         }
@@ -161,6 +172,16 @@ struct TerminalLines {
             table([RunCapacity.columns] + capacity.rows)
             line("\n" + capacity.summary)
         }
+    }
+
+    /// A shard has no verdict of its own.
+    private func part(_ end: RunEnd, of shard: ShardHead) {
+        for warning in end.warnings ?? [] { line("warning: \(warning)") }
+        for check in end.checks ?? [] { line("FAILED \(check.condition): \(check.found)") }
+        line(
+            "Shard \(shard.number)/\(shard.count) has sent \(end.sent) messages and received "
+                + "\(end.received). For the verdict, give the --json files of all shards to "
+                + "'apus-perf report'.")
     }
 
     /// The first row has the titles. A column without values is left out.
@@ -258,6 +279,6 @@ struct TerminalLines {
     }
 
     private func line(_ text: String) {
-        TextOutput.standardOutput.write(text + "\n")
+        output.write(text + "\n")
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
+import PerfLoad
 import PerfReport
 
 /// Generates one HTML page from the runs in the given files.
@@ -8,7 +9,9 @@ struct ReportCommand: ParsableCommand {
         commandName: "report", abstract: "Writes an HTML report for one or more runs.",
         discussion: """
             Reads files written by --json; each may contain several runs. The report is \
-            self-contained: it needs no network access and no scripts.
+            self-contained: it needs no network access and no scripts. The shards of a run \
+            are merged into one run. The exit status is then 1 if its verdict is a failure, and 64 \
+            if the shards cannot be merged.
             """)
 
     @Argument(help: "Run files written by --json.", completion: .file())
@@ -21,9 +24,37 @@ struct ReportCommand: ParsableCommand {
     @Option(help: "Report title; defaults to the name and load that the runs share.")
     var title: String?
 
+    @Option(
+        help: "File to which each run that was merged from shards is appended.", completion: .file()
+    )
+    var json: String?
+
     func run() throws {
-        let runs = try files.flatMap { try RunRecordReader.read(path: $0) }
-        try PageFile.write(runs, title: title, to: output)
+        let records = try files.flatMap { file in
+            try RunRecordReader.read(path: file).map { (file: file, record: $0) }
+        }
+        let merges: [ShardMerge]
+        do {
+            merges = try ShardSet.all(in: records).map(ShardMerge.init)
+        } catch {
+            TextOutput.standardError.write("Error: \(error)\n")
+            throw ExitCode.validationFailure
+        }
+        let whole = records.map(\.record).filter { $0.head.shard == nil }
+        try PageFile.write(whole + merges.map(\.record), title: title, to: output)
+        for merge in merges { try announce(merge) }
+        let checks = merges.flatMap { $0.record.end?.checks ?? [] }
+        if !checks.allSatisfy(\.passed) { throw ExitCode(1) }
+    }
+
+    private func announce(_ merge: ShardMerge) throws {
+        guard let end = merge.record.end else { return }
+        TerminalLines(output: output == "-" ? .standardError : .standardOutput).end(
+            end, merge.outcome)
+        guard let json else { return }
+        guard try TextOutput(appendingTo: json)?.write(merge.record.text()) == true else {
+            throw ValidationError("--json: \(json) cannot be written")
+        }
     }
 }
 

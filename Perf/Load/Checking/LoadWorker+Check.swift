@@ -74,6 +74,8 @@ extension LoadWorker {
         _ client: UnsafeMutablePointer<LoadClient>, _ stamp: MessageStamp, isIntact: Bool,
         isRetained: Bool, _ now: UInt64
     ) {
+        var stamp = stamp
+        stamp.intended &-= stampOffset
         let group = Int(client.pointee.group)
         if !isIntact { countViolation(\.corrupt, client) }
         guard let ledger else {

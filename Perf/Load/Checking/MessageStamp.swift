@@ -7,7 +7,8 @@ import Base
 ///   intended time, boot clock ns (8) | sequence (4) | run tag (1) stream (3)
 /// ```
 /// The tag is derived from the seed. Together with the time, it distinguishes this run's messages
-/// from those left behind by other runs.
+/// from those left behind by other runs. Shards derive the tag from their run's ID, and shift the
+/// time to a common clock: see `RunClock`.
 struct MessageStamp: Equatable {
     static let size = 16
     static let streamsMax = 1 << 24
@@ -45,6 +46,11 @@ struct MessageStamp: Equatable {
     static func tag(seed: UInt64) -> UInt8 {
         var random = SeededRandom(seed: seed)
         return UInt8(truncatingIfNeeded: random.next())
+    }
+
+    /// Never the tag of a run without shards that has the same seed.
+    static func tag(seed: UInt64, run: String) -> UInt8 {
+        tag(seed: seed) ^ UInt8(BucketHash.hash(Array(run.utf8)) % 255 + 1)
     }
 
     /// The payload bytes that follow the stamp. They are the same in every message.

@@ -7,6 +7,8 @@ import Base
 /// has waited for `LoadPlan.drain` since the message's acknowledgement.
 ///
 /// Invariant: a client waits only while it is connected, reads, and shows no sign of a backlog.
+/// In a shard, other generators have the publishers' counts. The ledger then also writes each event
+/// to a `SubscriptionLog`, and the merge decides what was owed.
 /// Owned by a `LoadWorker`, and bounded by the size of `StreamRoutes`.
 final class ScenarioLedger {
     /// A group fails if it receives nothing at all, although it has waited this long for a message.
@@ -31,6 +33,8 @@ final class ScenarioLedger {
     /// A delivery this old shows a backlog. It is half of `drain`, so that a growing backlog is
     /// noticed before its messages are overdue.
     private let backlogAge: Duration
+    /// By group: the index of this shard's first client.
+    private let firstIndices: [Int]
     /// By group, then by the client's position on this loop. A shared group has one account.
     private var accounts: [[SubscriberAccount]]
     /// By group and position: since when the client waits; `distantFuture` if it does not read.
@@ -40,17 +44,22 @@ final class ScenarioLedger {
     /// The histories of this loop's publishers, behind `exchange.overdue` and `exchange.accepted`.
     private var answered: CountHistory
     private var accepted = CountHistory(age: ScenarioLedger.firstMessageWait, steps: 1)
+    private let log: SubscriptionLog?
 
     init(_ plan: LoadPlan, _ routes: StreamRoutes, _ exchange: LoadExchange, loop: Int) {
         self.plan = plan
         self.routes = routes
         self.exchange = exchange
+        log = plan.clock.map { SubscriptionLog(plan, routes, $0, loop: loop) }
         backlogAge = plan.drain / 2
         answered = CountHistory(age: plan.drain, steps: Self.overdueSteps)
         tallies = plan.groups.map { _ in GroupTally() }
         members = plan.groups.map { _ in [:] }
-        waitingSince = plan.groups.map { group in
-            stride(from: loop, to: group.count, by: plan.loops).map { _ in Instant.distantFuture }
+        firstIndices = plan.groups.indices.map { plan.share(of: $0).lowerBound }
+        waitingSince = plan.groups.indices.map { group in
+            stride(from: loop, to: plan.share(of: group).count, by: plan.loops).map { _ in
+                Instant.distantFuture
+            }
         }
         accounts = routes.streams.enumerated().map { group, clients in
             let isShared = routes.isShared[group]
@@ -65,6 +74,10 @@ final class ScenarioLedger {
     /// Adds the results so far. The caller must free the trackers.
     func report(to result: inout LoopResult) {
         result.tallies = tallies
+        if let log {
+            result.ledger = log.ledger(accounts, result)
+            return
+        }
         for group in accounts.indices {
             for var account in accounts[group] {
                 for member in members[group].values where member.leftAt != nil {
@@ -83,7 +96,13 @@ final class ScenarioLedger {
         }
     }
 
-    private func position(of client: LoadClient) -> Int { Int(client.index) / plan.loops }
+    private func position(of client: LoadClient) -> Int {
+        (Int(client.index) - firstIndices[Int(client.group)]) / plan.loops
+    }
+
+    private func seat(of client: LoadClient) -> SubscriptionLog.Seat {
+        (Int(client.group), position(of: client))
+    }
 
     private func row(of client: LoadClient) -> Int {
         routes.isShared[Int(client.group)] ? 0 : position(of: client)
@@ -105,6 +124,7 @@ final class ScenarioLedger {
     func ageMessages(
         of publishers: UnsafeBufferPointer<Publisher>, refused: [Int: [UInt32]], now: Instant
     ) {
+        log?.record(publishers, now: now)
         let overdue = answered.advance(to: now) { publishers.map(\.answeredCount) }
         for (publisher, count) in zip(publishers, overdue ?? []) {
             exchange.overdue.publish(Int(publisher.stream), UInt64(count))
@@ -120,7 +140,7 @@ final class ScenarioLedger {
     // MARK: Sessions
 
     /// The client is connected and subscribed.
-    func subscribe(_ client: LoadClient) {
+    func subscribe(_ client: LoadClient, now: Instant) {
         let group = Int(client.group)
         let row = row(of: client)
         let earlier = members[group][client.index]
@@ -130,15 +150,18 @@ final class ScenarioLedger {
             if let earlier { accounts[group][row].abandon(from: earlier.next, sent: sentCount) }
         }
         accounts[group][row].connect(sent: sentCount) { plan.promises($0, to: group) }
+        log?.subscribe(seat(of: client), accounts[group][row], sent: sentCount, now: now)
     }
 
     /// Call it when a clean session ends, and for a persistent one that stays away to the end.
     func leave(_ client: LoadClient, now: Instant) {
         let group = Int(client.group)
+        let isClean = plan.groups[group].cleanStart && plan.groups[group].sessionExpiry == 0
+        let hasEnded = isClean && !client.isWanted
+        log?.leave(seat(of: client), releasedAt: hasEnded ? now + plan.drain : nil)
         if var member = members[group][client.index] {
-            let isClean = plan.groups[group].cleanStart && plan.groups[group].sessionExpiry == 0
             member.leftAt = member.leftAt ?? now
-            member.hasEnded = isClean && !client.isWanted
+            member.hasEnded = hasEnded
             members[group][client.index] = member
         } else if !routes.isShared[group] {
             accounts[group][row(of: client)].leave()
@@ -193,7 +216,12 @@ final class ScenarioLedger {
                 UInt32(exchange.accepted.acquire($0))
             }
         }
+        if now >= since + Self.firstMessageWait {
+            log?.noteWait(
+                seat(of: client), from: since, until: now + (.zero - Self.firstMessageWait))
+        }
         guard now >= since + plan.drain else { return }
+        log?.demand(seat(of: client), answeredBefore: now + (.zero - plan.drain))
         if let next = members[group][client.index]?.next {
             let overdue = accounts[group][row].streams.map { overdueCount($0.stream) }
             members[group][client.index]?.next = zip(next, overdue).map { max($0, $1) }
@@ -222,6 +250,7 @@ final class ScenarioLedger {
         let group = Int(client.group)
         let row = row(of: client)
         tallies[group].hasDeliveries = true
+        log?.noteTransit(stamp, now: now)
         if now >= Instant(nanoseconds: stamp.intended) + backlogAge {
             noteBacklog(client, until: now)
         }
@@ -230,11 +259,19 @@ final class ScenarioLedger {
         }
         if isCounted(stream) {
             if !isRetained, routes.senders[stream].isAcknowledged {
-                accounts[group][row].countDelivery()
+                countDelivery(to: client)
             }
             return .inOrder
         }
+        if let log, routes.isShared[group] {
+            log.noteShared(stamp, seat(of: client), at: position)
+            return .inOrder
+        }
         let arrival = accounts[group][row].note(stamp.sequence, at: position)
+        if let log, !isRetained {
+            let isOld = log.note(stamp, seat(of: client), at: position)
+            return arrival == .late && isOld ? .inOrder : arrival
+        }
         guard routes.isShared[group] else { return arrival }
         members[group][client.index]?.next[position] = stamp.sequence &+ 1
         return arrival == .late && !plan.groups[group].isOrdered ? .inOrder : arrival
@@ -248,6 +285,11 @@ final class ScenarioLedger {
         noteBacklog(client, until: now)
         guard routes.mayBeUnstamped(topic) else { return }
         tallies[Int(client.group)].hasDeliveries = true
-        if isCounted { accounts[Int(client.group)][row(of: client)].countDelivery() }
+        if isCounted { countDelivery(to: client) }
+    }
+
+    private func countDelivery(to client: LoadClient) {
+        accounts[Int(client.group)][row(of: client)].countDelivery()
+        log?.countDelivery(seat(of: client))
     }
 }

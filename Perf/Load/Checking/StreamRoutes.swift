@@ -67,7 +67,7 @@ struct StreamRoutes: Sendable {
     /// runs do.
     private static let pairsMax = LoadRun.trackersMax / 4
 
-    /// By group and client, in ascending order. A shared group has one list for all its members.
+    /// By group and client of this shard, in ascending order. A shared group has one list.
     private(set) var streams: [[[UInt32]]] = []
     private(set) var isShared: [Bool] = []
     /// The groups that may also get an unknown share of other streams.
@@ -93,7 +93,7 @@ struct StreamRoutes: Sendable {
                 throw ScenarioError("the order of \(group.name) can be checked only with --loops 1")
             }
             var rows: [[UInt32]] = []
-            for index in 0..<(shares ? 1 : group.count) {
+            for index in shares ? 0..<1 : plan.share(of: number) {
                 var found = Matches()
                 for subscription in group.subscriptions {
                     let filter = subscription.filter.text(

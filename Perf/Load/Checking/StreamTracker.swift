@@ -22,6 +22,31 @@ package struct StreamTracker {
 
     package init() {}
 
+    /// A tracker that has seen exactly these messages.
+    package init(seen: RangeSet<UInt32>) {
+        for range in seen.ranges {
+            if range.lowerBound > next { skip(to: range.lowerBound) }
+            next = range.upperBound
+        }
+    }
+
+    /// The messages seen at least once.
+    package var seen: RangeSet<UInt32> {
+        var seen = RangeSet<UInt32>()
+        var start: UInt32 = 0
+        for word in 0..<wordCount {
+            var bits = missing?[Int(word)] ?? 0
+            while bits != 0 {
+                let sequence = (firstWord + word) << 6 + UInt32(bits.trailingZeroBitCount)
+                seen.insert(contentsOf: start..<sequence)
+                start = sequence + 1
+                bits &= bits - 1
+            }
+        }
+        seen.insert(contentsOf: start..<next)
+        return seen
+    }
+
     package enum Arrival {
         /// The next expected message, or one after a gap.
         case inOrder
@@ -43,8 +68,7 @@ package struct StreamTracker {
     private mutating func recordOutOfSequence(_ sequence: UInt32) -> Arrival {
         if sequence > next {
             guard sequence - next <= Self.gapMax, sequence < .max else { return .impossible }
-            reserve(upTo: sequence)
-            for skipped in next..<sequence { setMissing(skipped, true) }
+            skip(to: sequence)
             next = sequence + 1
             return .inOrder
         }
@@ -73,6 +97,11 @@ package struct StreamTracker {
     }
 
     package func free() { missing?.deallocate() }
+
+    private mutating func skip(to sequence: UInt32) {
+        reserve(upTo: sequence)
+        for skipped in next..<sequence { setMissing(skipped, true) }
+    }
 
     private func isMissing(_ sequence: UInt32) -> Bool {
         guard let missing, sequence >> 6 >= firstWord, sequence >> 6 < firstWord + wordCount

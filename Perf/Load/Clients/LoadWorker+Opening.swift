@@ -18,7 +18,9 @@ extension LoadWorker {
                     group.pointee.openNext += 1
                     continue
                 }
-                let wait = group.pointee.openStep * Double(clients[position].index)
+                let ordinal = plan.shard.ordinal(
+                    of: Int(clients[position].index), among: Int(group.pointee.total))
+                let wait = group.pointee.openStep * Double(ordinal)
                 let due = group.pointee.openStart &+ UInt64(wait)
                 guard due <= now else {
                     loop.requestTurn(by: Instant(nanoseconds: due))
@@ -50,7 +52,8 @@ extension LoadWorker {
         let index = Int(client.pointee.index)
         var options = ConnectOptions()
         options.timeout = target.connectTimeout
-        options.tls = contexts.isEmpty ? nil : contexts[index % contexts.count]
+        let offsetInShare = index - plan.share(of: Int(client.pointee.group)).lowerBound
+        options.tls = contexts.isEmpty ? nil : contexts[offsetInShare % contexts.count]
         options.serverName = target.serverName
         if !target.sources.isEmpty {
             options.source = PeerAddress(target.sources[index % target.sources.count], port: 0)

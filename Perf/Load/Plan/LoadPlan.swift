@@ -29,6 +29,12 @@ package struct LoadPlan: Sendable {
     var countsForeign = false
     /// For a scenario: the number of its stages, including the drain.
     var stageCount = 0
+    /// The part of each group that this generator runs.
+    var shard = Shard.whole
+    /// Set for a shard, whose ledger is merged with those of the others.
+    var clock: RunClock?
+    /// Marks the stamps of a shard's run. If nil, the seed decides.
+    var tag: UInt8?
 
     package init(target: TargetOptions, groups: [ClientGroup]) {
         self.target = target
@@ -36,6 +42,9 @@ package struct LoadPlan: Sendable {
     }
 
     func target(of group: Int) -> TargetOptions { groups[group].target ?? target }
+
+    /// The indices of a group's clients in this generator.
+    func share(of group: Int) -> Range<Int> { shard.share(of: groups[group].count) }
 
     func publisher(of stream: Int) -> Int? {
         groups.firstIndex {
@@ -121,7 +130,7 @@ package struct TargetOptions: Sendable {
     }
 }
 
-/// Clients of one kind. Client `i` of a group runs on loop `i` modulo the number of loops.
+/// Clients of one kind. A generator deals its share of them to its loops in turn.
 package struct ClientGroup: Sendable {
     package var name: String
     package var count: Int

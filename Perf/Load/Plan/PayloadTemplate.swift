@@ -21,11 +21,11 @@ package struct PayloadTemplate: Sendable {
     package var hasStamp: Bool { after != nil }
 
     /// A message that is sent again gets the same text.
-    func text(_ stamp: MessageStamp, _ values: PatternValues) -> [UInt8] {
+    func text(_ stamp: MessageStamp, _ values: PatternValues, stampOffset: UInt64 = 0) -> [UInt8] {
         var (stamp, values) = (stamp, values)
         // `PacketIDWindow` does not keep this bit.
         stamp.intended &= ~1
-        values.intended = stamp.intended
+        values.intended = stamp.intended &- stampOffset
         var random = SeededRandom(
             seed: UInt64(stamp.tag) << 56 | UInt64(stamp.stream) << 32 | UInt64(stamp.sequence))
         var text = before.text(values, &random)

@@ -114,6 +114,8 @@ struct LoopResult: @unchecked Sendable {
     /// By stream, the messages that are in flight or were refused.
     var unconfirmed: [Int: [UInt32]] = [:]
     var tallies: [GroupTally] = []
+    /// In a shard, it replaces `trackers` and `counted`.
+    var ledger: LoopLedger?
     var loopCounters: (turns: UInt64, reads: UInt64, sends: UInt64) = (0, 0, 0)
 }
 
@@ -128,6 +130,8 @@ struct TrackedStream {
     var excused: [Range<UInt32>] = []
     /// The messages that a shared group's member may have taken with it.
     var abandoned: [Range<UInt32>] = []
+    /// The repeated deliveries to a shared group that a merge has found.
+    var extraCopies = 0
 
     func excuses(_ sequence: UInt32) -> Bool { excused.contains { $0.contains(sequence) } }
 }

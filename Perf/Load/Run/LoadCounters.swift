@@ -2,7 +2,7 @@ import Base
 
 /// Cumulative counters for the clients of one loop. They are accessed on the loop's thread and
 /// published to the main thread once per turn.
-package struct LoadCounters: Sendable, Equatable {
+package struct LoadCounters: Sendable, Equatable, Codable {
     /// Clients whose connection is open and whose subscriptions are granted.
     package var ready: UInt64 = 0
     /// The number of times that a client became ready, of connections that failed to open, and of

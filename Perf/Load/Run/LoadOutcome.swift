@@ -20,6 +20,8 @@ package struct LoadOutcome: Sendable {
     package var unconfirmed = 0
     /// By group, for a scenario.
     package var tallies: [GroupTally] = []
+    /// By loop, in a shard. Its losses are unknown until the merge.
+    var ledgers: [LoopLedger] = []
     package var negotiated: [String] = []
     /// Whether a subscriber lacks a message that the broker has not confirmed.
     private var lacksUnconfirmed = false
@@ -30,10 +32,10 @@ package struct LoadOutcome: Sendable {
     package var sends: UInt64 = 0
 
     init(
-        _ results: [LoopResult], of plan: LoadPlan, failures: [(text: String, count: Int)]
+        _ results: [LoopResult], of plan: some LossRules, failures: [(text: String, count: Int)]
     ) {
         self.failures = failures
-        if plan.routes != nil { tallies = plan.groups.map { _ in GroupTally() } }
+        tallies = (0..<plan.talliedGroups).map { _ in GroupTally() }
         for result in results { add(result) }
         allowedDuplicates = Int(counters.repeats)
         duplicates = Int(counters.duplicates)
@@ -52,6 +54,7 @@ package struct LoadOutcome: Sendable {
     private mutating func add(_ result: LoopResult) {
         counters = counters.adding(result.counters)
         for (group, tally) in result.tallies.enumerated() { tallies[group].add(tally) }
+        if let ledger = result.ledger { ledgers.append(ledger) }
         latency.add(result.latency)
         acknowledgement.add(result.acknowledgement)
         sendDelay.add(result.sendDelay)
@@ -65,7 +68,7 @@ package struct LoadOutcome: Sendable {
 
     /// Each subscriber must have received every message of its streams. In a shared group, one
     /// member must have received each message.
-    private mutating func countLoss(_ results: [LoopResult], of plan: LoadPlan) {
+    private mutating func countLoss(_ results: [LoopResult], of plan: some LossRules) {
         var senders: [Int: Sender] = [:]
         for result in results {
             for (stream, count) in result.sent {
@@ -151,26 +154,25 @@ package struct LoadOutcome: Sendable {
 
     /// It is unknown how many messages to `t/%rand_9` are for the filter `t/1`. Its subscriber
     /// fails only if the broker has accepted messages and delivered none to any group.
-    private mutating func demandPartialDeliveries(_ plan: LoadPlan) {
-        guard let routes = plan.routes, counters.sent > unconfirmed,
-            !tallies.contains(where: \.hasDeliveries)
-        else { return }
-        for group in routes.partialReceivers where plan.groups[group].connectedPercent > 0 {
-            tallies[group].hasWaited = true
-        }
+    private mutating func demandPartialDeliveries(_ plan: some LossRules) {
+        guard counters.sent > unconfirmed, !tallies.contains(where: \.hasDeliveries) else { return }
+        for group in plan.partialReceivers { tallies[group].hasWaited = true }
     }
 
     /// `members` are the trackers of one stream for one subscriber or shared group.
-    private mutating func count(_ members: [TrackedStream], _ sender: Sender?, _ plan: LoadPlan) {
+    private mutating func count(
+        _ members: [TrackedStream], _ sender: Sender?, _ plan: some LossRules
+    ) {
         let stream = members[0].stream
         let group = members[0].group
         func isSeen(_ sequence: UInt32) -> Bool {
             members.contains { $0.tracker.hasSeen(sequence) }
         }
-        let copies = members.reduce(0) { $0 + $1.tracker.distinctCount }
+        let copies = members.reduce(0) { $0 + $1.tracker.distinctCount + $1.extraCopies }
         let distinct =
             members.count == 1
-            ? copies : (0..<UInt32(Self.minimumSentCount(members))).count(where: isSeen)
+            ? members[0].tracker.distinctCount
+            : (0..<UInt32(Self.minimumSentCount(members))).count(where: isSeen)
         if copies > distinct {
             let isAllowed = plan.mayRepeat(stream, to: group)
             duplicates += copies - distinct
@@ -193,6 +195,14 @@ package struct LoadOutcome: Sendable {
         }
         lostPromised += owed - distinct
         if !tallies.isEmpty { tallies[group][.lost] += owed - distinct }
+    }
+
+    /// A number that grows with each delivery of the run's messages. Nil unless this is a shard
+    /// with subscribers.
+    var arrivalsInShard: Int? {
+        let accounts = ledgers.flatMap(\.accounts)
+        guard !accounts.isEmpty else { return nil }
+        return accounts.lazy.flatMap(\.periods).reduce(latency.count) { $0 + $1.counted }
     }
 
     /// Whether the run violated a guarantee: a fault listed in `end`, abandoned clients,

@@ -28,9 +28,9 @@ package final class LoadRun {
         let exchange = LoadExchange(
             plan, streamCount: hasLag ? plan.streamCount : 0,
             // External publishers may have started before this run.
-            firstIntended: plan.streamCount > 0 ? apus_boot_clock() : 0)
+            firstIntended: plan.clock?.firstStamp ?? (plan.streamCount > 0 ? apus_boot_clock() : 0))
         self.exchange = exchange
-        let tls = try plan.groups.map { try $0.makeContexts(plan.target) }
+        let tls = try plan.groups.map { try $0.makeContexts(plan.target, plan.shard) }
         var options = LoopOptions(poller: plan.poller, workers: plan.loops)
         // The broker may already be pinned, and the generator must not be forced onto the same CPU.
         options.pinsThreads = false
@@ -82,7 +82,9 @@ package final class LoadRun {
         }
         let clients = plan.groups.filter { $0.owner == nil }.reduce(0) { sum, group in
             let connected = Int(Double(group.count) * group.connectedPercent / 100)
-            return sum + min(group.count, connected + plan.openingMax * plan.loops)
+            let share = plan.shard.share(of: group.count)
+            let own = max(connected - share.lowerBound, 0)
+            return sum + min(share.count, own + plan.openingMax * plan.loops)
         }
         guard clients + 64 <= DescriptorLimit.raise() else {
             throw PlanError(

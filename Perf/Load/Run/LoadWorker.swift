@@ -34,6 +34,8 @@ final class LoadWorker: LoopHandler {
     let filling: UnsafeMutableRawPointer
     let fillingCount: Int
     let tag: UInt8
+    /// See `RunClock.stampOffset`.
+    let stampOffset: UInt64
     /// See `LoadExchange.firstIntended`.
     let firstIntended: UInt64
     /// By group: see `ClientGroup.makeContexts`.
@@ -62,7 +64,8 @@ final class LoadWorker: LoopHandler {
         self.tls = tls
         self.loop = loop
         number = Int(loop.worker.rawValue)
-        tag = MessageStamp.tag(seed: plan.seed)
+        tag = plan.tag ?? MessageStamp.tag(seed: plan.seed)
+        stampOffset = plan.clock?.stampOffset ?? 0
         firstIntended = exchange.firstIntended
         ledger = plan.routes.map {
             ScenarioLedger(plan, $0, exchange, loop: Int(loop.worker.rawValue))

@@ -30,7 +30,8 @@ struct WorkerLayout {
     }
 
     private mutating func add(_ group: ClientGroup) {
-        let own = loop < group.count ? (group.count - loop + plan.loops - 1) / plan.loops : 0
+        let share = plan.shard.share(of: group.count)
+        let own = loop < share.count ? (share.count - loop + plan.loops - 1) / plan.loops : 0
         let clients = Int32(group.owner == nil ? own : 0)
         var state = GroupState(
             total: Int32(group.count), clientBase: Int32(clientCount), clientCount: clients,
@@ -92,7 +93,7 @@ struct WorkerLayout {
             if state.checks.kind == .shared { tracker += Int(state.checks.streams) }
             let first = senders(on: number).first
             for position in 0..<Int(state.clientCount) {
-                let index = loop + position * plan.loops
+                let index = plan.share(of: number).lowerBound + loop + position * plan.loops
                 var client = LoadClient(index: Int32(index), group: Int16(number))
                 client.usesFrames = plan.target(of: number).webSocketPath != nil
                 if let first { client.publisher = states[first].publisherBase + Int32(position) }
@@ -120,10 +121,11 @@ struct WorkerLayout {
             let idsBefore = senders.filter { $0 < number }.reduce(0) { $0 + states[$1].windowMax }
             let next = senders.first { $0 > number }
             for position in 0..<Int(state.publisherCount) {
-                let index = loop + position * plan.loops
+                let index = plan.share(of: number).lowerBound + loop + position * plan.loops
                 var publisher = Publisher(
                     client: states[group.owner ?? number].clientBase + Int32(position),
-                    group: Int16(number), ordinal: Int32(index),
+                    group: Int16(number),
+                    ordinal: Int32(plan.shard.ordinal(of: index, among: group.count)),
                     stream: state.firstStream + UInt32(index))
                 publisher.window = PacketIDWindow(base: UInt16(idsBefore))
                 if let next { publisher.next = states[next].publisherBase + Int32(position) }
@@ -159,13 +161,13 @@ extension ClientGroup {
     }
 
     /// One context for all clients, one for each if their certificates differ, or none without TLS.
-    func makeContexts(_ common: TargetOptions) throws -> [TLSContext] {
+    func makeContexts(_ common: TargetOptions, _ shard: Shard) throws -> [TLSContext] {
         guard owner == nil, var options = (target ?? common).tls else { return [] }
         guard target?.expandsSecrets == true, let files = options.certificate,
             files.chain.contains("%")
         else { return [try .client(options)] }
         var random = SeededRandom(seed: 0)
-        return try (0..<count).map { index in
+        return try shard.share(of: count).map { index in
             let paths = [files.chain, files.key].map {
                 String(
                     decoding: TextPattern($0).text(values(index, common, &random), &random),

@@ -48,6 +48,9 @@ package struct LoadOptions: Sendable {
     package var publishesAsDevices = false
     /// The number of filters of each client in the `idle` and `storm` scenarios.
     package var subscriptionsEach = 1
+    /// For a scenario file: when its first stage begins, and this generator's part of it.
+    package var start: WallTime?
+    package var shard: ShardPlan?
 
     package init(target: TargetOptions) { self.target = target }
 

@@ -8,7 +8,13 @@ package protocol RunObserver: AnyObject {
     func head(_ head: RunHead)
     func sample(_ sample: RunSample)
     func fault(_ fault: RunFault)
+    /// Called before `end`, in a shard.
+    func ledger(_ ledger: RunLedger)
     func end(_ end: RunEnd, _ outcome: LoadOutcome)
+}
+
+extension RunObserver {
+    package func ledger(_ ledger: RunLedger) {}
 }
 
 /// An observer that keeps everything in memory, for tests and for modes that repeat runs.

@@ -282,10 +282,11 @@ extension LoadWorker {
     private func sendRendered(
         _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState, _ now: UInt64
     ) {
-        let mark = stamp(publisher, intendedTime(publisher, group, now))
+        let intended = intendedTime(publisher, group, now)
+        let mark = stamp(publisher, intended)
         let packetID =
             group.qos == .atMostOnce
-            ? 0 : publisher.pointee.window.take(intended: mark.intended, sequence: mark.sequence)
+            ? 0 : publisher.pointee.window.take(intended: intended, sequence: mark.sequence)
         render(mark, packetID: packetID, isRepeat: false, publisher, group)
         if group.isEmpty { publisher.pointee.uncounted &+= 1 }
         publisher.pointee.sequence &+= 1
@@ -307,7 +308,7 @@ extension LoadWorker {
         }
         values.sequence = UInt64(mark.sequence &- publisher.pointee.roundBase)
         let text =
-            group.isEmpty ? nil : publishing.payload?.text(mark, values)
+            group.isEmpty ? nil : publishing.payload?.text(mark, values, stampOffset: stampOffset)
         let fields = PublishFields(
             version: version(client), qos: group.qos, dup: isRepeat, retain: group.retain,
             packetID: packetID, topicAlias: 0, messageExpiry: nil)
@@ -357,7 +358,7 @@ extension LoadWorker {
         _ publisher: UnsafeMutablePointer<Publisher>, _ intended: UInt64
     ) -> MessageStamp {
         MessageStamp(
-            intended: intended, sequence: publisher.pointee.sequence,
+            intended: intended &+ stampOffset, sequence: publisher.pointee.sequence,
             stream: publisher.pointee.stream, tag: tag)
     }
 

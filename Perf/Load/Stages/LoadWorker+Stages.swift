@@ -59,7 +59,7 @@ extension LoadWorker {
     /// The client has become ready.
     func enterScenario(_ client: UnsafeMutablePointer<LoadClient>) {
         count(.connects, client)
-        ledger?.subscribe(client.pointee)
+        ledger?.subscribe(client.pointee, now: Instant(nanoseconds: clock))
         setWanted(client, !client.pointee.isVisiting)
         if client.pointee.isVisiting { return close(client, isAbrupt: false) }
         applyStall(client)
@@ -91,6 +91,7 @@ extension LoadWorker {
     }
 
     func prepareAudit() {
+        advanceLedger()
         for client in UnsafeBufferPointer(start: clients, count: clientCount) {
             ledger?.demandOverdue(client, now: loop.now)
             // The queue of a client that a stage has disconnected cannot be checked.

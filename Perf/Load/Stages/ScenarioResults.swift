@@ -98,6 +98,13 @@ package struct ScenarioResults: Sendable, Codable {
 
     // MARK: Writing
 
+    /// A warning for each of these groups that has received nothing.
+    func silentGroups(among subscribers: [Int]) -> [String] {
+        subscribers.filter { groups[$0].received == 0 && endedEarly == nil }.map {
+            "\(names[$0]) received nothing; check its filters"
+        }
+    }
+
     /// Sets the groups, the stages and the verdict. `end` must have its message counts.
     package func write(into end: inout RunEnd, thresholds: [Threshold]) {
         // Wills and birth messages count as received, although nobody is owed them.

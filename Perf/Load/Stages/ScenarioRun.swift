@@ -37,6 +37,8 @@ package final class ScenarioRun {
         plan.isDisturbed =
             scenario.stages.contains { $0.command != nil || $0.undoAfter != nil }
             || actions.contains { $0.action != .connect && $0.action != .broadcast }
+        let clock = try options.start.map(RunClock.init)
+        if let clock { options.shard?.apply(to: &plan, clock) }
         plan.routes = try StreamRoutes(plan)
         plan.countsForeign = true
         plan.drain = scenario.drain
@@ -44,7 +46,9 @@ package final class ScenarioRun {
         watch = FailureWatch(scenario)
         plan.stageCount = results.stages.count
         run = try LoadRun(plan)
-        zero = run.now
+        if clock != nil { observer.began("waiting for --start-at") }
+        try clock?.wait()
+        zero = clock?.start ?? run.now
         load = GeneratorLoad(at: zero)
         sampler = SecondSampler(run, ProcessProbe(options.brokerPIDs), observer, zero: zero)
         sampler.pidFile = scenario.pidFile
@@ -53,6 +57,7 @@ package final class ScenarioRun {
     package func perform() throws -> RunEnd {
         var head = RunHead(options, scenario: "run")
         scenario.describe(in: &head)
+        head.shard = options.shard?.head
         observer.head(head)
         Interruption.expect()
         run.measure(from: zero, until: .distantFuture)
@@ -73,6 +78,7 @@ package final class ScenarioRun {
         for tallies in run.stageTallies() { results.add(tallies) }
         results.peakMemory = sampler.peakMemory
         results.write(into: &end, thresholds: scenario.thresholds)
+        if let shard = options.shard { try leaveVerdictToMerge(shard, outcome, &end) }
         for (text, process) in commands {
             guard let status = process.exitStatus, status != 0 else { continue }
             end.checks?.append(RunCheck(text, found: "exit status \(status)", passed: false))
@@ -84,6 +90,19 @@ package final class ScenarioRun {
         }
         observer.end(end, outcome)
         return end
+    }
+
+    /// A shard knows neither its losses nor the results of the others.
+    private func leaveVerdictToMerge(
+        _ shard: ShardPlan, _ outcome: LoadOutcome, _ end: inout RunEnd
+    ) throws {
+        let reason = Interruption.hasOccurred ? "interrupted" : results.endedEarly
+        end.checks = reason.map { [RunCheck("all stages run", found: $0, passed: false)] } ?? []
+        end.isGeneratorBound = nil
+        var shared = results
+        shared.endedEarly = nil
+        observer.ledger(
+            try ShardLedger(shard.head, outcome, run.plan, shared, scenario.thresholds).sealed())
     }
 
     // MARK: Stages
@@ -124,7 +143,8 @@ package final class ScenarioRun {
                 (start + delay, .direct(opposite, group: group, clients: clients, perSecond: rate)))
         }
         for (group, rate) in stage.rates { setRate(rate, of: group) }
-        let process = try stage.command.map {
+        let command = run.plan.shard.position == 0 ? stage.command : nil
+        let process = try command.map {
             try SpawnedProcess(["/bin/sh", "-c", $0], output: STDERR_FILENO)
         }
         if let process { commands.append((stage.name, process)) }
@@ -209,8 +229,10 @@ package final class ScenarioRun {
         for stage in run.stageTallies().flatMap({ $0.prefix(current + 1) }) {
             for group in stage.indices { tallies[group].addCounts(stage[group]) }
         }
+        // Only the first shard knows when a command has ended.
+        let mayRun = run.plan.shard.position > 0 && scenario.stages.contains { $0.command != nil }
         results.endedEarly = watch.reason(
-            tallies, starved: starved, mayRecover: hasLaterCommand, now: run.now)
+            tallies, starved: starved, mayRecover: hasLaterCommand || mayRun, now: run.now)
     }
 
     private func directAll(_ action: ClientAction, _ groups: [Int]) {
@@ -232,14 +254,19 @@ package final class ScenarioRun {
             let (counters, absent) = (
                 outcome.counters, outcome.tallies.reduce(0) { $0 + $1[.absent] }
             )
+            // A shard cannot know what is outstanding, so it waits until nothing more arrives.
+            let arrivals = outcome.arrivalsInShard
+            let mayLack = outcome.lost > 0 || arrivals != nil
             let progress = [
+                arrivals ?? 0,
                 // A publish without a response is no progress.
                 Int(counters.sent) - Int(counters.unacknowledged), outcome.lost,
-                outcome.lost > 0 ? Int(counters.downloadedBytes + counters.readingTicks) : 0,
+                mayLack ? Int(counters.downloadedBytes + counters.readingTicks) : 0,
             ]
             let quiet = progress == last.progress ? run.now - last.at : .zero
             if quiet == .zero { last = (progress, run.now) }
-            let isOpen = outcome.lostPromised + absent > 0 || counters.unacknowledged > 0
+            let isOpen =
+                outcome.lostPromised + absent > 0 || counters.unacknowledged > 0 || arrivals != nil
             if quiet > (isOpen ? scenario.drain : .zero)
                 || isStopping && run.now - began > .seconds(2)
             {
@@ -265,10 +292,7 @@ package final class ScenarioRun {
         var warnings = scenario.groups.filter { $0.publishing?.isChecked == false }.map {
             "the messages of \($0.name) are only counted: their topic varies, or they lack %stamp"
         }
-        for (group, tally) in zip(scenario.groups, outcome.tallies)
-        where !group.subscriptions.isEmpty && tally.received == 0 && results.endedEarly == nil {
-            warnings.append("\(group.name) received nothing; check its filters")
-        }
+        if options.shard == nil { warnings += results.silentGroups(among: run.plan.subscribers) }
         if outcome.counters.foreign > 0 {
             warnings.append(
                 "\(outcome.counters.foreign) messages without a stamp of this run were not checked")

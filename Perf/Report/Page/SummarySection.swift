@@ -4,7 +4,8 @@ enum SummarySection {
         """
         <section><h2>Outcome</h2>
         \(verdicts(runs))\(ScenarioSection.make(runs))\
-        \(results(runs))\(cost(runs))\(reasons(runs))\(memory(runs))</section>
+        \(results(runs))\(cost(runs))\(reasons(runs))\(memory(runs))\
+        \(ShardSection.make(runs))</section>
 
         """
     }

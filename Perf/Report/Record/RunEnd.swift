@@ -52,6 +52,8 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var bytesByOwner: [OwnerBytes]?
     /// Caveats that a reader of the results needs to know.
     package var warnings: [String]?
+    /// Of a run that was merged from shards.
+    package var merge: RunMerge?
 
     package init() {}
 
@@ -80,7 +82,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
         case connectsRefused = "connects_refused"
         case bytesPerConnection = "bytes_per_connection"
         case bytesByOwner = "bytes_by_owner"
-        case warnings
+        case warnings, merge
     }
 }
 

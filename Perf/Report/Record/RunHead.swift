@@ -42,6 +42,8 @@ package struct RunHead: Sendable, Equatable, Codable {
     package var generatorLoops: Int?
     package var seed: UInt64?
     package var warmUpSeconds: Double?
+    /// Set if other generators ran the rest of the scenario.
+    package var shard: ShardHead?
 
     package init() {}
 
@@ -59,7 +61,7 @@ package struct RunHead: Sendable, Equatable, Codable {
         case rateScale = "rate_scale"
         case groups, stages, publishers, subscribers
         case generatorLoops = "generator_loops"
-        case seed
+        case seed, shard
         case warmUpSeconds = "warm_up_seconds"
     }
 }

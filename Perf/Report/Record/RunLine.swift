@@ -5,6 +5,7 @@ package enum RunLine: Sendable, Equatable {
     case head(RunHead)
     case sample(RunSample)
     case fault(RunFault)
+    case ledger(RunLedger)
     case end(RunEnd)
 
     /// The line with its line feed. Keys are sorted, so that equal runs give equal text.
@@ -115,6 +116,9 @@ package enum RunRecordReader {
         case .fault(let fault):
             guard !runs.isEmpty else { return false }
             runs[runs.count - 1].faults.append(fault)
+        case .ledger(let ledger):
+            guard !runs.isEmpty else { return false }
+            runs[runs.count - 1].ledger = ledger
         case .end(let end):
             guard !runs.isEmpty else { return false }
             runs[runs.count - 1].end = end
@@ -175,7 +179,7 @@ private struct LineMark: Decodable {
 /// Encodes a line's kind and its fields in one flat JSON object.
 private struct LineBody: Codable {
     enum Kind: String, Codable {
-        case run, second, fault, end
+        case run, second, fault, ledger, end
     }
 
     var line: RunLine
@@ -192,6 +196,7 @@ private struct LineBody: Codable {
         case .run: line = .head(try RunHead(from: decoder))
         case .second: line = .sample(try RunSample(from: decoder))
         case .fault: line = .fault(try RunFault(from: decoder))
+        case .ledger: line = .ledger(try RunLedger(from: decoder))
         case .end: line = .end(try RunEnd(from: decoder))
         }
     }
@@ -208,6 +213,9 @@ private struct LineBody: Codable {
         case .fault(let fault):
             try container.encode(Kind.fault, forKey: .line)
             try fault.encode(to: encoder)
+        case .ledger(let ledger):
+            try container.encode(Kind.ledger, forKey: .line)
+            try ledger.encode(to: encoder)
         case .end(let end):
             try container.encode(Kind.end, forKey: .line)
             try end.encode(to: encoder)

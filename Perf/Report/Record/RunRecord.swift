@@ -2,13 +2,16 @@
 /// faults and the results.
 ///
 /// On disk a run is text with one JSON object per line (`RunLine`): a `run` line, then `second` and
-/// `fault` lines as they occur, then one `end` line. A file may hold several runs in sequence. An
-/// interrupted run has no `end` line but can still be read and shown.
+/// `fault` lines as they occur, then a shard's `ledger` line, then one `end` line. A file may hold
+/// several runs in sequence. An interrupted run has no `end` line but can still be
+/// read and shown.
 package struct RunRecord: Sendable, Equatable {
     package var head: RunHead
     /// In chronological order.
     package var samples: [RunSample] = []
     package var faults: [RunFault] = []
+    /// Only a shard has one.
+    package var ledger: RunLedger?
     /// Nil if the run did not finish.
     package var end: RunEnd?
 
@@ -19,6 +22,7 @@ package struct RunRecord: Sendable, Equatable {
         var lines = [try RunLine.head(head).text()]
         for sample in samples { lines.append(try RunLine.sample(sample).text()) }
         for fault in faults { lines.append(try RunLine.fault(fault).text()) }
+        if let ledger { lines.append(try RunLine.ledger(ledger).text()) }
         if let end { lines.append(try RunLine.end(end).text()) }
         return lines.joined()
     }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import NodeSetup
 import PerfLoad
 import PerfReport
@@ -25,16 +26,23 @@ struct RunCommand: ParsableCommand {
     var keepGoing = false
 
     @OptionGroup(title: "Capacity") var search: CapacityArguments
+    @OptionGroup(title: "Shards") var shards: ShardArguments
     @OptionGroup var connection: ConnectionArguments
     @OptionGroup var common: RunArguments
 
     func run() throws {
         var scenario: Scenario
         let capacity: CapacitySearch?
+        let shard: ShardPlan?
+        let start: WallTime?
         do {
-            scenario = try ScenarioFile(file, connection, common).scenario
+            let contents = try ScenarioFile(file, connection, common)
+            scenario = contents.scenario
             scenario.keepsGoing = keepGoing
             capacity = try search.search(scenario)
+            try refuseConflicts(hasCapacity: capacity != nil)
+            shard = try shards.plan(contents, common, isDryRun: dryRun)
+            start = try shards.start(isDryRun: dryRun)
         } catch {
             TextOutput.standardError.write("Error: \(error)\n")
             throw ExitCode.validationFailure
@@ -50,12 +58,25 @@ struct RunCommand: ParsableCommand {
         }
         let observer = try Observers(common)
         if let capacity { return try find(capacity, observer) }
-        let end = try ScenarioRun(scenario, LoadOptions(connection, common, nil), observer)
-            .perform()
+        var options = try LoadOptions(connection, common, nil)
+        options.shard = shard
+        options.start = start
+        let end = try ScenarioRun(scenario, options, observer).perform()
         if let report, let record = observer.record {
             try PageFile.write([record], title: nil, to: report)
         }
         try observer.finish(end)
+    }
+
+    private func refuseConflicts(hasCapacity: Bool) throws {
+        if hasCapacity, shards.shard != nil || shards.startAt != nil {
+            throw ValidationError(
+                "--capacity makes several runs, so it excludes --shard and --start-at")
+        }
+        if report != nil, shards.shard != nil {
+            throw ValidationError(
+                "--shard excludes --report; merge the --json files with 'apus-perf report'")
+        }
     }
 
     private func find(_ search: CapacitySearch, _ observer: Observers) throws {

@@ -9,6 +9,8 @@ struct ScenarioFile {
     private static let actions = ClientAction.allCases.filter { $0 != .forget }
 
     private(set) var scenario = Scenario()
+    /// See `ScenarioDigest`.
+    private(set) var digests: [String: String] = [:]
     private var random: SeededRandom
     /// By group, whether stages give it a rate or make it broadcast.
     private var isPaced: [Int: Bool] = [:]
@@ -19,6 +21,7 @@ struct ScenarioFile {
             ConfigurationFile.parse(
                 FileBytes.read(path, limit: 16 << 20), path: path, allowsNestedLists: true),
             ["groups", "stages", "thresholds", "name", "drain", "pidFile", "keepSessions"])
+        digests = ScenarioDigest.parts(of: root)
         scenario.name = try root.text("name") ?? String(path.split(separator: "/").last ?? "")
         scenario.drain = try root.duration("drain") ?? scenario.drain
         scenario.pidFile = try root.path("pidFile")

@@ -47,7 +47,7 @@ FIRST_PAGES = {"README.md", "INSTALL.md"}
 # These take long, or need more than `install-deps.sh --examples` installs.
 SLOW_PAGES = {
     "BENCHMARKING.md", "CLIENTS.md", "CLUSTER-KEY.md", "LOAD-BALANCERS.md", "MONITORING.md", "RECOVERY.md",
-    "SCALING.md", "UPGRADING.md",
+    "SCALING.md", "SHARDS.md", "UPGRADING.md",
 }
 EXAMPLE_SECONDS = 120
 # How long a command in the background may take to finish the output of an example that has returned.

@@ -13,7 +13,8 @@ import subprocess
 from sandbox import new_directory, run, wait_until
 
 PROGRAMS = ["helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager"]
-CONTROLLERS = "statefulset,deployment,replicaset,disruption,serviceaccount,horizontalpodautoscaling,garbagecollector"
+CONTROLLERS = (
+    "statefulset,deployment,replicaset,job,disruption,serviceaccount,horizontalpodautoscaling,garbagecollector")
 ETCD, SERVER = "http://127.0.0.1:2379", "https://127.0.0.1:6443"
 
 
@@ -54,7 +55,7 @@ class ControlPlane(contextlib.ExitStack):
             "contexts": [{"name": "t", "context": {"cluster": "t", "user": "t"}}]}))
 
     def spawn(self, *command):
-        with open(self.directory / f"{command[0]}.log", "w") as log:
+        with open(self.directory / f"{os.path.basename(command[0])}.log", "w") as log:
             process = subprocess.Popen(
                 ["ip", "netns", "exec", self.network, *command], stdout=log, stderr=log, **self.options)
         self.callback(process.wait)
