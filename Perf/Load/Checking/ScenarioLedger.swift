@@ -234,6 +234,8 @@ final class ScenarioLedger {
     /// message, and have never received one. Nil if the loop has none of its clients.
     func isStarved(_ group: Int, now: Instant) -> Bool? {
         guard !waitingSince[group].isEmpty else { return nil }
+        // The members in other shards may get every message.
+        if routes.isShared[group], plan.shard.count > 1 { return false }
         return !tallies[group].hasDeliveries
             && waitingSince[group].allSatisfy { now >= $0 + plan.drain }
             && accounts[group].contains { $0.expectsAny(of: overdueCount) }
