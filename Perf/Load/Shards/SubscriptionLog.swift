@@ -12,6 +12,8 @@ final class SubscriptionLog {
     /// A failover repeats what is in flight at the publishers and the members. A sketch has room
     /// for this many lost or repeated messages for each, within these bounds.
     private static let differences = (perStream: 4, perMember: 100, range: 2_000...250_000)
+    /// Nanoseconds, about 13 days. Any other transit time comes from a corrupt stamp.
+    private static let transits = -(1 << 50)...1 << 50
 
     private let clock: RunClock
     private let drain: Duration
@@ -39,7 +41,7 @@ final class SubscriptionLog {
         shared = plan.groups.indices.map { group in
             guard routes.isShared[group], loop < plan.share(of: group).count else { return nil }
             let streams = routes.streams[group][0].count
-            let (perStream, perMember, range) = Self.differences
+            let (perStream, perMember, range) = SubscriptionLog.differences
             let wanted = perStream * streams + perMember * plan.groups[group].count
             return SharedDeliveries(
                 streams: streams, capacity: min(max(wanted, range.lowerBound), range.upperBound))
@@ -103,7 +105,8 @@ final class SubscriptionLog {
     func noteTransit(_ stamp: MessageStamp, now: Instant) {
         let shard = Int(shardOfStream[Int(stamp.stream)])
         let transit = Int(truncatingIfNeeded: now.nanoseconds &- stamp.intended)
-        if transit < fastest[shard] ?? .max { fastest[shard] = transit }
+        guard Self.transits.contains(transit), transit < fastest[shard] ?? .max else { return }
+        fastest[shard] = transit
     }
 
     /// Returns whether the message was due before the client's SUBACK.
