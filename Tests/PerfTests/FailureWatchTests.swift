@@ -50,17 +50,18 @@ struct FailureWatchTests {
         "connections that keep closing before any acknowledgement end the run; one crash does not")
     func closedOnPublish() {
         var watch = FailureWatch(.sample())
-        func reason(disconnects: Int, acknowledged: Int = 0, at seconds: Int) -> String? {
-            let counts = tallies([
-                Scenario.devices: [.connects: 10 + disconnects, .disconnects: disconnects],
+        func reason(connacks: Int, acknowledged: Int = 0, at seconds: Int) -> String? {
+            var counts = tallies([
+                Scenario.devices: [.connects: 10, .disconnects: 10],
                 Scenario.alarm: [.sent: 50, .acknowledged: acknowledged],
             ])
+            for _ in 0..<connacks { counts[Scenario.devices].connack.record(1_000) }
             return watch.reason(counts, mayRecover: false, now: at(seconds))
         }
-        #expect(reason(disconnects: 10, at: 0) == nil)
-        #expect(reason(disconnects: 10, at: 30) == nil)
-        #expect(reason(disconnects: 30, acknowledged: 1, at: 31) == nil)
-        #expect(reason(disconnects: 30, at: 31)?.contains("no publish of devices.alarm") == true)
+        #expect(reason(connacks: 10, at: 0) == nil)
+        #expect(reason(connacks: 20, at: 30) == nil)
+        #expect(reason(connacks: 21, acknowledged: 1, at: 31) == nil)
+        #expect(reason(connacks: 21, at: 31)?.contains("no publish of devices.alarm") == true)
     }
 
     @Test("a starved group ends the run, unless it may receive nothing")

@@ -14,14 +14,15 @@ package struct FailureWatch {
     private let scenario: Scenario
     /// By group: when its first connection attempt failed.
     private var failingSince: [Int: Instant] = [:]
-    /// By group: when it first lost connections with publishes in flight, and how many.
-    private var firstDisconnects: [Int: (at: Instant, count: Int)] = [:]
+    /// By group: when it first lost connections with publishes in flight, how many, and the number
+    /// of its CONNACKs by then.
+    private var firstDisconnects: [Int: (at: Instant, count: Int, connacks: Int)] = [:]
 
     package init(_ scenario: Scenario) { self.scenario = scenario }
 
-    /// Nil while the run can still pass. `tallies` has the counts so far, by group. `starved` are
-    /// the groups that have waited in vain for their first message. `mayRecover` says that a
-    /// command may yet start or repair the broker.
+    /// Nil while the run can still pass. `tallies` has the counts and CONNACKs so far, by group.
+    /// `starved` are the groups that have waited in vain for their first message. `mayRecover` says
+    /// that a command may yet start or repair the broker.
     package mutating func reason(
         _ tallies: [GroupTally], starved: [Int] = [], mayRecover: Bool, now: Instant
     ) -> String? {
@@ -91,10 +92,12 @@ package struct FailureWatch {
             tallies[group][.acknowledged] == 0, disconnects > 0,
             !isAllowed([.unacknowledged], 1, in: group)
         else { return nil }
-        let first = firstDisconnects[group] ?? (at: now, count: disconnects)
+        // A client that resends may be closed before its SUBACK, which is no disconnect.
+        let connacks = tallies[own.owner ?? group].connack.count
+        let first = firstDisconnects[group] ?? (at: now, count: disconnects, connacks: connacks)
         firstDisconnects[group] = first
-        // A broker that crashes once closes each connection once.
-        guard now - first.at >= Self.publishPatience, disconnects > 2 * first.count else {
+        // After a crash of the broker, each client returns only once.
+        guard now - first.at >= Self.publishPatience, connacks - first.connacks > first.count else {
             return nil
         }
         return "the broker acknowledges no publish of \(own.name), and closes the connections"

@@ -227,7 +227,10 @@ package final class ScenarioRun {
         guard !starved.isEmpty || !run.failures.isEmpty else { return }
         var tallies = Array(repeating: GroupTally.empty, count: scenario.groups.count)
         for stage in run.stageTallies().flatMap({ $0.prefix(current + 1) }) {
-            for group in stage.indices { tallies[group].addCounts(stage[group]) }
+            for group in stage.indices {
+                tallies[group].addCounts(stage[group])
+                tallies[group].connack.add(stage[group].connack)
+            }
         }
         // Only the first shard knows when a command has ended.
         let mayRun = run.plan.shard.position > 0 && scenario.stages.contains { $0.command != nil }
