@@ -2,7 +2,8 @@
 #
 #   apus-perf run capacity.yaml --capacity -p 8883 --cacertfile ca.pem --report capacity.html
 #
-# The devices have TLS, persistent sessions, wills and a subscription to commands.
+# The devices have TLS, persistent sessions, wills and a subscription to commands. Nobody sends a
+# command, so each run warns that the devices received nothing.
 name: capacity
 groups:
   devices:

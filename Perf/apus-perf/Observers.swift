@@ -201,7 +201,7 @@ struct TerminalLines {
         let rows =
             [["group"] + RunGroup.columns + ["latency p99"]]
             + groups.map { group -> [String] in
-                let counts = RunGroup.columns.map { "\(group.counts[$0] ?? 0)" }
+                let counts = group.cells { "\($0)" }
                 return [group.name] + counts + [group.latency.map { Self.time($0.p99) } ?? "-"]
             }
         table(rows)

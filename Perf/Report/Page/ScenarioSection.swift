@@ -15,7 +15,7 @@ enum ScenarioSection {
                 caption: "Groups of \(entry.title)",
                 columns: ["group"] + RunGroup.columns + ["latency 99%"])
             table.rows = groups.map { group in
-                let counts = RunGroup.columns.map { NumberText.count(group.counts[$0] ?? 0) }
+                let counts = group.cells(NumberText.count)
                 return (Markup(text: group.name), counts + [NumberText.latency(group.latency?.p99)])
             }
             result += table.markup()

@@ -17,6 +17,14 @@ package struct RunGroup: Sendable, Equatable, Codable {
         (self.name, self.counts, self.latency) = (name, counts, latency)
     }
 
+    /// The values of `columns`. `dropped` is empty if it is 0, so that most tables leave it out.
+    package func cells(_ format: (Int) -> String) -> [String] {
+        Self.columns.map { column in
+            let count = counts[column] ?? 0
+            return column == "dropped" && count == 0 ? NumberText.none : format(count)
+        }
+    }
+
     private enum CodingKeys: String, CodingKey {
         case name, counts
         case latency = "latency_us"
