@@ -16,6 +16,7 @@ spec:
       labels: {app.kubernetes.io/name: apus-perf}
     spec:
       restartPolicy: Never
+      terminationGracePeriodSeconds: 1
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -59,11 +60,11 @@ spec:
           volumeMounts:
             - {name: scenario, mountPath: /scenario, readOnly: true}
             - {name: results, mountPath: /results}
-      # The log of this container is the shard's file.
+      # Keeps the shard's file for a day, so that it can be copied. A log would be too small for it.
       containers:
         - name: results
           image: *image
-          command: [cat, /results/shard.json]
+          command: [sleep, "86400"]
           resources:
             requests: {cpu: 10m, memory: 16Mi}
           securityContext: *restricted

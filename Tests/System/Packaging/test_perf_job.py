@@ -60,7 +60,7 @@ class PerfJobTest(unittest.TestCase):
         self.assertEqual(process.returncode, 0, output)
         return output
 
-    def test_the_logs_of_the_pods_merge_into_one_verdict(self):
+    def test_the_files_of_the_pods_merge_into_one_verdict(self):
         directory = self.plane.directory
         self.plane.spawn(STAGE / "bin/apus", "serve", "--data", "data", "--ready-file", "ready", "--set", "loops=1")
         wait_until((directory / "ready").exists, "the broker is ready")
@@ -74,15 +74,18 @@ class PerfJobTest(unittest.TestCase):
                      "--from-literal=RUN=first", f"--from-literal=START_AT={start.isoformat()}")
         self.settings = {"apus-perf": self.get("configmap/apus-perf")["data"]}
         volumes = [{"scenario": directory, "results": new_directory()} for _ in pods]
-        for kind in ("initContainers", "containers"):
-            running = [self.start_container(pod, pod["spec"][kind][0], own)
-                       for pod, own in zip(pods, volumes, strict=True)]
-            logs = [self.log(process) for process in running]
-
-        files = [directory / f"{pod['metadata']['name']}.json" for pod in pods]
-        for pod, file, log in zip(pods, files, logs, strict=True):
-            file.write_text(log)
+        running = [self.start_container(pod, pod["spec"]["initContainers"][0], own)
+                   for pod, own in zip(pods, volumes, strict=True)]
+        ready = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
+        for pod, process in zip(pods, running, strict=True):
+            self.log(process)
             self.kubectl("patch", "pod", pod["metadata"]["name"], "--subresource=status", "--type=merge",
-                         "--patch", json.dumps({"status": {"phase": "Succeeded"}}))
-        self.kubectl("wait", "--for=condition=Complete", "job/apus-perf", "--timeout=120s")
-        self.assertIn("The scenario passed.", self.plane.run(STAGE / "bin/apus-perf", "report", *files).stdout)
+                         "--patch", json.dumps(ready))
+
+        # The commands of the manual, with `kubectl exec` done here.
+        self.kubectl("wait", "--for=jsonpath={.status.ready}=4", "--timeout=120s", "job/apus-perf")
+        copy = {"command": ["cat", "/results/shard.json"]}
+        (directory / "shards.json").write_text("".join(
+            self.log(self.start_container(pod, pod["spec"]["containers"][0] | copy, own))
+            for pod, own in zip(pods, volumes, strict=True)))
+        self.assertIn("The scenario passed.", self.plane.run(STAGE / "bin/apus-perf", "report", "shards.json").stdout)
