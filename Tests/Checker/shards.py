@@ -4,6 +4,7 @@
 Needs root. The arguments are those of unittest, such as `-k memory`. APUS_BINARY names the broker.
 """
 
+import json
 import os
 import pathlib
 import sys
@@ -15,7 +16,7 @@ from network import Network, Unavailable
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "System/EndToEnd"))
 import harness
 from machine_faults import Machine
-from sharding import ShardedRun, SwallowingProxy
+from sharding import ShardedRun, SwallowingProxy, ledger_line
 
 # How much longer each generator's machine has been up.
 BOOT_SECONDS = [0, 977, 86_400, 40_000_000]
@@ -51,13 +52,14 @@ def small(stages, publish="topic: NAME/data/%i", subscribe="NAME/data/#", backen
     return SMALL.format(stages=stages, publish=publish, subscribe=subscribe, backend=backend)
 
 
-# Subscribers that leave, and the losses that one swallowed message causes.
+# Subscribers that leave, and the losses that one swallowed message causes. A member of a shared group must first
+# have waited for `drain`, or it may have taken the message with it.
 DEPARTURES = [
     (small(f"{PAUSE}, disconnect: backend"), 4),
     (small(f"{PAUSE}, disconnect: backend", subscribe=SHARED), 1),
     (small("{reconnect: backend, duration: 4s}"), 4),
     (small("{disconnect: backend, for: 2s, duration: 4s}", backend="session: persistent"), 4),
-    (small("{drop: backend, for: 4s, duration: 7s}", subscribe=SHARED), 1),
+    (small("duration: 5s, {drop: backend, for: 4s, duration: 7s}", subscribe=SHARED), 1),
     (small("{stall: backend, duration: 5s}, drop: backend"), 4),
     (small("duration: 1s", publish="topic: NAME/data/%i, payload: text"), 4),
     (small("duration: 1s", publish="topic: NAME/data/%rand_9", subscribe=SHARED), 1),
@@ -128,12 +130,16 @@ class ShardChecks(unittest.TestCase):
         for run in [self.launch(FLEET.format(seconds=seconds, stages="")) for seconds in (3, 30)]:
             kibibytes = max(peak_memory(process) for process in run.processes)
             self.verdict(run, lost=0)
-            sizes.append((kibibytes, max(len(file.read_text().splitlines()[-2]) for file in run.files)))
+            sizes.append((kibibytes, max(ledger_bytes(file) for file in run.files)))
         print(f"peak KiB and bytes of the ledger, for 3 s and 30 s: {sizes}", file=sys.stderr)
         (short_memory, short_ledger), (long_memory, long_ledger) = sizes
         self.assertLessEqual(long_memory, 2 * short_memory)
-        # A longer run fills a few more buckets of the histograms.
-        self.assertLessEqual(long_ledger, 1.5 * short_ledger)
+        self.assertLessEqual(long_ledger, 1.1 * short_ledger)
+
+
+def ledger_bytes(file):
+    """Without the latency histograms: a longer run fills more of their fixed number of buckets."""
+    return len(json.dumps(json.loads(json.loads(ledger_line(file))["contents"])["loops"]))
 
 
 def peak_memory(process):

@@ -13,7 +13,7 @@ import harness
 
 PERF = harness.BINARY + "-perf"
 # The time for all generators to start on a busy machine.
-LEAD_SECONDS = 4
+LEAD_SECONDS = 6
 numbers = itertools.count(1)
 
 
@@ -56,6 +56,10 @@ class ShardedRun(contextlib.ExitStack):
     def end(self):
         """The merged results, after `report`."""
         return json.loads(self.merged.read_text().splitlines()[-1])
+
+
+def ledger_line(file: pathlib.Path) -> str:
+    return next(line for line in file.read_text().splitlines() if json.loads(line)["line"] == "ledger")
 
 
 class SwallowingProxy(contextlib.ExitStack):

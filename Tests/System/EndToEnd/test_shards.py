@@ -1,12 +1,11 @@
 """`apus-perf run --shard`, and the merge of the shards. Tests/Checker/shards.py has the long checks."""
 
-import json
 import os
 import subprocess
 import unittest
 
 import harness
-from sharding import PERF, ShardedRun, SwallowingProxy
+from sharding import PERF, ShardedRun, SwallowingProxy, ledger_line
 
 FLEET = """drain: 3s
 groups:
@@ -59,12 +58,10 @@ class ShardTests(harness.ClusterTest):
         first, second, third = run.files
         self.expect(run.report([first, third]), 64, "shard 2/3 is missing")
         self.expect(run.report([*run.files, third]), 64, "have the same number")
-        lines = second.read_text().splitlines()
-        second.write_text("\n".join(lines[:-2]))
+        text, ledger = second.read_text(), ledger_line(second)
+        second.write_text(text[:text.index(ledger)])
         self.expect(run.report(), 64, "has no results")
-        ledger = json.loads(lines[-2])
-        ledger["contents"] = ledger["contents"].replace("1", "2", 1)
-        second.write_text("\n".join([*lines[:-2], json.dumps(ledger), lines[-1]]))
+        second.write_text(text.replace(ledger, ledger.replace("sent", "tens", 1)))
         self.expect(run.report(), 64, "is damaged")
 
     def test_one_swallowed_message_is_exactly_one_loss(self):
