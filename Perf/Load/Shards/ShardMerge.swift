@@ -80,7 +80,7 @@ package struct ShardMerge {
     private func ownWarnings() -> [String] {
         let all = ends.map { $0.warnings ?? [] }
         let common = all[0].filter { warning in all.allSatisfy { $0.contains(warning) } }
-        return common
+        return common.map { "each shard: \($0)" }
             + all.enumerated().flatMap { position, warnings in
                 warnings.filter { !common.contains($0) }.map { "shard \(position + 1): \($0)" }
             }
