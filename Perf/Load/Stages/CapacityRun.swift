@@ -13,9 +13,8 @@ package final class CapacityRun: RunObserver {
 
     package func perform(_ options: LoadOptions) throws -> RunCapacity? {
         while let (rate, scale, scenario) = search.next {
-            observer.began(
-                "offering \(NumberText.rate(rate)), \(NumberText.number(scale)) times the file's rates"
-            )
+            let factor = NumberText.number(scale)
+            observer.began("offering \(NumberText.rate(rate)), \(factor) times the file's rates")
             _ = try ScenarioRun(scenario, options, self).perform()
         }
         return capacity
