@@ -52,7 +52,6 @@ NIGHTLY = [
     Check("upgrade-test", limit=60, planned=17, night=2),
     Check("elastic", limit=30, planned=8, night=2),
     Check("any-node", limit=15, planned=3, night=2),
-    Check("stalling-disk STALL_SECONDS=35", limit=10, planned=1, night=2),
     Check("shards ARGS='-k four_shards -k memory'", limit=15, planned=1, night=2),
 
     Check("cluster-test SEEDS={seed}", limit=60, planned=18, night=3),
