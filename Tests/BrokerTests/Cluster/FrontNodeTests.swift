@@ -170,6 +170,23 @@ struct FrontNodeTests {
         #expect(!isAhead())
     }
 
+    @Test(
+        "a front node waits for stores that are away, but not for those that keep refusing it",
+        arguments: [0, 1, 40])
+    func refused(seconds: Int) throws {
+        let rig = Self.rig(fronts: 1)
+        try #require(rig.run(20_000) { (0..<4).allSatisfy(rig.isServing) })
+        let registry = rig.host(of: 0).nodeRegistry
+        var (membership, view) = (FrontMembership(), ClusterView())
+        (view.service, view.unreachable) = (.closing, registry.storing(.stays))
+        let results = (0..<40).map { (second: Int) -> Bool in
+            let now = Instant.zero + .seconds(second)
+            if second < seconds { membership.recordUnlinkedStore(at: now) }
+            return membership.shouldRejoin(registry, view, now: now)
+        }
+        #expect(results.firstIndex(of: true) == (seconds == 40 ? 30 : nil))
+    }
+
     @Test("only a front node believes what a front node says about the members")
     func heeded() throws {
         let rig = Self.rig(fronts: 2)

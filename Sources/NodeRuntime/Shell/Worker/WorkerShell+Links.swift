@@ -174,6 +174,7 @@ extension WorkerShell: LinkOwner {
             {
                 options.mustRejoin("this front node's seeds name a node that it does not know")
             } else if isMember {
+                worker.recordUnlinkedSeed(response.node, now: loop.now)
                 worker.nodeAddressLearned(response.node, from: response.address)
             }
         }

@@ -8,6 +8,10 @@ package struct FrontMembership {
     /// The tickets whose admission this worker has proposed, and has no response to.
     private var proposed: Set<UInt64> = []
     private var cutOffSince: Instant?
+    /// Until then, a store counts as running although it accepts no link from this node.
+    private var refusedUntil = Instant.zero
+    /// Several rounds of the search for seeds.
+    private static let refusalTime = Duration.seconds(10)
     /// The stores that have connected with an epoch that is over, and with no other since.
     private var oldEpochs: Set<NodeID> = []
 
@@ -41,13 +45,19 @@ package struct FrontMembership {
         return !behind.isEmpty && 2 * unusable.count > stores.count
     }
 
+    /// Called when a store responds as a seed, but has no link to this node. A store that was put
+    /// back from a copy does not know the front nodes that have joined since.
+    package mutating func recordUnlinkedStore(at now: Instant) {
+        refusedUntil = now + Self.refusalTime
+    }
+
     /// Whether this front node should start again. Call it about once a second. It waits for stores
     /// that are away, because a restart would publish the wills of its clients.
     package mutating func shouldRejoin(_ registry: NodeRegistry, _ view: ClusterView, now: Instant)
         -> Bool
     {
-        let isCutOff =
-            registry.nodes.isEmpty || view.service != .serving && !view.lacksStores(of: registry)
+        let areStoresAway = view.lacksStores(of: registry) && now >= refusedUntil
+        let isCutOff = registry.nodes.isEmpty || view.service != .serving && !areStoresAway
         cutOffSince = isCutOff ? cutOffSince ?? now : nil
         return cutOffSince.map { $0 + RoleLimits.rejoinAfter <= now } ?? false
     }

@@ -14,6 +14,10 @@ extension Worker {
         cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
     }
 
+    package func recordUnlinkedSeed(_ node: NodeID, now: Instant) {
+        if !host.nodeRegistry.isFront(node) { cluster.fronts.recordUnlinkedStore(at: now) }
+    }
+
     /// See `FrontMembership.isAheadOfStores`.
     package func isAheadOfStores(outdated: Set<NodeID>) -> Bool {
         cluster.fronts.isAheadOfStores(host.nodeRegistry, host.clusterView, outdated: outdated)
