@@ -18,7 +18,7 @@ def inspect(node: Node) -> dict[str, Any]:
     group = node.json("/api/v1/groups/keyed")["definition"]
     items = node.json("/api/v1/streams/log/messages?limit=100")["items"]
     stored = [content.pick(one, [*MESSAGE_FIELDS, "position"]) for one in items]
-    # Downtime does not count, so `dueAt` moves with the date. The ID contains the original due time.
+    # Without a synchronized clock, `dueAt` moves with the date. The ID contains the original due time.
     delayed = [content.pick(one, [*MESSAGE_FIELDS, "id"]) for one in node.json("/api/v1/delayed")["items"]]
     return {
         "stream": content.pick(stream, ["topics", "key", "partitions"]),

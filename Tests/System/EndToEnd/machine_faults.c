@@ -1,18 +1,22 @@
 // Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the
-// wall clock in seconds, and the delay of each sync in milliseconds.
+// wall clock in seconds, the delay of each sync in milliseconds, and whether the clock counts as
+// synchronized. The file that BOOT_ID names replaces the kernel's.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/timex.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-static struct faults { int64_t clock_error, sync_delay; } none;
+static struct faults { int64_t clock_error, sync_delay, is_synchronized; } none;
 static volatile struct faults *faults = &none;
 
 __attribute__((constructor)) static void map_faults(void) {
@@ -42,6 +46,20 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)
         time->tv_sec += faults->clock_error;
     return result;
+}
+
+int adjtimex(struct timex *state) {
+    *state = (struct timex){.status = faults->is_synchronized ? 0 : STA_UNSYNC};
+    return faults->is_synchronized ? TIME_OK : TIME_ERROR;
+}
+
+int open(const char *path, int flags, ...) {
+    va_list rest;
+    va_start(rest, flags);
+    int mode = flags & O_CREAT || (flags & O_TMPFILE) == O_TMPFILE ? va_arg(rest, int) : 0;
+    va_end(rest);
+    if (strcmp(path, "/proc/sys/kernel/random/boot_id") == 0) path = getenv("BOOT_ID");
+    return openat(AT_FDCWD, path, flags, mode);
 }
 
 // The kernel compares a deadline with the true clock. One below 10^9 s is of the monotonic clock.

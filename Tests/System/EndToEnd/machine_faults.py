@@ -3,6 +3,7 @@
 import pathlib
 import struct
 import subprocess
+import uuid
 
 
 class Machine:
@@ -13,8 +14,18 @@ class Machine:
         if not library.exists():
             source = pathlib.Path(__file__).with_suffix(".c")
             subprocess.run(["cc", "-shared", "-fPIC", source, "-o", library], check=True)
-        self.path = cluster.write(f"faults-{node.name}", bytes(16))
-        node.environment |= {"FAULTS": str(self.path), "LD_PRELOAD": str(library)}
+        self.path = cluster.write(f"faults-{node.name}", bytes(24))
+        self.boot_id = cluster.write(f"boot-{node.name}", pathlib.Path("/proc/sys/kernel/random/boot_id").read_bytes())
+        node.environment |= {"FAULTS": str(self.path), "BOOT_ID": str(self.boot_id), "LD_PRELOAD": str(library)}
+
+    def reboot(self):
+        """Call it while the node is stopped."""
+        self.boot_id.write_text(f"{uuid.uuid4()}\n")
+
+    def set_synchronized(self, is_synchronized):
+        with open(self.path, "r+b") as file:
+            file.seek(16)
+            file.write(struct.pack("q", is_synchronized))
 
     def set(self, clock_error_seconds=0, sync_milliseconds=0):
         with open(self.path, "r+b") as file:

@@ -144,7 +144,9 @@ class BackendTests(harness.ClusterTest):
         device, date = self.connect(self.node), int(time.time()) + 3600
         device.publish("saved", "before")
         for number in range(40):
-            self.assertEqual(device.publish(f"$delayed/{date + number}/t/{number % 10}", str(number)), 0)
+            # The list merges dates and delays.
+            due = (3600 if number % 3 else date) + 600 * number
+            self.assertEqual(device.publish(f"$delayed/{due}/t/{number % 10}", str(number)), 0)
         pages = [self.node.api("GET", "/delayed?limit=7").json]
         while cursor := pages[-1].get("cursor"):
             pages.append(self.node.api("GET", f"/delayed?limit=7&cursor={cursor}").json)

@@ -84,6 +84,86 @@ class ClockTests(MachineTest):
         wait_until(lambda: abs(stamp() - time.time()) < 600, "messages have the majority's time")
 
 
+class DowntimeTests(MachineTest):
+    def evening(self, is_synchronized):
+        """Returns a node whose clock is half a day behind. It has a command for an hour, and one for this moment."""
+        node = self.cluster.add_node({"tenantDefaults.ExtendedTopics": True})
+        machine = Machine(self.cluster, node)
+        machine.set(-DAY // 2)
+        machine.set_synchronized(is_synchronized)
+        node.start()
+        with node.connect("valve", clean=False, session_expiry=DAY) as valve:
+            valve.subscribe("valve")
+        with node.connect() as backend:
+            self.assertEqual(backend.publish("valve", "old", message_expiry=3600), 0)
+            self.assertEqual(backend.publish(f"$delayed/{int(time.time())}/valve", "scheduled"), 0)
+        return node, machine
+
+    def expect_commands(self, node, commands):
+        with node.connect("valve", clean=False, session_expiry=DAY) as valve:
+            self.assertEqual([valve.receive().payload for _ in commands], commands)
+
+    def test_a_night_without_power_counts_if_the_clock_is_synchronized_and_a_date_holds_anyway(self):
+        for is_synchronized, commands in [(True, [b"scheduled"]), (False, [b"old", b"scheduled"])]:
+            with self.subTest(is_synchronized=is_synchronized):
+                node, machine = self.evening(is_synchronized)
+                node.stop()
+                machine.reboot()
+                machine.set(0)
+                node.start()
+                self.expect_commands(node, commands)
+                self.assertEqual("DOWNTIME_NOT_COUNTED" in node.log, not is_synchronized)
+
+    def test_a_clock_that_is_synchronized_after_the_start_still_counts(self):
+        node = self.cluster.add_node()
+        machine = Machine(self.cluster, node)
+        machine.set(-2 * DAY)
+        machine.set_synchronized(True)
+        node.start()
+        self.queue(node, 1)
+        node.stop()
+        machine.reboot()
+        machine.set_synchronized(False)
+        node.start()
+        machine.set(0)
+        self.assertEqual(node.api("GET", "/sessions/backend").status, 200)
+        machine.set_synchronized(True)
+        wait_until(lambda: node.api("GET", "/sessions/backend").status == 404, "the session has expired")
+
+    def test_the_age_of_a_backup_counts_and_a_date_holds(self):
+        node, _ = self.evening(True)
+        backup = self.cluster.directory / "backup"
+        self.assertEqual(node.ctl("backup", "create", backup).returncode, 0)
+        for is_synchronized, commands in [(True, [b"scheduled"]), (False, [b"old", b"scheduled"])]:
+            with self.subTest(is_synchronized=is_synchronized):
+                restored = self.cluster.add_node()
+                Machine(self.cluster, restored).set_synchronized(is_synchronized)
+                self.assertEqual(harness.apus("restore", backup, "--data", restored.data).returncode, 0)
+                restored.start()
+                self.expect_commands(restored, commands)
+
+    def test_a_cluster_counts_the_night_on_which_most_clocks_agree(self):
+        nodes = self.cluster.start(3)
+        machines = [Machine(self.cluster, node) for node in nodes]
+        with nodes[0].connect("valve", clean=False, session_expiry=DAY) as valve:
+            valve.subscribe("valve")
+        with nodes[0].connect() as backend:
+            for payload, seconds in [("old", 3600), ("valid", DAY)]:
+                self.assertEqual(backend.publish("valve", payload, message_expiry=seconds), 0)
+        for node in nodes:
+            # Its first byte says that it was written with cluster version 5.
+            wait_until(lambda path=node.data / "memory": path.exists() and path.read_bytes()[0] == 2)
+        for node, machine, seconds in zip(nodes, machines, [9 * DAY, DAY // 2, DAY // 2], strict=True):
+            node.kill()
+            machine.reboot()
+            machine.set(seconds)
+        for node in nodes:
+            node.launch()
+        for node in nodes:
+            node.wait_ready()
+        self.expect_commands(nodes[0], [b"valid"])
+
+
 class DiskTests(MachineTest):
     def write_until(self, node, condition):
         message = {"topic": "t", "payload": "1", "qos": 1, "retain": True}
