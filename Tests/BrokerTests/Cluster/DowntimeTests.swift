@@ -143,6 +143,19 @@ struct DowntimeTests {
         #expect(cluster.received(within: 6) == ["morning"])
     }
 
+    @Test("a single node holds dates back while its clock is in doubt, but not delays")
+    func doubt() throws {
+        let cluster = try Cluster(1)
+        let clock = try #require(cluster.rig.rigWorkers[0].worker.host.clock)
+        cluster.delay("date", cluster.date(inSeconds: 1_800))
+        cluster.delay("delay", 2)
+        clock.isDateInDoubt = true
+        cluster.rig.setClock(of: 0, byMilliseconds: Self.hour)
+        #expect(cluster.received(within: 3) == ["delay"])
+        clock.isDateInDoubt = false
+        #expect(cluster.received(within: 2) == ["date"])
+    }
+
     @Test("a date follows a step of most clocks, and a delay does not")
     func step() throws {
         let cluster = try Cluster()
