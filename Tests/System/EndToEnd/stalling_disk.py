@@ -25,6 +25,8 @@ class StallingDiskTests(unittest.TestCase):
         cluster = self.enterContext(harness.Cluster())
         *healthy, faulty = cluster.start(3)
         machine = Machine(cluster, faulty)
+        # Writes through io_uring bypass the preloaded library.
+        faulty.options["poller"] = "epoll"
         faulty.restart()
         faulty.lead_inboxes()
         own = next(one["id"] for one in faulty.api("GET", "/cluster/nodes").json["nodes"] if one["isSelf"])
