@@ -155,6 +155,12 @@ struct UnfitNodeTests {
         }
         let expected = isCrash ? Unfitness(.crashLoop, isRecovering: true) : nil
         #expect((0..<3).allSatisfy { cluster.unfitness(of: 2, seenBy: $0) == expected })
+        let range = try #require(cluster.rig.host(of: 0).ranges.first { $0.id.store == .inbox })
+        let leader = try #require((0..<3).first { cluster.rig.id(of: $0) == range.leader?.node })
+        _ = RigAdminClient(cluster.rig).post(
+            .changeRange(range.id, .transfer(to: cluster.rig.id(of: 2))), to: leader)
+        cluster.pass(seconds: 2)
+        #expect(cluster.leads(2), "an operator's transfer holds")
         #expect(cluster.pass(seconds: 10) { cluster.unfitness(of: 2) == nil })
     }
 

@@ -25,7 +25,9 @@ extension ConsensusMachine {
             of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id,
             unfit: unfit.map(\.id)
         ) { replica in
-            group.node.table.members.contains { $0.id == replica && isReached($0, group) }
+            group.node.table.members.contains {
+                $0.id == replica && (isReached($0, group) || isChosenAfterCrashes($0, group))
+            }
         }
         switch step {
         case .done: group.reconfiguration = nil
@@ -46,6 +48,13 @@ extension ConsensusMachine {
             group.node.transferLeader(to: transferee)
         }
         markDirty(group)
+    }
+
+    /// Whether a transfer names a replica whose node is unfit only for its past crashes. The
+    /// balancer chooses no such node, and an operator may know that their cause is gone.
+    private func isChosenAfterCrashes(_ replica: ReplicaProgress, _ group: RangeGroup) -> Bool {
+        group.members.node(of: replica.id) == group.reconfiguration?.leader
+            && tolerableUnfitness(of: replica, in: group)?.reason == .crashLoop
     }
 
     /// Whether a replica is reachable, fit and keeping up with the log. The leader's progress state

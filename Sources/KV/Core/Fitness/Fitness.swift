@@ -58,9 +58,11 @@ package struct Fitness {
         unfitness = current
     }
 
-    /// Whether the node should transfer its ranges now.
+    /// Whether the node should transfer its ranges now. After a crash it has only those that an
+    /// operator has given it or that no other node could lead, and it keeps them.
     package var isHandingOver: Bool {
-        unfitness != nil && (cannotLead || time >= unfitSince + Self.handOverDelay)
+        guard let unfitness, unfitness.reason != .crashLoop else { return false }
+        return cannotLead || time >= unfitSince + Self.handOverDelay
     }
 
     /// Whether to hand a range to an unfit node, if it has no fit voter. Otherwise ranges would
