@@ -27,6 +27,9 @@ final class FaultTrial {
     private static let loadTime = Duration.milliseconds(ClientExperience.detectionTime + 24_000)
     /// Longer than a delayed message's delay and a stall together.
     private static let arrivalTime = Duration.seconds(6)
+    /// For ten seconds after its start, a node takes every fence for the end of an outage
+    /// (`ServiceGaps`). A fault in that time would be the second of two.
+    private static let restartAftermath = Duration.seconds(10)
     private static let stepTimeMax = Duration.seconds(20)
     /// A tenant may always queue a 32nd of the budget. The backlog is twice that, so that the
     /// free disk space decides whether more is stored.
@@ -160,7 +163,7 @@ final class FaultTrial {
         rig.kill(node, losesPower: false)
         rig.revive(node)
         awaitClients()
-        run(for: .seconds(1))
+        run(for: Self.restartAftermath)
     }
 
     private func gatherLeaders() {

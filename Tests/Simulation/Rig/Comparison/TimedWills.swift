@@ -5,9 +5,9 @@ import MQTT
 /// how late their wills are, and checks that none is lost.
 final class TimedWills {
     private static let interval = 1_000
-    /// A shutdown postpones a will by one and a half times this, which is longer than the cycle of
-    /// a crash loop.
-    private static let keepAliveSeconds = 10
+    /// A shutdown postpones a will by one and a half times this, which outlasts the start of the
+    /// fault by two cycles of a crash loop.
+    private static let keepAliveSeconds = 20
 
     let watcher: SteadyClient
     private let rig: Rig
