@@ -36,9 +36,9 @@ struct ClientExperience {
         case rangeReturn = "ranges given to the faulty node"
     }
 
-    /// A fault that recurs is recognized the second time, and the longest cycle takes 8 s. Judging
-    /// a disk takes 3 s more, and moving the ranges another two election timeouts.
-    static let detectionTime = 15_000
+    /// A crash loop is recognized at the third crash, after two cycles of at most 8 s. The
+    /// elections and leases that follow that crash take up to 3 s.
+    static let detectionTime = 19_000
     /// A dead node is silent at once, whereas a disk is judged after 3 s, so that a single stall
     /// moves no range.
     static let detectionMargin = 3_000
