@@ -194,6 +194,9 @@ package final class Rig {
         let stage = SnapshotStage(disk.store)
         nodes[node].clock = resumeClock(of: node)
         settings.consensus.clock = nodes[node].clock
+        // As the directory's format does, this lets a node vote on the downtime before any lease.
+        let hasRebooted = nodes.contains { $0.boots > 1 }
+        settings.consensus.storedVersion = hasRebooted ? nodes[node].clockVersion : .legacy
         settings.consensus.isFront = roles?.configured[node] == .front
         let loop = RigConsensus(
             disk, stage, options, settings.consensus, seed: random.next(), now: now)

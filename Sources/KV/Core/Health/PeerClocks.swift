@@ -27,7 +27,7 @@ package struct PeerClocks {
     /// This node's clocks at the last tick. A sole voter can become leader before the first.
     private var steadyTime: WallTime?
     private(set) var wallTime = WallTime.zero
-    /// The steady time at which the latest peer reported for the first time.
+    /// The steady time of the first tick, or at which the latest peer reported for the first time.
     private var lastArrival = WallTime.zero
 
     package init(_ clock: NodeClock?) { self.clock = clock }
@@ -35,6 +35,7 @@ package struct PeerClocks {
     package mutating func tick(now: Instant, wallTime: WallTime) {
         steadyTime = clock?.steadyTime(at: now) ?? wallTime
         self.wallTime = wallTime
+        if lastArrival == .zero { lastArrival = steadyTime ?? .zero }
     }
 
     /// Zero before the first tick.
