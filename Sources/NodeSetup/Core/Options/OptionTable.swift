@@ -95,7 +95,7 @@ package enum OptionTable {
             "cluster.acceptedKeyFiles", \.cluster.acceptedKeyFiles, "paths", .reload,
             "Files with further keys that this node accepts from other nodes, but does not use "
                 + "itself. With them, you can replace the cluster key without an outage.",
-            print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
+            print: { $0 }, parse: { $0.isEmpty || $0.utf8.contains { $0 < 0x20 } ? nil : $0 }),
         .flag(
             "cluster.insecure", \.cluster.isInsecure, .restart,
             "Allow unencrypted, unauthenticated traffic between nodes on different hosts."),
