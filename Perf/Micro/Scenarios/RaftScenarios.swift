@@ -27,7 +27,7 @@ enum RaftScenarios {
     private static func heartbeat(_ count: Int) -> UInt64 {
         let group = BenchGroup()
         for _ in 0..<count {
-            group.replicas[0].node.tick()
+            group.replicas[0].node.tick(campaignDelay: 0)
             group.settle()
         }
         return group.replicas.reduce(0) { $0 + $1.node.term }
