@@ -10,7 +10,7 @@ package struct CopyCheck {
     /// The nodes that have started with a shorter log than this node had seen.
     package private(set) var outdatedPeers: Set<NodeID> = []
     private let process: UInt64
-    /// Nil if the log was found damaged, in which case its replicas are being rebuilt already.
+    /// Nil if the log is damaged. Its replicas are then rebuilt from other nodes.
     private let startMark: LogMark?
     /// The ranges that have revealed the end of their log in this tick.
     private var revealed: (tick: Int, ranges: Set<RangeID>) = (0, [])

@@ -25,7 +25,7 @@ package struct StoredFeature: Hashable, Sendable {
         "http.syntax": .definitions, "postgres.address=list": .definitions,
     ]
 
-    /// What the operator is told while the cluster has an earlier version.
+    /// The text of the refusal while the cluster has an earlier version.
     package var refusal: String { version.refusal(of: subject) }
 
     /// Parses rules, so do not call it on an event loop.
