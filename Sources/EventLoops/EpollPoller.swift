@@ -91,8 +91,6 @@ struct EpollPoller {
         state.pointee.position = 0
     }
 
-    var hasEvents: Bool { state.pointee.position < state.pointee.count }
-
     func next() -> PollEvent? {
         guard state.pointee.position < state.pointee.count else { return nil }
         let event = events[Int(state.pointee.position)]

@@ -271,7 +271,6 @@ extension EventLoop {
     private func deliverRead(_ index: Int32, _ count: Int) {
         let record = table[index]
         let kept = Int(record.pointee.pendingCount)
-        state.pointee.gathering.note(index)
         counters.reads += 1
         counters.bytesIn += UInt64(count)
         guard kept <= Self.smallTailMax else {
@@ -340,7 +339,6 @@ extension EventLoop {
     func completeReceive(_ id: ConnectionID, count: Int, buffer: UInt32, isLast: Bool) {
         guard case .uring(let poller) = poller else { return }
         if let record = table.find(id) {
-            state.pointee.gathering.note(id.index)
             counters.reads += 1
             counters.bytesIn += UInt64(count)
             accept(id.index, poller.buffer(buffer), count)

@@ -103,9 +103,7 @@ package final class EventLoop {
             to: LoopState(
                 connectionsMax: options.connectionsMax,
                 mailbox: Mailbox(fabric: fabric, worker: worker),
-                listeners: own,
-                pauseMax: worker == options.clusterLoop ? .zero : options.gatherMax,
-                alwaysGathers: options.alwaysGathers))
+                listeners: own))
         poller.watchWake(handle.wakeDescriptor)
         for number in listeners.indices where listeners[number].isOpen { watchListener(number) }
     }
@@ -141,6 +139,10 @@ package final class EventLoop {
         state.pointee.turnDeadline = min(state.pointee.turnDeadline, deadline)
     }
 
+    /// Sets the least time between two wake-ups: see `WakeUpLimit`. Timers and `requestTurn(by:)`
+    /// may then be late by that much. Zero ends the limit.
+    package func limitWakeUps(to interval: Duration) { state.pointee.wakeUps.interval = interval }
+
     /// Stops the loop after this turn. Every connection is then closed and reported.
     package func stop() { isStopping = true }
 
@@ -160,8 +162,11 @@ package final class EventLoop {
 
     /// Runs one turn. Waits for work for at most `limit`, or indefinitely if `limit` is nil.
     package func turn(waitingAtMost limit: Duration?) {
-        wait(limit)
+        let isIdle = !hasWork
+        if isIdle { wait(limit) } else { poller.wait(0) }
         readClocks()
+        state.pointee.wakeUps.beginTurn(
+            at: now, hasWaited: isIdle, reads: state.pointee.counters.reads)
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
@@ -205,8 +210,7 @@ package final class EventLoop {
     }
 
     private func wait(_ limit: Duration?) {
-        guard !hasWork else { return poller.wait(0) }
-        if limit == nil { gather() }
+        if state.pointee.wakeUps.interval > .zero, !mailbox.isBlocked { pause() }
         handle.prepareToSleep()
         if handle.hasPendingSignals || mailbox.hasArrivals {
             poller.wait(0)
@@ -224,18 +228,15 @@ package final class EventLoop {
         handle.endSleep()
     }
 
-    /// Pauses briefly to batch events (see `Gathering`). The loop is not marked as asleep during
-    /// the pause, so other threads do not pay to wake it.
-    private func gather() {
-        var pause = state.pointee.gathering.pause(
-            now: now, connections: table.count, cpuTime: { apus_thread_cpu_clock() })
-        if shared.pointee.sentOnlyMail { pause = max(pause, takeDeferralPause()) }
-        guard pause > 0 else { return }
-        poller.wait(0)
-        if poller.hasEvents || mailbox.hasArrivals { return }
+    /// Waits for the rest of the wake-up interval. The loop is not marked as asleep meanwhile, so
+    /// other threads do not pay to wake it.
+    private func pause() {
+        // The output of the last turn must leave first. Sending it may take much of the interval.
+        if case .uring(let poller) = poller { poller.submit() }
+        let time = state.pointee.wakeUps.pause(at: System.now, reads: state.pointee.counters.reads)
+        guard time > 0 else { return }
         counters.pauses += 1
-        let limit = sleepTime(nil)
-        apus_pause(limit < 0 ? Int64(pause) : min(Int64(pause), limit))
+        apus_pause(time)
     }
 
     /// Returns the nanoseconds until the next deadline, or -1 to sleep indefinitely.
@@ -400,7 +401,6 @@ package final class EventLoop {
                 woken += 1
             }
         }
-        shared.pointee.sentOnlyMail = shared.pointee.hasMailedLender && dirty.isEmpty
         counters.wakesSent += woken
     }
 }

@@ -22,8 +22,6 @@ package final class LoopHandle: @unchecked Sendable {
     private let sleeping: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
     package let worker: WorkerIndex
-    /// See `EventLoop.deferMail`. Used only in the loop's turns.
-    @exclusivity(unchecked) var ignoresWakes = false
 
     /// The maximum number of bytes of mail from non-loop threads that may be queued for the loop.
     package static let outsideMax = 64 * 1024 * 1024
@@ -115,7 +113,6 @@ package final class LoopHandle: @unchecked Sendable {
     /// Marks the loop as asleep, so that other threads wake it from now on. The loop must check for
     /// work once more before it sleeps.
     func prepareToSleep() {
-        if ignoresWakes { return }
         _ = apus_atomic_exchange_u32(sleeping, 1)
         // The flag must be visible before the mail rings are checked.
         apus_atomic_fence()

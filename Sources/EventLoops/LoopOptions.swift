@@ -27,12 +27,8 @@ package struct LoopOptions: Sendable {
     package var acceptsPerTurn = 64
     /// How long accepting pauses when the process is out of descriptors.
     package var acceptPause = Duration.milliseconds(100)
-    /// The longest time for which a loop with many busy connections pauses to batch events before
-    /// it sleeps. `Gathering` extends this for loops with very many connections. Zero disables the
-    /// pause.
-    package var gatherMax = Duration.microseconds(250)
-    /// Whether a loop pauses to batch events even while it has CPU time to spare.
-    package var alwaysGathers = false
+    /// Whether a loop may sleep through one event to share a wake-up: see `WriteRing.shareWakeUp`.
+    package var sharesWakeUps = true
     /// The maximum number of events handled per turn.
     package var eventsPerTurn = 512
     /// The size of the loop's read buffer. Once this many bytes have been read from a connection,

@@ -37,16 +37,12 @@ struct LoopState: ~Copyable {
     var wantsTurn = false
     /// See `EventLoop.requestTurn(by:)`.
     var turnDeadline = Instant.distantFuture
-    var gathering: Gathering
+    var wakeUps = WakeUpLimit()
     var isDraining = false
     var isStopping = false
 
-    init(
-        connectionsMax: Int, mailbox: consuming Mailbox, listeners: [EventLoop.Listener],
-        pauseMax: Duration, alwaysGathers: Bool
-    ) {
+    init(connectionsMax: Int, mailbox: consuming Mailbox, listeners: [EventLoop.Listener]) {
         now = System.now
-        gathering = Gathering(now: now, pauseMax: pauseMax, isUnconditional: alwaysGathers)
         acceptance = Acceptance(takenAt: now)
         wallTime = System.wallTime
         wallClock = CachedWallClock(now: now, wallTime: wallTime)

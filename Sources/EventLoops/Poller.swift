@@ -141,14 +141,6 @@ enum Poller {
         }
     }
 
-    /// Whether `next` would return an event.
-    var hasEvents: Bool {
-        switch self {
-        case .epoll(let poller): poller.hasEvents
-        case .uring(let poller): poller.hasEvents
-        }
-    }
-
     /// The next event that `wait` found, or nil.
     func next() -> PollEvent? {
         switch self {

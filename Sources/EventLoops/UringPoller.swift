@@ -180,7 +180,8 @@ struct UringPoller {
             apus_uring_room(&state.pointee.uring), "io_uring submission queue is still full")
     }
 
-    private func submit() {
+    /// Submits the prepared requests.
+    func submit() {
         let result = apus_uring_submit(&state.pointee.uring)
         if result < 0 { System.check(-result, "io_uring_enter") }
         state.pointee.messageCount = 0
@@ -197,8 +198,6 @@ struct UringPoller {
         state.pointee.messageCount = 0
         state.pointee.partCount = 0
     }
-
-    var hasEvents: Bool { apus_uring_has_completion(&state.pointee.uring) }
 
     func next() -> PollEvent? {
         var completion = apus_completion()

@@ -18,7 +18,6 @@ package final class Forwarder {
         _ = DescriptorLimit.raise()
         var options = LoopOptions(poller: poller, workers: 1)
         options.pinsThreads = false
-        options.gatherMax = .zero
         options.inputLimit = Self.packetBytesMax
         let listener = ListenerOptions(address: .ip(PeerAddress(.v4Loopback, port: port)))
         loops = try LoopGroup(options: options, listeners: [listener]) { ForwarderHandler($0) }

@@ -34,8 +34,6 @@ package final class LoadRun {
         var options = LoopOptions(poller: plan.poller, workers: plan.loops)
         // The broker may already be pinned, and the generator must not be forced onto the same CPU.
         options.pinsThreads = false
-        // Disable batching delays, so that the generator adds no latency to the measurement.
-        options.gatherMax = .zero
         options.outputHigh = plan.outputMax
         options.outputLow = 0
         // Only clients that reconnect can exceed this.

@@ -12,8 +12,6 @@ struct SharedWork {
     /// Whether the lender has new mail, or a completed write, and has not been woken for it.
     var hasMailedLender = false
     var hasWrittenForLender = false
-    /// Whether the last turn mailed the lender and wrote to no socket.
-    var sentOnlyMail = false
 
     /// Set from `WriteRing.start` until the write completes on this loop's poller.
     var writing: WriteRing?

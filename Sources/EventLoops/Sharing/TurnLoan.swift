@@ -17,19 +17,12 @@ final class TurnLoan: @unchecked Sendable {
     static var mailBytesMax: Int { 16 << 10 }
 
     private static var offeredCell: Int { 0 }
-    private static var deferredCell: Int { 1 }
 
     let lock = OwnerLock()
     private var lender: (loop: EventLoop, isLight: () -> Bool)?
-    private let cells = AtomicCells(count: 2)
+    private let cells = AtomicCells(count: 1)
 
     var isOffered: Bool { cells.load(Self.offeredCell) != 0 }
-
-    /// The last deadline of `EventLoop.deferMail`.
-    var deferredUntil: Instant {
-        get { Instant(nanoseconds: cells.load(Self.deferredCell)) }
-        set { cells.publish(Self.deferredCell, newValue.nanoseconds) }
-    }
 
     func offer(_ loop: EventLoop, isLight: @escaping () -> Bool) {
         lock.lock()

@@ -36,7 +36,8 @@ package final class WriteRing {
     /// Sets whether the loop's next sleep lasts for two events, such as the end of the write and a
     /// response that must accompany it. The loop's next deadline bounds the sleep.
     package func shareWakeUp(_ shares: Bool) {
-        loop.shared.pointee.sharesWakeUp = shares && loop.shared.pointee.writing != nil
+        loop.shared.pointee.sharesWakeUp =
+            shares && loop.options.sharesWakeUps && loop.shared.pointee.writing != nil
     }
 
     /// Stores the result of the write.

@@ -67,6 +67,7 @@ package struct NodeOptions: Sendable {
     /// The number of ranges per store at the first start.
     package var rangeCounts = RangeCounts(each: 4)
     package var fanOut = FanOutLimits()
+    package var wakeUps = WakeUpOptions()
     /// The balancer and its `SplitPolicy`. Nil also stops the measuring and reporting of load.
     package var balancer: BalancerOptions? = BalancerOptions()
     /// An additional check on tenants' resource use, on top of the limits in their settings.
@@ -365,6 +366,8 @@ extension NodeOptions {
             address: address, epoch: epoch, seed: seed, tenants: tenants, accounts: accounts,
             wantedEvents: wantedEvents, limits: limits, load: load)
         options.fanOut = fanOut
+        options.wakeUps = wakeUps
+        if isClustered { options.wakeUps.isAutomatic = false }
         options.balancer = balancer
         options.throttler = throttler
         options.platformEvents = platformEvents

@@ -32,8 +32,8 @@ extension NodeOptions {
         consensus.closeAfter = configuration.cluster.closeClientsAfter
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
-        if configuration.gathersEvents == false { loops.gatherMax = .zero }
-        loops.alwaysGathers = configuration.gathersEvents == true
+        wakeUps = WakeUpOptions(configuration.gatherEvents)
+        loops.sharesWakeUps = configuration.gatherEvents != .never
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
         let nodeLimits = NodeLimits(
             configuration, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current
@@ -178,5 +178,16 @@ extension Policy.PeerCertificate {
     init(proxiedCommonName: String) {
         self.init()
         commonName = proxiedCommonName
+    }
+}
+
+extension WakeUpOptions {
+    fileprivate init(_ gathering: EventGathering) {
+        switch gathering {
+        case .auto: self.init(isAutomatic: true)
+        case .always: self.init(interval: EventGathering.alwaysInterval, isAutomatic: true)
+        case .never: self.init()
+        case .every(let interval): self.init(interval: interval)
+        }
     }
 }

@@ -64,7 +64,7 @@ class GatherEventsTests(unittest.TestCase):
         self.assertEqual(self.effective(), "auto")
 
     def test_explicit_values_are_kept(self):
-        for text, value in [("true", "true"), ("off", "false"), ("auto", "auto")]:
+        for text, value in [("true", "true"), ("off", "false"), ("auto", "auto"), ("2ms", "2ms"), ("0", "false")]:
             self.assertEqual(self.effective("--set", f"gatherEvents={text}"), value)
 
     def test_another_value_is_refused(self):

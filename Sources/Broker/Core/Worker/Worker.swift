@@ -161,7 +161,8 @@ package final class Worker {
             now: parts.now, wallTime: parts.wallTime,
             parts.host.clock ?? NodeClock(parts.wallTime, at: parts.now))
         input = InputScheduler(
-            turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node)
+            turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node,
+            wakeUps: options.wakeUps)
         output = OutputWriter(port)
         tenants = TenantRegistry(options, ledger: parts.usage)
         events = EventReporter(wanted: options.wantedEvents)
@@ -286,6 +287,12 @@ package final class Worker {
             || pausedPublishers.waitForRanges && pausedPublishers.hasRangeWithRoom(in: client)
             || !evictions.isEmpty && evictions.needsTurn(sessions, now: now)
             || groupOrder.hasFreedOutboxes
+    }
+
+    /// The least time from the last wake-up of the loop to the next. Call it at the end of a turn.
+    package func wakeUpInterval() -> Duration {
+        if input.wakeUps.isReviewDue(at: now) { input.wakeUps.review(at: now, options.load) }
+        return input.wakeUps.interval
     }
 
     /// The time at which `endTurn` must be called even if no event occurs.

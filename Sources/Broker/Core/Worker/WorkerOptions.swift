@@ -16,6 +16,7 @@ package struct WorkerOptions: Sendable {
     package var limits: NodeLimitStore
     package var load: NodeLoad
     package var fanOut = FanOutLimits()
+    package var wakeUps = WakeUpOptions()
     package var balancer: BalancerOptions?
     package var throttler: any Throttler = OpenThrottler()
     /// Whether other nodes have replicas of the same ranges, or may have them later.

@@ -277,10 +277,6 @@ package final class ConsensusMachine {
         logBatcher.recycle(batch)
     }
 
-    /// Whether a `SyncPacer` may delay log writes. With peers, the delays of leader and followers
-    /// would add up.
-    var mayDelayWrites: Bool { peers.nodes.isEmpty && !isShuttingDown }
-
     /// Ticks since the disk last completed a write, or 0 if no write is in flight.
     var diskStallTicks: Int { logBatcher.stallTicks(at: peers.ticks) }
 

@@ -14,8 +14,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     private let node: NodeID
     private let store: NodeStore
     private let logPort: LogSubmitter
-    /// False if the operator has turned off all pauses that batch work (`gatherEvents`).
-    private let pacesSyncs: Bool
     private let stage: SnapshotStageClient
     private let sendBuffer = SendBuffer()
     private let machine: ConsensusMachine
@@ -40,7 +38,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.node = node
         self.store = store
         logPort = LogSubmitter(store, loop: loop)
-        pacesSyncs = loop.options.gatherMax > .zero
         stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
             address: WorkerAddress(node: node, worker: .consensus), sendBuffer: sendBuffer,
@@ -179,8 +176,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         stage.deliver(to: machine)
         machine.endTurn(now: loop.now)
         loop.requestTurn(by: machine.nextDeadline)
-        logPort.endTurn(mayPause: pacesSyncs && machine.mayDelayWrites)
-        logPort.shareWakeUp(pacesSyncs && machine.awaitsWriteAndResponse)
+        logPort.endTurn()
+        logPort.shareWakeUp(machine.awaitsWriteAndResponse)
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)

@@ -61,8 +61,7 @@ package struct Configuration: Equatable, Sendable {
     /// The number of event loops. 0 means one per processor available to the process.
     package var loops = 0
     package var pinsLoops = true
-    /// Nil stands for `auto`.
-    package var gathersEvents: Bool?
+    package var gatherEvents = EventGathering.auto
     package var poller = Poller.auto
     package var fsync = Fsync()
     package var syncInterval = Duration.zero

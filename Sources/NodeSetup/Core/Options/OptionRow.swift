@@ -88,17 +88,16 @@ extension OptionRow {
         }
     }
 
-    /// Nil stands for `auto`.
-    static func flagOrAuto(
-        _ name: String, _ path: WritableKeyPath<Root, Bool?> & Sendable, _ change: OptionChange,
-        _ reason: String
+    static func gathering(
+        _ name: String, _ path: WritableKeyPath<Root, EventGathering> & Sendable,
+        _ change: OptionChange, _ reason: String
     ) -> OptionRow {
-        scalar(
-            name, "auto, true or false", change, reason,
-            read: { $0[keyPath: path].map { $0 ? "true" : "false" } ?? "auto" }
+        let longest = Units.text(duration: EventGathering.intervalMax)
+        let valid = "auto, true or false, or a duration up to \(longest)"
+        return scalar(
+            name, valid, change, reason, read: { $0[keyPath: path].text }
         ) { root, text in
-            let value = Units.flag(text)
-            guard value != nil || text == "auto" else { return false }
+            guard let value = EventGathering(text) else { return false }
             root[keyPath: path] = value
             return true
         }

@@ -26,11 +26,13 @@ package enum OptionTable {
             "Pin each loop to a CPU if there are as many loops as CPUs. Disable this if other "
                 + "programs share the CPUs."
         ),
-        .flagOrAuto(
-            "gatherEvents", \.gathersEvents, .restart,
-            "Let busy loops batch I/O events for up to 250 us (750 us with 1,000 clients), which "
-                + "saves CPU and adds latency. With `auto`, only a loop that uses 80 % of a CPU "
-                + "does so. `false` also stops a single node from spacing out frequent syncs."),
+        .gathering(
+            "gatherEvents", \.gatherEvents, .restart,
+            "Let a loop with many active clients wake at most once in this time, which saves CPU "
+                + "and disk syncs, and adds latency. `2ms` suits a fleet. `auto` uses 1 ms on a "
+                + "single node, unless a publish goes to a clean session or a client publishes in "
+                + "quick succession. `true` is like `auto`, but uses 250 us in those cases and in "
+                + "a cluster."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),

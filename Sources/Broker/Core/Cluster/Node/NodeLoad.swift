@@ -58,6 +58,7 @@ package final class NodeLoad: Sendable {
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
         case lentDescriptors
+        case lowLatencyEnd
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -108,6 +109,13 @@ package final class NodeLoad: Sendable {
     /// clients yet or are closing.
     package var clients: Int { Int(cells.load(Cell.clients.rawValue)) }
     package var connections: Int { Int(cells.load(Cell.accepted.rawValue)) }
+
+    /// No worker uses the automatic interval of `WakeUpPolicy` before this instant.
+    var lowLatencyEnd: Instant { Instant(nanoseconds: cells.load(Cell.lowLatencyEnd.rawValue)) }
+
+    func requireLowLatency(until end: Instant) {
+        cells.publish(Cell.lowLatencyEnd.rawValue, end.nanoseconds)
+    }
 
     // MARK: Disk
 

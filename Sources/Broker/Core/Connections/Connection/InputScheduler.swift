@@ -28,8 +28,10 @@ package struct InputScheduler {
     private var waitingForTurn: [SessionRef] = []
     private var waitingForRoutes: [SessionRef] = []
     var mail: MailBackpressure
+    var wakeUps: WakeUpPolicy
 
-    init(turnDeliveries: Int, node: NodeID) {
+    init(turnDeliveries: Int, node: NodeID, wakeUps: WakeUpOptions = WakeUpOptions()) {
+        self.wakeUps = WakeUpPolicy(wakeUps)
         mail = MailBackpressure(node: node)
         self.turnDeliveries = UInt64(turnDeliveries)
         quantum = UInt64(turnDeliveries)

@@ -17,7 +17,13 @@ extension Worker {
         let isTraced = output.tracer != nil
         if isTraced { traceInput(bytes, session) }
         let publishesBefore = metrics.publishesIn
+        let directBefore = metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
+        input.wakeUps.recordRead(from: index)
+        if metrics.publishesIn != publishesBefore {
+            let isDirect = metrics.directDeliveries != directBefore
+            input.wakeUps.recordPublishes(from: index, isDirect: isDirect, at: now)
+        }
         if isTraced { output.tracer?.consumed(consumed, session) }
         input.endReading()
         sessions.countInput(consumed, messages: metrics.publishesIn &- publishesBefore, session)

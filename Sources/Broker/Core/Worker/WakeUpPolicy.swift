@@ -1,0 +1,95 @@
+import Base
+
+/// The operator's choice for `WakeUpPolicy`. The default never delays an event.
+package struct WakeUpOptions: Sendable {
+    /// The interval for a worker that many clients send to.
+    package var interval = Duration.zero
+    /// Whether a worker uses `WakeUpPolicy.automaticInterval` while nobody waits for it. Only a
+    /// single node can know that, because a client may also wait for a worker of another node.
+    package var isAutomatic = false
+
+    package init(interval: Duration = .zero, isAutomatic: Bool = false) {
+        self.interval = interval
+        self.isAutomatic = isAutomatic
+    }
+}
+
+/// Chooses the least time between two wake-ups of a worker (`gatherEvents`), from the clients'
+/// input in the last `window`.
+///
+/// A few clients gain nothing from an interval, so there is none without a crowd. The automatic
+/// interval also needs one publish per interval, and ends on all workers of the node for `holdTime`
+/// at either sign that a client needs low latency:
+/// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
+/// - One client publishes in quick succession, as one that awaits each PUBACK does.
+///
+/// Owned by one worker's `InputScheduler`. Its size is constant.
+package struct WakeUpPolicy {
+    /// A longer interval would slow a subscriber with a small Receive Maximum.
+    package static var automaticInterval: Duration { .milliseconds(1) }
+    package static var window: Duration { .milliseconds(250) }
+    package static var holdTime: Duration { .seconds(10) }
+    /// The bits of `senders` that make a crowd. That takes at least as many clients.
+    package static var crowdMin: Int { 32 }
+    /// A client with longer gaps between its publishes loses less than a fifth of its rate, even if
+    /// a message waits four times: for its own worker and that of its range, in both directions.
+    package static var quickGapMax: Duration { .milliseconds(20) }
+    /// A device that sends a few messages and falls silent stays below this.
+    package static var quickPublishesMin: Int { 16 }
+
+    private let options: WakeUpOptions
+    private var current = Duration.zero
+    private var windowStart = Instant.zero
+    /// One bit for each session index modulo 64 that has sent in this window.
+    private var senders: UInt64 = 0
+    /// The reads with a publish in this window.
+    private var publishingReads: Int64 = 0
+    /// Whether this window had a sign that a client needs low latency.
+    private var hasUrgentClient = false
+    /// The one publisher that is timed. After a long gap the next publisher replaces it, so each
+    /// is sampled in proportion to its rate, and a quick one stays.
+    private var watched = (index: Int32(-1), publishedAt: Instant.zero, count: 0)
+
+    package init(_ options: WakeUpOptions) { self.options = options }
+
+    @inline(__always)
+    package mutating func recordRead(from index: Int32) {
+        senders |= 1 &<< UInt64(truncatingIfNeeded: index)
+    }
+
+    /// Records a read with publishes. `isDirect` tells whether one went to a clean session.
+    @inline(__always)
+    package mutating func recordPublishes(from index: Int32, isDirect: Bool, at now: Instant) {
+        guard options.isAutomatic else { return }
+        publishingReads &+= 1
+        if isDirect {
+            hasUrgentClient = true
+        } else if now > watched.publishedAt + Self.quickGapMax {
+            watched = (index, now, 1)
+        } else if index == watched.index, now > watched.publishedAt {
+            watched = (index, now, watched.count &+ 1)
+            if watched.count >= Self.quickPublishesMin { hasUrgentClient = true }
+        }
+    }
+
+    func isReviewDue(at now: Instant) -> Bool { now >= windowStart + Self.window }
+
+    /// The interval until the next review.
+    package var interval: Duration { current }
+
+    /// Ends the window, and chooses the interval for the next one.
+    package mutating func review(at now: Instant, _ load: NodeLoad) {
+        if hasUrgentClient { load.requireLowLatency(until: now + Self.holdTime) }
+        let passed = now - windowStart
+        // An idle worker has no turn in which a window could end.
+        let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && passed < Self.window * 2
+        let isFleet =
+            publishingReads >= passed.nanoseconds / Self.automaticInterval.nanoseconds
+            && now >= load.lowLatencyEnd
+        current = isCrowd ? max(options.interval, isFleet ? Self.automaticInterval : .zero) : .zero
+        windowStart = now
+        senders = 0
+        publishingReads = 0
+        hasUrgentClient = false
+    }
+}
