@@ -17,8 +17,8 @@ struct TurnClock {
     private(set) var messageTime: WallTime
     /// The milliseconds from `messageTime` to the wall time of the cluster.
     private(set) var wallOffset: Int64 = 0
-    /// An instant by which all client input of this turn had been read. The route lease must still
-    /// be valid at this instant.
+    /// An instant by which all input and mail of this turn had been read. A lease must still be
+    /// valid at this instant.
     private(set) var readTime: Instant
     private var messageClock: MessageClock
     private var isInTurn = false

@@ -229,7 +229,7 @@ package final class Worker {
         if output.tracer != nil { advanceTracer() }
     }
 
-    /// Records that the client bytes passed in next were read no later than `time`, which may be
+    /// Records that the bytes passed in next were read no later than `time`, which may be
     /// long after the turn began.
     package func recordRead(at time: Instant) { clock.recordRead(at: time) }
 

@@ -264,9 +264,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let worker: Worker = self.worker
         beginTurn(worker)
         let slot = withLoop { $0.slot(of: connection) }
-        guard slot >= 0 else { return links?.received(connection, bytes) ?? bytes.count }
         // The process may have been stalled since the turn began.
         if links != nil { worker.recordRead(at: EventLoop.clock) }
+        guard slot >= 0 else { return links?.received(connection, bytes) ?? bytes.count }
         let stage = stage(of: slot)
         if stage >= 0 { return receiveFrames(connection, slot, stages[pointer: stage], bytes) }
         let consumed = worker.receive(slot, bytes)
@@ -347,6 +347,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         } else {
             let address = WorkerAddress(node: options.node, worker: sender)
             guard let links else { return worker.mail(bytes, from: address) }
+            worker.recordRead(at: EventLoop.clock)
             links.takeMail(bytes) { worker.mail($0, from: address) }
         }
     }

@@ -9,7 +9,8 @@ struct GroupMemberTable {
     /// The timers that continue the pass after a change of ranges, and the periodic pass.
     private var continuations = [TimerID.none, .none]
 
-    /// The cluster cannot have fenced this node before this time.
+    /// The cluster cannot have fenced this node before this time. It is the end of the lease: the
+    /// silence that leads to a fence may begin before the last lease request.
     private(set) var unfencedUntil = Instant.distantFuture
     /// The pushes that wait for a lease, and their size for each membership.
     private var held: [(membership: GroupMembership, push: [UInt8])] = []
@@ -34,7 +35,7 @@ struct GroupMemberTable {
 
     /// Records a lease on `system`, and returns the pushes that have waited for it.
     mutating func record(_ lease: LeaseUpdate) -> [[UInt8]] {
-        unfencedUntil = lease.askedAt + RangeLimits.silenceMax
+        unfencedUntil = lease.until
         heldBytes = [:]
         return exchange(&held, with: []).compactMap { $0.membership.isLeaving ? nil : $0.push }
     }

@@ -36,7 +36,7 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
-            if now >= groupMembers.unfencedUntil, membership.hasKeys(options) {
+            if clock.readTime >= groupMembers.unfencedUntil, membership.hasKeys(options) {
                 if groupMembers.hold(body.array, for: membership) { return }
                 return disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
