@@ -164,6 +164,16 @@ struct UnfitNodeTests {
         #expect(cluster.pass(seconds: 10) { cluster.unfitness(of: 2) == nil })
     }
 
+    @Test("a leader that crashes and is back before the election leaves its ranges to the others")
+    func quickRestart() throws {
+        let cluster = try Cluster()
+        cluster.rig.kill(2, losesPower: false)
+        cluster.rig.revive(2)
+        cluster.pass(seconds: 5)
+        #expect(!cluster.leads(2))
+        #expect(cluster.unfitness(of: 2) == nil)
+    }
+
     @Test("the smallest disk does not limit the queues while other nodes run")
     func queueSpace() {
         let (directory, load) = (PeerDirectory(), NodeLoad())

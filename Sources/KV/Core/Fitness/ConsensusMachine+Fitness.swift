@@ -7,6 +7,9 @@ extension ConsensusMachine {
     /// at most half a second of a stall.
     private static var diskTestStride: Int { 5 }
 
+    /// For this many election timeouts after its start, a node lets others take over its ranges.
+    private static var restartTimeouts: Int { 3 }
+
     /// A slow disk still completes writes regularly. One that completes none for two election
     /// timeouts is considered hung.
     var isDiskHung: Bool { diskStallTicks >= 2 * options.electionTicks }
@@ -76,8 +79,14 @@ extension ConsensusMachine {
 
     /// The ticks by which this node postpones its campaign, so that every fit voter tries first.
     /// It must still campaign, because it may have the longest log.
+    ///
+    /// A node that starts with a vote for itself has crashed as the leader, because an orderly stop
+    /// hands its ranges over. It may crash again before it counts as unfit.
     func campaignDelay(in group: RangeGroup) -> Int {
-        guard fitness.unfitness != nil else { return 0 }
+        let hasCrashedAsLeader =
+            peers.ticks < Self.restartTimeouts * options.electionTicks
+            && group.stored.vote == group.node.id
+        guard fitness.unfitness != nil || hasCrashedAsLeader else { return 0 }
         let hasFitVoter = group.members.voters.contains {
             $0 != address.node && peers.mayLead($0, electionTicks: options.electionTicks)
         }
