@@ -11,19 +11,21 @@ struct SecretGeneration {
 
     private let replaces: Bool
     private let printsJSON: Bool
+    private let isPlain: Bool
     private var totals = ImportTotals(warnings: [])
     private var unprinted: [JSONValue] = []
 
-    init(replaces: Bool, printsJSON: Bool) {
+    init(replaces: Bool, printsJSON: Bool, isPlain: Bool) {
         self.replaces = replaces
         self.printsJSON = printsJSON
+        self.isPlain = isPlain
     }
 
     mutating func run(
         _ users: [User], warnings: [String] = [], _ client: APIClient
     ) throws(CtlError) -> CtlReport {
         totals = ImportTotals(warnings: warnings)
-        if !printsJSON { try Self.write([["tenant", "user", "secret"]]) }
+        if !printsJSON { try write([["tenant", "user", "secret"]]) }
         for start in stride(from: 0, to: users.count, by: StoredLimits.batchChangesMax) {
             let batch = users[start...].prefix(StoredLimits.batchChangesMax)
             do throws(CtlError) {
@@ -62,13 +64,13 @@ struct SecretGeneration {
         totals.add(response)
         let secrets = response["secrets"]?.list ?? []
         guard !printsJSON else { return unprinted += secrets }
-        try Self.write(
+        try write(
             secrets.map { item in ["tenant", "name", "secret"].map { item[$0]?.text ?? "" } })
     }
 
     /// The names are the operator's own, and have no control characters.
-    private static func write(_ rows: [[String]]) throws(CtlError) {
-        let lines = rows.map(SpreadsheetText.row)
+    private func write(_ rows: [[String]]) throws(CtlError) {
+        let lines = rows.map { isPlain ? SpreadsheetText.plainRow($0) : SpreadsheetText.row($0) }
         do {
             try Terminal.write(Array(lines.joined().utf8))
         } catch {

@@ -67,6 +67,12 @@ class TransferTests(harness.ClusterTest):
             done = self.ctl(self.node, "users", "import", "-", "--random-secrets", stdin=text)
             self.assertIn("0 created", done.stdout)
 
+    def test_plain_csv_has_the_names_as_they_are(self):
+        names = ["+49171", "=a", "b,c", 'd"e']
+        generated = self.ctl(self.node, "users", "generate", "--file", "-", "--tenant", "plain", "--plain-csv",
+                             stdin=json.dumps([{"user": name} for name in names])).stdout
+        self.assertEqual([row["user"] for row in csv.DictReader(generated.splitlines())], names)
+
     def test_rules_keep_their_tenants_formats_and_locks(self):
         self.ctl(self.old, "rules", "import", "-", stdin="default allow\n")
         self.ctl(self.old, "rules", "import", "-", "--tenant", "a", "--format", "mosquitto", stdin="topic read a/#\n")

@@ -3,11 +3,17 @@
 package enum SpreadsheetText {
     /// One row with its line feed.
     package static func row(_ values: [String]) -> String {
-        values.map { value in
-            let isFormula = value.utf8.first.map("=+-@".utf8.contains) == true
-            let text = isFormula ? "=" + quoted(value) : value
-            return text.utf8.contains(where: ",;\"".utf8.contains) ? quoted(text) : text
-        }.joined(separator: ",") + "\n"
+        plainRow(
+            values.map { value in
+                let isFormula = value.utf8.first.map("=+-@".utf8.contains) == true
+                return isFormula ? "=" + quoted(value) : value
+            })
+    }
+
+    /// One row for a program, which takes the values as they are.
+    package static func plainRow(_ values: [String]) -> String {
+        values.map { $0.utf8.contains(where: ",;\"".utf8.contains) ? quoted($0) : $0 }
+            .joined(separator: ",") + "\n"
     }
 
     /// The value of a cell that `row` may have written.
