@@ -23,7 +23,7 @@ package struct CtlCommand: ParsableCommand {
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,
             NodeCommand.self, RangeCommand.self, BalancerCommand.self,
-            CtlBackupCommand.self,
+            CtlBackupCommand.self, ExportCommand.self, ImportCommand.self,
         ])
 
     package init() {}

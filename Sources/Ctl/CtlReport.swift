@@ -95,7 +95,10 @@ extension JSONValue {
     /// The encoded value, with an escape for each character that could control a terminal. JSON
     /// itself requires that only below U+0020.
     var printable: [UInt8] {
-        String(decoding: encoded, as: UTF8.self).unicodeScalars.reduce(into: []) { bytes, scalar in
+        let plain = encoded
+        guard plain.contains(where: { $0 >= 0x7F }) else { return plain }
+        let scalars = String(decoding: plain, as: UTF8.self).unicodeScalars
+        return scalars.reduce(into: []) { bytes, scalar in
             guard scalar.value >= 0x7F, !scalar.isPrintable else { return bytes += scalar.utf8 }
             for unit in scalar.utf16 {
                 let digits = String(unit, radix: 16)

@@ -3,6 +3,9 @@ import JSONCoding
 import Policy
 
 extension CtlSubcommand {
+    /// The largest value of `admin.bodyBytesMax`.
+    static var inputBytesMax: Int { 256 << 20 }
+
     /// Splits arguments of the form `NAME=VALUE`.
     func pairs(_ arguments: [String]) throws(CtlError) -> [(name: String, value: String)] {
         try arguments.map { argument throws(CtlError) in
@@ -20,8 +23,7 @@ extension CtlSubcommand {
 
     /// Reads a file, or standard input if the path is `-`.
     func read(_ path: String) throws(CtlError) -> [UInt8] {
-        // The largest value of `admin.bodyBytesMax`.
-        let bytesMax = 256 << 20
+        let bytesMax = Self.inputBytesMax
         guard path == "-" else {
             return try CtlError.reading { try FileBytes.read(path, limit: bytesMax) }
         }

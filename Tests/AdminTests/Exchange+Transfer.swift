@@ -6,6 +6,9 @@ extension Exchange {
         Exchange("importRetained", 200, json: #"{"retained": [{"topic": "a", "payload": "1"}]}"#),
         Exchange("exportRetained", 200), Exchange("importSubscriptions", 200, json: prepared),
         Exchange("exportSubscriptions", 200), Exchange("exportUsers", 200),
+        Exchange("exportRecords", 200),
+        Exchange("exportRecords", 200, query: "?except=users,sinks"),
+        Exchange("exportRecords", 400, query: "?except=sessions"),
     ]
 
     static let ofTraffic: [Exchange] = [

@@ -20,6 +20,7 @@ package enum RouteTable {
         SubscriptionEndpoint.routes,
         RetainedTransfer.routes,
         SubscriptionTransfer.routes,
+        RecordExport.routes,
         SinkEndpoint.routes,
         StreamEndpoint.routes,
         GroupEndpoint.routes,

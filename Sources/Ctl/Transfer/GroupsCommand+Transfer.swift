@@ -6,8 +6,10 @@ import Sinks
 extension GroupsCommand: DefinitionGroup {
     static let collection = "groups"
 
-    static func check(_ name: String, _ definition: [UInt8]) throws(DefinitionError) {
-        _ = try StoredGroup(name, in: .standard, json: definition)
+    static func record(_ name: String, in tenant: TenantName, _ definition: [UInt8])
+        throws(DefinitionError) -> any StoredRecord
+    {
+        try StoredGroup(name, in: tenant, json: definition)
     }
 
     /// `apus ctl groups export`.

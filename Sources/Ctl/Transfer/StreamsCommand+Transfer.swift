@@ -5,8 +5,10 @@ import Sinks
 extension StreamsCommand: DefinitionGroup {
     static let collection = "streams"
 
-    static func check(_ name: String, _ definition: [UInt8]) throws(DefinitionError) {
-        _ = try StoredStream(name, in: .standard, number: 0, json: definition)
+    static func record(_ name: String, in tenant: TenantName, _ definition: [UInt8])
+        throws(DefinitionError) -> any StoredRecord
+    {
+        try StoredStream(name, in: tenant, number: 0, json: definition)
     }
 
     /// `apus ctl streams export`.

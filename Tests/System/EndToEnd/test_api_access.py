@@ -96,6 +96,7 @@ CALLS = {
     "deleteUser": Call("admin", "tenant", 404),
     "importUsers": Call("admin", "tenant", 200, {"users": [{"name": "imported", "password": "correct horse"}]}),
     "exportUsers": Call("admin", "cluster", 200),
+    "exportRecords": Call("admin", "cluster", 200),
     "exportRetained": Call("viewer", "tenant", 200),
     "importRetained": Call("operator", "tenant", 200, {"retained": []}),
     "exportSubscriptions": Call("viewer", "tenant", 200),

@@ -226,6 +226,7 @@ class DirectTests(harness.ClusterTest):
         self.assertEqual(self.flap_until_banned("acme", "pump", **eve)["flapping"], {"user": "eve"})
         self.assertEqual(self.node.login("pump", source="127.0.0.2", **eve), BANNED)
         self.assertEqual(self.node.login("valve", **eve), 0)
+        self.assertEqual(self.node.api("POST", "/export/records?except=users").text.count('"pump"'), 0)
         self.assertIn("flapping: 4 disconnects", self.node.ctl("why", "--client", "pump", "--tenant", "acme").stdout)
         self.assertEqual(self.node.login("pump", user="acme/ann", password="pw"), 0)
         self.node.ctl("bans", "delete", "client", "pump", "--tenant", "acme").check_returncode()

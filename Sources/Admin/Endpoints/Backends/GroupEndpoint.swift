@@ -91,17 +91,21 @@ enum GroupEndpoint {
             "name": .text(record.name), "tenant": .text(record.tenant.text),
             "revision": .number(revision),
             "subscription": .text(record.subscription),
-            "definition": .fields([
-                "filter": .text(record.filter), "strategy": .text(record.strategy.description),
-                "keepWithoutMembers": .flag(record.keepsWithoutMembers),
-                "maxAge": record.age == .zero ? nil : .text(Units.text(duration: record.age)),
-                "queueBytes": record.queueBytes == 0
-                    ? nil : .text(Units.text(bytes: record.queueBytes)),
-                "maxDeliveries": .nonZero(UInt64(record.deliveriesMax)),
-                "ackTimeout": record.acknowledgementTimeout == .zero
-                    ? nil : .text(Units.text(duration: record.acknowledgementTimeout)),
-            ]),
+            "definition": definition(of: record),
         ]
+    }
+
+    static func definition(of record: StoredGroup) -> JSONValue {
+        .fields([
+            "filter": .text(record.filter), "strategy": .text(record.strategy.description),
+            "keepWithoutMembers": .flag(record.keepsWithoutMembers),
+            "maxAge": record.age == .zero ? nil : .text(Units.text(duration: record.age)),
+            "queueBytes": record.queueBytes == 0
+                ? nil : .text(Units.text(bytes: record.queueBytes)),
+            "maxDeliveries": .nonZero(UInt64(record.deliveriesMax)),
+            "ackTimeout": record.acknowledgementTimeout == .zero
+                ? nil : .text(Units.text(duration: record.acknowledgementTimeout)),
+        ])
     }
 
     private static func json(_ status: GroupStatus) -> JSONValue {

@@ -20,6 +20,7 @@ enum BanEndpoint {
         var durationSeconds: Int?
         var expiresAt: Int?
         var reason: String?
+        var locked: Bool?
 
         func target() throws(Problem) -> StoredBan.Target {
             guard [client, user, address, network].count(where: { $0 != nil }) == 1 else {
@@ -89,6 +90,20 @@ enum BanEndpoint {
         return "the ban of \(name) in \(tenant.owner)"
     }
 
+    /// A ban as `importBans` takes it. A ban for flapping is no configuration, and without its
+    /// origin it would shut out more clients.
+    static func exported(_ ban: StoredBan) -> JSONValue? {
+        guard ban.origin == nil else { return nil }
+        let view = View(ban, 0)
+        return .fields([
+            "client": view.client.map(JSONValue.text), "user": view.user.map(JSONValue.text),
+            "address": view.address.map(JSONValue.text),
+            "network": view.network.map(JSONValue.text), "tenant": view.tenant.map(JSONValue.text),
+            "expiresAt": view.expiresAt.map(JSONValue.number), "reason": .nonEmpty(ban.reason),
+            "locked": ban.tenant == nil ? nil : .flag(ban.isLocked),
+        ])
+    }
+
     static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant", "limit", "cursor")
         let tenant = try request.tenantOrCluster()
@@ -106,7 +121,10 @@ enum BanEndpoint {
         if let problem = ban.problem { throw .invalidRecord(problem) }
         let subject = subject(ban.target, ban.tenant)
         request.audit.describe(subject)
-        if ban.tenant != nil { ban.isLocked = try await request.locksRecords() }
+        if body.locked == true { try request.caller.requireCluster("locking a ban") }
+        if ban.tenant != nil, body.locked != false {
+            ban.isLocked = try await request.locksRecords()
+        }
         let applied = try await request.put(ban, subject)
         var view = View(ban, applied.revision)
         if let name = body.client ?? body.user, name.contains(where: "*,".contains) {
@@ -144,7 +162,8 @@ enum BanEndpoint {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
                 var ban = try item.ban(in: tenant, now: now)
-                ban.isLocked = locks && tenant != nil
+                if item.locked == true { try request.caller.requireCluster("locking a ban") }
+                ban.isLocked = locks && tenant != nil && item.locked != false
                 guard ban.until > now else { continue }
                 batch.append(try .checkedPut(ban))
                 if stored.ban(ban.target, in: tenant)?.record.value == ban.value { unchanged += 1 }

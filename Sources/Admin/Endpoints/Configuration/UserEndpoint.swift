@@ -1,7 +1,8 @@
+import JSONCoding
 import Policy
 
 /// Endpoints for the users of the authentication method `store`. No error or audit event contains a
-/// password or its hash, and only the export responds with hashes.
+/// password or its hash, and only the exports respond with hashes.
 /// A generated secret is only in the response that creates it.
 enum UserEndpoint {
     static let routes = [
@@ -115,11 +116,16 @@ enum UserEndpoint {
         let tenant = try request.tenantOrCluster()
         request.audit.describe("password hashes of \(tenant.owner)")
         return try request.page(of: StoredUser.self, in: tenant.map { .only($0) } ?? .all) {
-            let user = $0.record
-            return [
-                "tenant": user.tenant.text, "name": user.name, "passwordHash": user.password.text,
-            ]
+            exported($0.record)
         }
+    }
+
+    /// A user as `importUsers` takes it.
+    static func exported(_ user: StoredUser) -> JSONValue {
+        [
+            "tenant": .text(user.tenant.text), "name": .text(user.name),
+            "passwordHash": .text(user.password.text),
+        ]
     }
 
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -148,6 +148,17 @@ enum StreamEndpoint {
         ])
     }
 
+    static func definition(of record: StoredStream) -> JSONValue {
+        [
+            "topics": .list(record.topics.map(JSONValue.text)), "key": .text(record.keyText),
+            "partitions": .integer(record.partitions),
+            "keep": [
+                "age": .text(Units.text(duration: record.age)),
+                "bytes": .text(Units.text(bytes: record.bytes)),
+            ],
+        ]
+    }
+
     private static func json(_ status: StreamStatus) -> JSONValue {
         let record = status.record
         let partitions = status.partitions.map {
@@ -158,18 +169,10 @@ enum StreamEndpoint {
                 "oldestAt": $0.oldestAt.map { .number($0) },
             ])
         }
-        let definition: JSONValue = [
-            "topics": .list(record.topics.map(JSONValue.text)), "key": .text(record.keyText),
-            "partitions": .integer(record.partitions),
-            "keep": [
-                "age": .text(Units.text(duration: record.age)),
-                "bytes": .text(Units.text(bytes: record.bytes)),
-            ],
-        ]
         return .fields([
             "name": .text(record.name), "tenant": .text(record.tenant.text),
             "revision": .number(status.revision),
-            "state": .text(status.state.rawValue), "definition": definition,
+            "state": .text(status.state.rawValue), "definition": definition(of: record),
             "messages": .number(status.messages),
             "bytes": .number(status.bytes), "oldestAt": status.oldestAt.map { .number($0) },
             "partitions": .list(partitions),

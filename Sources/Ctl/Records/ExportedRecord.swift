@@ -1,0 +1,163 @@
+import Base
+import JSONCoding
+import Policy
+import Queues
+import Sinks
+
+/// A checked record of an export. The types that a node stores do the checking and the comparing,
+/// so two spellings of one value are equal.
+struct ExportedRecord {
+    /// Equal for records that replace each other.
+    enum Identity: Hashable {
+        case stored(StoredKey)
+        case setting(String)
+    }
+
+    let kind: RecordKind
+    /// The record without its kind.
+    let json: JSONValue
+    let identity: Identity
+    /// Equal for records of one identity that have the same effect, apart from a pause of a sink.
+    let content: [UInt8]
+
+    var isPaused: Bool { json["paused"] == .flag(true) }
+
+    /// Names the record in a report, without any secret.
+    var subject: String {
+        let member = ["name", "store", "client", "user", "address", "network"].first {
+            json[$0] != nil
+        }
+        let name = member.map { (kind == .bans ? " \($0)" : "") + " '\(json.cell($0))'" }
+        let owner = json["tenant"]?.text.map { " of tenant '\($0)'" }
+        return kind.rawValue + (name ?? "") + (owner ?? (kind == .rules ? " of the cluster" : ""))
+    }
+
+    static func kind(of item: JSONValue) throws(CtlError) -> RecordKind {
+        guard let kind = item["kind"]?.text.flatMap({ RecordKind(rawValue: $0) }) else {
+            let known = RecordKind.allCases.map(\.rawValue).joined(separator: ", ")
+            throw CtlError(
+                .usage, "'kind' is none of \(known); a later release may have written the record")
+        }
+        return kind
+    }
+
+    init(_ kind: RecordKind, _ item: JSONValue) throws {
+        let members = (item.members ?? []).filter { $0.name != "kind" }
+        let known = kind.members
+        if let other = members.first(where: { !known.contains($0.name) }) {
+            throw CtlError(
+                .usage,
+                "'\(other.name.prefix(64))' is not a member of \(kind); use "
+                    + known.joined(separator: ", "))
+        }
+        let json = JSONValue.object(members.filter { $0.value != .null })
+        let checked = try Self.check(kind, RecordMembers(json: json))
+        self.kind = kind
+        self.json = json
+        identity = checked.identity
+        content = checked.content
+    }
+
+    private typealias Checked = (identity: Identity, content: [UInt8])
+
+    private static func check(_ kind: RecordKind, _ item: RecordMembers) throws -> Checked {
+        let record: any StoredRecord
+        switch kind {
+        case .tenants: record = try tenant(item)
+        case .bans: record = try ban(item)
+        case .rules: record = try rules(item)
+        case .streams: record = try StreamsCommand.read(item.json, in: item.tenant()).record
+        case .groups: record = try GroupsCommand.read(item.json, in: item.tenant()).record
+        case .users: record = try user(item)
+        case .keys: record = try key(item)
+        case .sinks: return try connector(.sink, item)
+        case .sources: return try connector(.source, item)
+        case .balancer:
+            guard let isPaused = try item.flag("paused") else { throw item.missing("paused") }
+            return (.setting(kind.rawValue), [isPaused ? 1 : 0])
+        case .voters:
+            guard let count = try item.number("voters") else { throw item.missing("voters") }
+            return (.setting("voters/" + (try item.text("store"))), Array("\(count)".utf8))
+        }
+        if let problem = record.problem { throw CtlError(.usage, problem) }
+        return (.stored(record.key), record.value)
+    }
+
+    private static func tenant(_ item: RecordMembers) throws -> StoredTenant {
+        var settings = TenantOverrides()
+        guard let members = item.json["settings"]?.members else {
+            throw CtlError(.usage, "'settings' must be an object")
+        }
+        for member in members {
+            let text = member.value.text ?? String(decoding: member.value.encoded, as: UTF8.self)
+            try settings.set(member.name, to: text)
+        }
+        return StoredTenant(name: try item.tenant("name"), settings: settings)
+    }
+
+    private static func ban(_ item: RecordMembers) throws -> StoredBan {
+        let given = BansCommand.Kind.allCases.filter { item.json[$0.rawValue] != nil }
+        guard given.count == 1 else {
+            throw CtlError(.usage, "give exactly one of 'client', 'user', 'address' and 'network'")
+        }
+        let name = try item.text(given[0].rawValue)
+        let target: StoredBan.Target
+        switch given[0] {
+        case .client: target = .client(name)
+        case .user: target = .user(name)
+        case .address, .network:
+            guard let network = IPNetwork(name), given[0] == .network || !name.contains("/") else {
+                throw CtlError(.usage, "'\(given[0])' is not valid")
+            }
+            target = .network(network)
+        }
+        var ban = StoredBan(
+            tenant: try item.tenantOrCluster(), target: target,
+            until: try item.expiry() ?? .distantFuture,
+            reason: item.json["reason"] == nil ? "" : try item.text("reason"))
+        ban.isLocked = try item.isLocked()
+        return ban
+    }
+
+    private static func rules(_ item: RecordMembers) throws -> StoredRules {
+        guard let format = AccessFormat(rawValue: try item.text("format")) else {
+            throw CtlError(.usage, "'format' must be apus or mosquitto")
+        }
+        let text = try RuleFile.text(Array(item.text("text").utf8), path: "text", format: format)
+        var rules = StoredRules(tenant: try item.tenantOrCluster(), format: format, text: text)
+        rules.isLocked = try item.isLocked()
+        return rules
+    }
+
+    private static func user(_ item: RecordMembers) throws -> StoredUser {
+        guard let password = PasswordEntry(text: try item.text("passwordHash")) else {
+            throw CtlError(.usage, "'passwordHash' has an unknown form")
+        }
+        return StoredUser(
+            tenant: try item.tenant(), name: try item.text("name"), password: password)
+    }
+
+    private static func key(_ item: RecordMembers) throws -> StoredAPIKey {
+        guard let role = APIRole(rawValue: try item.text("role")) else {
+            let roles = APIRole.allCases.map(\.rawValue).joined(separator: ", ")
+            throw CtlError(.usage, "'role' must be one of \(roles)")
+        }
+        var key = StoredAPIKey(
+            tenant: try item.tenantOrCluster(), name: try item.text("name"), role: role,
+            digest: try item.text("sha256").hexDecoded ?? [], createdAt: WallTime(milliseconds: 0))
+        key.expiresAt = try item.expiry()
+        return key
+    }
+
+    private static func connector(_ role: StoredConnector.Role, _ item: RecordMembers) throws
+        -> Checked
+    {
+        let name = try item.text("name")
+        guard let definition = item.json["definition"]?.encoded else {
+            throw item.missing("definition")
+        }
+        _ = try item.flag("paused")
+        _ = try ConnectorDefinition(role, name: name, json: definition)
+        return (.stored(.connector(role, name)), definition)
+    }
+}

@@ -1,0 +1,73 @@
+import JSONCoding
+
+/// Decides what an import does with each record of a file, given the records of the cluster.
+/// Only what differs is sent, so a repeated import continues where the last one stopped.
+struct ImportPlan {
+    /// What an import does with a record.
+    enum Action: String, CaseIterable {
+        case created, replaced, unchanged, skipped
+    }
+
+    /// A record of the file, and its action.
+    struct Step {
+        let entry: ExportFile.Entry
+        let action: Action
+        /// Whether a sink or source is stored as paused.
+        var pauses = false
+        var warning: String?
+
+        var isChange: Bool { action == .created || action == .replaced }
+    }
+
+    /// Milliseconds since 1970.
+    private let now: Int
+    private let pausesConnectors: Bool
+    private let changesVoters: Bool
+    /// The cluster's records. Bounded by the limits of the stored configuration.
+    private var existing: [ExportedRecord.Identity: (content: [UInt8], isPaused: Bool)] = [:]
+
+    init(now: Int, pausesConnectors: Bool, changesVoters: Bool) {
+        self.now = now
+        self.pausesConnectors = pausesConnectors
+        self.changesVoters = changesVoters
+    }
+
+    /// Notes a record of the cluster. One that this release cannot read counts as absent.
+    mutating func add(existing item: JSONValue) {
+        guard let record = try? ExportedRecord(ExportedRecord.kind(of: item), item) else { return }
+        existing[record.identity] = (record.content, record.isPaused)
+    }
+
+    func step(for entry: ExportFile.Entry) -> Step {
+        let record = entry.record
+        let old = existing[record.identity]
+        let action: Action =
+            old == nil ? .created : old?.content == record.content ? .unchanged : .replaced
+        func skipped(_ reason: String) -> Step {
+            Step(entry: entry, action: .skipped, warning: "\(record.subject): skipped; \(reason)")
+        }
+        if action != .unchanged, let end = record.json["expiresAt"]?.integer, end <= now {
+            return skipped("it has expired")
+        }
+        switch record.kind {
+        case .keys where action == .replaced:
+            // It may be the key of this very import, or the last one of an administrator.
+            return skipped("another key has this name; delete that key to import this one")
+        case .voters where action != .unchanged && !changesVoters:
+            // The numbers of a smaller cluster would make this one tolerate fewer failures.
+            return skipped(
+                "the file has \(record.json.cell("voters")), and the cluster has another number; "
+                    + "'--only voters' changes it")
+        case .sinks, .sources:
+            let (pauses, wasPaused) = (pausesConnectors || record.isPaused, old?.isPaused == true)
+            return Step(
+                entry: entry,
+                action: action == .unchanged && pauses && !wasPaused ? .replaced : action,
+                pauses: pauses,
+                warning: wasPaused && !pauses
+                    ? "\(record.subject): stays paused; use 'apus ctl \(record.kind) resume'" : nil)
+        case .tenants, .bans, .rules, .streams, .groups, .users, .keys, .balancer, .voters:
+            return Step(entry: entry, action: action)
+        }
+    }
+}
