@@ -5,7 +5,7 @@ import MQTT
 /// One client, stored as a plain record in its loop's array.
 ///
 /// ```
-///  idle -> opening -> (upgrading) -> greeting -> (subscribing) -> ready -> idle
+///  idle -> opening -> (upgrading) -> greeting -> (subscribing) -> ready -> (silent) -> idle
 /// ```
 struct LoadClient {
     var connection = ConnectionID.none
@@ -45,6 +45,8 @@ struct LoadClient {
         case handshake
         case subscribing
         case ready
+        /// The connection is open, but the client sends nothing more on it.
+        case silent
         /// The generator has started to close the connection.
         case closing
     }

@@ -45,6 +45,7 @@ extension LoadWorker {
     }
 
     private func respondToPing(_ client: UnsafeMutablePointer<LoadClient>, _ payload: [UInt8]) {
+        guard client.pointee.phase != .silent else { return }
         state.pointee.scratch.removeAll()
         ClientFrameEncoder.append(
             .pong, payload, mask: mask(client), to: &state.pointee.scratch)
@@ -112,7 +113,8 @@ extension LoadWorker {
         switch packet {
         case .connack(let packet): handleConnack(client, packet)
         case .suback(let packet): subscribed(client, packet)
-        case .disconnect(let packet): note("DISCONNECT: \(packet.reasonCode)", client)
+        case .disconnect(let packet):
+            if client.pointee.phase != .silent { note("DISCONNECT: \(packet.reasonCode)", client) }
         case .unsuback, .pingresp: break
         case .connect, .publish, .acknowledgement, .subscribe, .unsubscribe, .pingreq, .auth:
             refuse(client, "unexpected packet type from the broker")
@@ -169,7 +171,9 @@ extension LoadWorker {
     private func sendResponses(_ client: UnsafeMutablePointer<LoadClient>) {
         let bytes = state.pointee.responses.bytes
         guard let start = bytes.baseAddress, bytes.count > 0 else { return }
-        emit(client, bytes.count) { $0.copyMemory(from: start, byteCount: bytes.count) }
+        if client.pointee.phase != .silent {
+            emit(client, bytes.count) { $0.copyMemory(from: start, byteCount: bytes.count) }
+        }
         state.pointee.responses.removeAll()
     }
 

@@ -81,11 +81,9 @@ extension LoadWorker {
     /// Handles a client that failed to become ready or lost its connection.
     private func failed(_ position: Int, _ reason: String?) {
         let client = clients + position
-        if client.pointee.phase != .closing, client.pointee.phase != .ready {
-            state.pointee.openingCount -= 1
-        }
         let wasReady = client.pointee.phase == .ready
-        let wasWanted = client.pointee.phase != .closing
+        let wasWanted = client.pointee.phase != .closing && client.pointee.phase != .silent
+        if wasWanted, !wasReady { state.pointee.openingCount -= 1 }
         client.pointee.phase = .idle
         client.pointee.connection = .none
         guard wasWanted else {
@@ -347,6 +345,7 @@ extension LoadWorker {
     func close(_ client: UnsafeMutablePointer<LoadClient>, isAbrupt: Bool) {
         switch client.pointee.phase {
         case .idle, .closing: return
+        case .silent: break
         case .ready: state.pointee.counters.ready -= 1
         case .opening, .upgrading, .handshake, .subscribing: state.pointee.openingCount -= 1
         }

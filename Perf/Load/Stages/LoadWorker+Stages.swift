@@ -16,6 +16,7 @@ extension LoadWorker {
             guard indices.contains(Int(client.pointee.index)) else { continue }
             switch action {
             case .connect, .register, .forget:
+                if client.pointee.phase == .silent { close(client, isAbrupt: true) }
                 if client.pointee.phase != .ready { client.pointee.isVisiting = action != .connect }
                 setWanted(client, true)
             case .disconnect, .drop, .reconnect:
@@ -25,6 +26,7 @@ extension LoadWorker {
                 client.pointee.isStalled = action == .stall
                 if client.pointee.phase == .ready { applyStall(client) }
                 resumeReading(client)
+            case .silence: silence(client)
             case .broadcast: break
             }
         }
@@ -33,6 +35,18 @@ extension LoadWorker {
         (group.pointee.forgets, group.pointee.openNext) = (action == .forget, 0)
         group.pointee.openStep = perSecond > 0 ? 1e9 / perSecond : 0
         group.pointee.openStart = clock
+    }
+
+    /// Leaves the connection for the broker to close. An attempt to connect is abandoned.
+    private func silence(_ client: UnsafeMutablePointer<LoadClient>) {
+        if client.pointee.phase == .ready {
+            client.pointee.phase = .silent
+            state.pointee.counters.ready -= 1
+            ledger?.stopWaiting(client.pointee, now: loop.now)
+        } else if client.pointee.phase != .silent {
+            close(client, isAbrupt: true)
+        }
+        setWanted(client, false)
     }
 
     private func broadcast(_ group: UnsafeMutablePointer<GroupState>, _ indices: Range<Int>) {

@@ -17,7 +17,7 @@ package struct Scenario: Sendable {
 
 /// Something that a stage makes clients do. The raw value is the field of the stage.
 package enum ClientAction: String, CaseIterable, Sendable {
-    case connect, register, disconnect, drop, reconnect, stall, resume, broadcast
+    case connect, register, disconnect, drop, reconnect, stall, resume, silence, broadcast
     /// Deletes the persistent session.
     case forget
 
@@ -25,7 +25,12 @@ package enum ClientAction: String, CaseIterable, Sendable {
 
     /// What undoes it.
     package var opposite: ClientAction? {
-        [.disconnect: .connect, .drop: .connect, .stall: .resume, .connect: .disconnect][self]
+        switch self {
+        case .disconnect, .drop, .silence: .connect
+        case .stall: .resume
+        case .connect: .disconnect
+        case .register, .reconnect, .resume, .broadcast, .forget: nil
+        }
     }
 }
 

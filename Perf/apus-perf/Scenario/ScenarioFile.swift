@@ -118,7 +118,9 @@ struct ScenarioFile {
         }
         if stage.undoAfter != nil, stage.actions.allSatisfy({ $0.action.opposite == nil }) {
             throw fields.error(
-                "for", "undoes connect, disconnect, drop or stall; a stage lasts for its duration")
+                "for",
+                "undoes connect, disconnect, drop, silence or stall; a stage lasts for its duration"
+            )
         }
         return [stage]
     }

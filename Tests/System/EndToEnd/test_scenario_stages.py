@@ -89,6 +89,26 @@ class StageTests(harness.ClusterTest):
         self.assertGreater(end["received"], end["sent"])
         self.assertEqual(end["received"], end["expected"])
 
+    def test_silent_clients_leave_it_to_the_broker_to_close_and_return_when_told(self) -> None:
+        def expired() -> float:
+            return sum(count for name, count in self.node.metrics().items() if 'event="IDLE"' in name)
+
+        before, go = expired(), self.cluster.directory / "go"
+        run = self.launch("mute", f"""
+groups:
+  lost: {{count: 3, keepAlive: 3s, subscribe: NAME/all}}
+  back: {{count: 2, keepAlive: 1h}}
+stages:
+  - connect: [lost, back]
+  - silence: [lost, back]
+  - run: until [ -e {go} ] || ! kill -0 $PPID; do sleep 0.1; done
+  - connect: back
+thresholds: [lost.connects == 3, back.connects == 4, disconnects == 0]
+""")
+        harness.wait_until(lambda: expired() >= before + 3, "the node closes the silent clients")
+        go.touch()
+        self.expect(run, 0, "The scenario passed")
+
     def test_the_search_scales_the_rates_and_plots_them(self) -> None:
         text = echo() + "thresholds: [latency.p99 < 1h during steady]\n"
         self.expect(self.launch("search", text, "--capacity", "--maximum", "40"), 0, "The capacity is at least 40 ")
