@@ -11,7 +11,8 @@ import Policy
 /// Runs on its own thread until the process exits. After `start`, only that thread accesses this
 /// object.
 final class ServeControl: @unchecked Sendable {
-    /// How long the loops may take to exit after they are asked to stop.
+    /// How long the loops may take to exit after they are asked to stop, or after they last closed
+    /// a connection.
     private static let stopTime = Duration.seconds(10)
 
     private let node: NodeHandle
@@ -96,9 +97,14 @@ final class ServeControl: @unchecked Sendable {
         }
         log.write(.warning, "disconnecting the remaining clients")
         node.stop()
-        let end = Clocks.boot + Self.stopTime
-        // Wait for the full stop timeout. Further signals are consumed and ignored.
-        while Clocks.boot < end { _ = ProcessSignal.next(within: end - Clocks.boot) }
+        // Closing a million sockets takes longer than one timeout.
+        var connections = Int.max
+        while node.load.connections < connections {
+            connections = node.load.connections
+            let end = Clocks.boot + Self.stopTime
+            // Wait for the full stop timeout. Further signals are consumed and ignored.
+            while Clocks.boot < end { _ = ProcessSignal.next(within: end - Clocks.boot) }
+        }
         log.write(.error, "event loops did not stop in time")
         log.flush()
         _exit(ServeExit.stuck.rawValue)
