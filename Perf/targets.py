@@ -17,8 +17,9 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Mapping, Sequence
 
-from Suite import charts, rows, tables
+from Suite import capacity, charts, rows, tables
 from Suite.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -92,25 +93,56 @@ def command(row: rows.Row, options: argparse.Namespace, *more: str) -> list[str]
     return [*words, *["--tls"] * row.uses_tls, *more, "--", *row.scenario.split(), *group, *timing]
 
 
-def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
-    """Runs one row and returns whether all went well. The runs that finished are kept in any case."""
-    runs, report, log = (options.out / f"{row.name}.{suffix}" for suffix in ("jsonl", "html", "log"))
-    runs.write_text("")
-    words = command(row, options, "--keep-going", "--json", str(runs), "--html", str(report))
-    start = time.monotonic()
-    with log.open("w") as output, subprocess.Popen(words, stdout=output, stderr=output) as process:
+def execute(words: Sequence[str], log: pathlib.Path, seconds: float, variables: Mapping[str, str]) -> bool:
+    """Runs apus-perf, appends its output to `log`, and returns whether it passed."""
+    with log.open("a") as output, subprocess.Popen(
+            words, stdout=output, stderr=output, env={**os.environ, **variables}) as process:
         try:
-            process.wait((ROW_SECONDS_MAX * (options.seconds or 1) + row.seconds) * (options.rounds or 1))
+            process.wait(seconds)
         except subprocess.TimeoutExpired:
-            print(f"{row.name}: timed out", file=sys.stderr)
+            print(f"{log.stem}: timed out", file=sys.stderr)
         finally:
             # On SIGTERM, apus-perf stops its brokers.
             process.terminate()
+    return process.returncode == 0
+
+
+def measure_rounds(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
+    runs, report = (log.with_suffix(suffix) for suffix in (".jsonl", ".html"))
+    runs.write_text("")
+    words = command(row, options, "--keep-going", "--json", str(runs), "--html", str(report))
+    seconds = (ROW_SECONDS_MAX * (options.seconds or 1) + row.seconds) * (options.rounds or 1)
+    has_passed = execute(words, log, seconds, {})
     names = {broker.split(":")[0]: name for name, broker in brokers(row, options).items()}
     results.take(row.name, runs.read_text(), names)
-    outcome = "done" if process.returncode == 0 else f"a run failed or found a fault; see {log}"
+    return has_passed
+
+
+def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
+    runs, known = log.with_suffix(".jsonl"), brokers(row, options)
+    generator = capacity.pinned(str(options.build.absolute() / "apus-perf"), 1, log.with_name("pinned-generator"))
+
+    def compare(name: str, scenario: Sequence[str], variables: Mapping[str, str]) -> str:
+        kind, _, program = known[name].partition("=")
+        broker = capacity.pinned(program, 0, log.with_name("pinned-broker").absolute())
+        runs.write_text("")
+        words = [str(generator.absolute()), "compare", "--rounds", "1", "--tls", "--broker", f"{kind}={broker}",
+                 "--json", str(runs), "--", *scenario, "--tls-group", rows.TLS_GROUP]
+        execute(words, log, ROW_SECONDS_MAX + row.seconds, variables)
+        return runs.read_text()
+
+    results.runs[row.name] = capacity.measure(compare, list(known), options.seconds or row.seconds)
+    return all(results.runs[row.name].values())
+
+
+def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
+    """Runs one row and returns whether all went well. The runs that finished are kept in any case."""
+    start, log = time.monotonic(), options.out / f"{row.name}.log"
+    log.write_text("")
+    has_passed = (measure_capacity if row.name == rows.CAPACITY else measure_rounds)(row, options, results, log)
+    outcome = "done" if has_passed else f"a run failed or found a fault; see {log}"
     print(f"{row.name}: {time.monotonic() - start:.0f} s, {outcome}", file=sys.stderr)
-    return process.returncode == 0
+    return has_passed
 
 
 def write_page(results: Results, page: pathlib.Path) -> None:
@@ -125,16 +157,12 @@ def write_page(results: Results, page: pathlib.Path) -> None:
 
 
 def publish(results: Results) -> None:
-    """Rows that were not measured keep their published results only if those are of the same commit."""
+    """Rows that were not measured keep their published results, and are marked if those are older."""
     commit = results.conditions.get("Commit", "unknown")
     if commit == "unknown" or commit.endswith("-dirty"):
         sys.exit(f"not published: the results are of '{commit}'; commit your changes and measure again")
-    published, results = Results.read(PUBLISHED), results.without_baseline()
-    if published.conditions.get("Commit") != results.conditions.get("Commit"):
-        published = Results()
-    published.conditions |= results.conditions
-    published.runs |= results.runs
-    published.timeline = results.timeline or published.timeline
+    published = Results.read(PUBLISHED)
+    published.update(results.without_baseline())
     published.write(PUBLISHED)
     write_page(published, PAGE)
     for page in (ROOT / "README.md", ROOT / "Docs/Compare/RESULTS.md"):
@@ -144,7 +172,7 @@ def publish(results: Results) -> None:
 def main() -> int:
     options = parse_arguments()
     if options.list:
-        print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in options.rows))
+        print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in options.rows if row.scenario))
         return 0
     # Unwind, so that a running comparison is stopped and waited for.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))

@@ -17,12 +17,14 @@ INTERVAL_SECONDS = 10
 class Results:
     """`runs` maps a row and a broker to the broker's runs, in the order of the rounds.
 
-    `timeline` has the intervals of the long run.
+    `timeline` has the intervals of the long run. `earlier` maps each row that was not measured at the commit of
+    `conditions` to its own commit.
     """
 
     conditions: dict[str, str] = dataclasses.field(default_factory=dict)
     runs: dict[str, dict[str, list[Run]]] = dataclasses.field(default_factory=dict)
     timeline: list[Run] = dataclasses.field(default_factory=list)
+    earlier: dict[str, str] = dataclasses.field(default_factory=dict)
 
     @staticmethod
     def read(path: pathlib.Path) -> "Results":
@@ -36,7 +38,16 @@ class Results:
         return Results(
             {name: value for name, value in self.conditions.items() if name != BASELINE},
             {row: {name: one for name, one in runs.items() if name != BASELINE} for row, runs in self.runs.items()},
-            self.timeline)
+            self.timeline, self.earlier)
+
+    def update(self, newer: "Results") -> None:
+        """Replaces the rows that `newer` has, and remembers the commit of the others."""
+        commits = {row: self.earlier.get(row, self.conditions.get("Commit", "unknown")) for row in self.runs}
+        self.earlier = {row: commit for row, commit in commits.items()
+                        if row not in newer.runs and commit != newer.conditions["Commit"]}
+        self.conditions |= newer.conditions
+        self.runs |= newer.runs
+        self.timeline = newer.timeline or self.timeline
 
     def values(self, row: str, broker: str, metric: str) -> list[float]:
         return [run[metric] for run in self.runs.get(row, {}).get(broker, []) if metric in run]

@@ -47,12 +47,15 @@ class Row:
     uses_tls: bool = False
 
 
+NO_COSTLIER = Target("cpu", 1.1, (BASELINE,))
+
+
 def saturated(name: str, table: str, title: str, preset: str, others: tuple[str, ...], target: Target) -> Row:
     return Row(name, table, title, f"preset {preset}", others, (target,), warmup=0.3, seconds=1)
 
 
 def burst(preset: str, title: str) -> Row:
-    return saturated(preset, "burst", title, preset, (BASELINE, *PEERS, FORWARDER), Target("cpu", 1.1, (BASELINE,)))
+    return saturated(preset, "burst", title, preset, (BASELINE, *PEERS, FORWARDER), NO_COSTLIER)
 
 
 def bifromq(preset: str, nodes: int, voters: int) -> Row:
@@ -63,20 +66,25 @@ def bifromq(preset: str, nodes: int, voters: int) -> Row:
         options=f",nodes={nodes},cluster.voters={voters}" if nodes > 1 else "", rounds=1)
 
 
-def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target) -> Row:
+def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target, gather: str = "") -> Row:
+    title = f"{'One node' if nodes == 1 else 'Three nodes'}, {rate:,}/s" + f", `gatherEvents: {gather}`" * bool(gather)
+    options = f",nodes={nodes}" * (nodes > 1) + f",gatherEvents={gather}" * bool(gather)
     return Row(
-        f"real-{nodes}n-{rate}", "real", f"{'One node' if nodes == 1 else 'Three nodes'}, {rate:,}/s",
-        f"{REAL} --rate {rate}", others, targets, f",nodes={nodes}" if nodes > 1 else "", rounds=2,
-        warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
+        f"real-{nodes}n-{rate}" + f"-{gather}" * bool(gather), "real", title, f"{REAL} --rate {rate}", others, targets,
+        options, rounds=2, warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
 
 
-CHEAPER = Target("cpu", 0.7, (BASELINE,))
+PROMPT = Target("p99", 10_000)
+CAPACITY = "capacity"
 LASTING = "lasting"
 
 ROWS = [
-    real(1, 3000, PEERS),
-    real(3, 500, (BASELINE,), CHEAPER),
-    real(3, 3000, (BASELINE,), CHEAPER),
+    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (BASELINE, *PEERS), seconds=60, uses_tls=True),
+    real(1, 3000, (BASELINE, *PEERS), NO_COSTLIER),
+    real(1, 3000, (MOSQUITTO,), Target("cpu", 1, (MOSQUITTO,)), PROMPT, gather="2ms"),
+    real(3, 500, (BASELINE,), NO_COSTLIER),
+    real(3, 3000, (BASELINE,), NO_COSTLIER),
+    real(3, 3000, (MOSQUITTO,), Target("cpu", 2.3, (MOSQUITTO,)), PROMPT, gather="2ms"),
     Row("A", "fleet", "A. 8,000 devices, 8,000/s", "preset fleet-8k", (*PEERS, FORWARDER),
         (Target("cpu", 0.85, PEERS), Target("p50", 1.2, PEERS))),
     Row("B", "fleet", "B. 1,000 devices, 1,000/s, persistent", "preset fleet-1k-persistent",

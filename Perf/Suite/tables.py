@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import Results
-from .rows import APUS, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
+from .rows import APUS, CAPACITY, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -14,6 +14,7 @@ TITLES = {
 }
 TIMES = {"cpu", "p50", "p99", "delay", "store_cpu"}
 COLUMNS = {
+    CAPACITY: ["rate", "cpu", "p50", "p99", "faults"],
     "real": ["cpu", "p50", "p99", "faults"],
     "fleet": ["cpu", "p50", "p99", "delay", "faults"],
     "saturated": ["cpu", "rate", "faults"],
@@ -26,10 +27,16 @@ COLUMNS = {
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
 HEADLINE = [
-    ("real-1n-3000", "cpu", "CPU per message: 3,000 TLS devices and a shared group, 3,000/s"),
-    ("real-3n-3000", "cpu", "The same, replicated on three nodes"),
-    ("B", "cpu", "CPU per message: 1,000 devices, 1,000/s"),
-    ("stored-1n", "rate", "Messages per second at saturation"),
+    (CAPACITY, "rate", "**Capacity of one core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
+    ("G", "bytes", "**Memory:** bytes for an idle connection"),
+    ("idle-tls", "bytes", "The same with TLS, clean session"),
+    ("idle-compact", "bytes", "The same with TLS and `compact: true`"),
+    ("real-1n-3000", "cpu", "**CPU** per message at a low rate: 3,000 TLS devices, 3,000/s"),
+    ("real-1n-3000-2ms", "cpu", "The same with `gatherEvents: 2ms`"),
+    ("real-3n-3000-2ms", "cpu", "The same, replicated on three nodes"),
+    ("real-1n-3000", "p50", "**Latency,** median, at 3,000/s"),
+    ("real-1n-3000-2ms", "p50", "The same with `gatherEvents: 2ms`"),
+    ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers"),
     ("stored-3n", "rate", "The same, replicated on three nodes"),
 ]
 HEADLINE_BROKERS = (APUS, NATS, RABBITMQ, MOSQUITTO, FLASHMQ)
@@ -73,13 +80,31 @@ def cell(results: Results, row: Row, broker: str, metric: str) -> str:
     return text + (spread(values) if metric == "cpu" else "")
 
 
+def marked(results: Results, row: str, title: str) -> str:
+    return title + " ‡" * (row in results.earlier)
+
+
+def conditions(results: Results) -> str:
+    lines = [[name, value] for name, value in results.conditions.items()]
+    if results.earlier:
+        lines.append(["Commit of the rows marked ‡", ", ".join(sorted(set(results.earlier.values())))])
+    return markdown(["Item", "Value"], lines)
+
+
+def headline(results: Results, row: str, metric: str) -> list[str]:
+    """A peer has no cluster, and so no cell in the row of one."""
+    shown = [one if one in (APUS, NATS) or "-3n" not in row else "" for one in HEADLINE_BROKERS]
+    return [quantity(metric, results.median(row, one, metric))
+            + " †" * (metric == "rate" and bool(results.median(row, one, "generator_bound"))) for one in shown]
+
+
 def details(results: Results, table: str) -> str:
     """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
     rows = [row for row in ROWS if row.table == table and row.name in results.runs]
     has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
     return markdown(
         ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
-        ([row.title if index == 0 else "", *[broker] * has_peers,
+        ([marked(results, row.name, row.title) if index == 0 else "", *[broker] * has_peers,
           *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
          for row in rows for index, broker in enumerate(results.runs[row.name])))
 
@@ -102,7 +127,8 @@ def judge(results: Results, row: Row, target: Target) -> list[str]:
     """The cells of one target. A ratio is the median of the ratios of single rounds."""
     metric = target.metric
     values = results.values(row.name, APUS, metric)
-    cells = [row.title, TITLES[metric], quantity(metric, results.median(row.name, APUS, metric))]
+    title = marked(results, row.name, row.title)
+    cells = [title, TITLES[metric], quantity(metric, results.median(row.name, APUS, metric))]
     if target.peers:
         medians = {peer: results.median(row.name, peer, metric) or 0 for peer in target.peers}
         best = min(medians, key=lambda peer: medians[peer])
@@ -126,10 +152,10 @@ def render(results: Results) -> dict[str, str]:
             ["Workload", "Measure", "Apus", "Compared with", "Ratio", "Target", "Result"],
             (judge(results, row, target) for row in ROWS if row.name in results.runs for target in row.targets)),
         LASTING: lasting(results),
-        "conditions": markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items())),
+        "conditions": conditions(results),
         "headline": markdown(
             ["QoS 1, 256 B, persistent sessions", *HEADLINE_BROKERS],
-            ([title, *(quantity(metric, results.median(name, one, metric)) for one in HEADLINE_BROKERS)]
+            ([marked(results, name, title), *headline(results, name, metric)]
              for name, metric, title in HEADLINE if name in results.runs)),
     }
     return tables | {table: details(results, table) for table in COLUMNS}
