@@ -67,6 +67,19 @@ enum WorkerScenarios {
             name: "worker-subscribe-stored-3k", what: "the same beside 3,000 other filters",
             count: 200, make: { subscribe(expirySeconds: 3_600, others: 3_000) }),
         Scenario(
+            name: "worker-subscribe-100",
+            what: "a filter subscribed and unsubscribed, 100 a packet",
+            count: 2_000, make: { subscribeMany(100) }),
+        Scenario(
+            name: "worker-subscribe-1k", what: "the same with 1,000 a packet", count: 2_000,
+            make: { subscribeMany(1_000) }),
+        Scenario(
+            name: "worker-subscribe-1k-wildcard", what: "the same with filters that end in #",
+            count: 2_000, make: { subscribeMany(1_000, ending: "#") }),
+        Scenario(
+            name: "worker-subscribe-1k-stored", what: "1,000 a packet in a persistent session",
+            count: 2_000, make: { subscribeMany(1_000, expirySeconds: 3_600) }),
+        Scenario(
             name: "worker-connect", what: "connection, CONNECT, DISCONNECT, close", count: 200,
             make: { connect() }),
         Scenario(name: "worker-ping", what: "PINGREQ answered, 20 per read", make: { ping() }),
@@ -377,6 +390,28 @@ enum WorkerScenarios {
             }
             withExtendedLifetime(stage) {}
             return sum
+        }
+    }
+
+    private static func subscribeMany(
+        _ filterCount: Int, ending: String = "command", expirySeconds: UInt32 = 0
+    ) -> (Int) -> UInt64 {
+        let stage = WorkerFixture(workers: 1)
+        let client = stage.client(expirySeconds: expirySeconds)
+        let filters = (0..<filterCount).map { Array("site/device/\($0)/\(ending)".utf8) }
+        let options = SubscriptionOptions(
+            maximumQoS: .atLeastOnce, noLocal: false, retainAsPublished: false,
+            retainHandling: .send)
+        let subscribe = SubscribeRequest(
+            packetID: 1, entries: filters.map { .init(filter: $0, options: options) })
+        let unsubscribe = UnsubscribeRequest(packetID: 2, filters: filters)
+        return { count in
+            for _ in 0..<(count / filterCount) {
+                client.request({ subscribe.encode(.v5, into: &$0) }, response: .suback)
+                client.request({ unsubscribe.encode(.v5, into: &$0) }, response: .unsuback)
+            }
+            withExtendedLifetime(stage) {}
+            return UInt64(count)
         }
     }
 

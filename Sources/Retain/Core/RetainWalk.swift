@@ -29,6 +29,13 @@ package enum RetainWalkEnd: Equatable {
 
 /// Reads messages in place, without a query. Messages are neither copied nor allocated.
 extension RetainMachine {
+    /// False only if a `walk` for this topic would find nothing.
+    package func mayHold(topic: [UInt8], of tenant: [UInt8]) -> Bool {
+        if isBeingSplit { return true }
+        guard let number = index.tenant(tenant) else { return false }
+        return topic.withUnsafeBytes { index.find(number, $0) != nil }
+    }
+
     /// Calls `body` for the matching topics in topic order, until it returns false or one page is
     /// full. `engine` must be the storage engine of this machine's range. Neither the machine nor
     /// the engine may change during the call.

@@ -49,6 +49,37 @@ struct ReplayBudgetTests {
         #expect(most > 0 && most <= UInt64(WorkerLimits.replayVisitsPerTurn + 501))
     }
 
+    @Test(
+        "a SUBSCRIBE with a thousand filters replays each match once",
+        arguments: [1, 2], ["state", "#"])
+    func manyFilters(workers: Int, ending: String) throws {
+        let rig = try rig(workers: workers)
+        let reader = rig.connect("reader")
+        // The topics from 500 on have no message, and the first filter appears twice.
+        let numbers = Array(400..<1_399) + [400]
+        _ = reader.subscribe(numbers.map { "dev/\($0)/\(ending)" }, qos: .atLeastOnce)
+        #expect(rig.settle { reader.payloads.count >= 100 })
+        rig.pass()
+        #expect(reader.payloads.count == 100)
+    }
+
+    @Test("a filter that names a local topic without a message is not searched for")
+    func absentTopics() throws {
+        let rig = try rig(workers: 1)
+        func walks() -> UInt64 {
+            var walks: UInt64 = 0
+            rig.rig.rigWorkers[0].worker.host.forEachMachine { _, machine in
+                walks += UInt64((machine as? RetainMachine)?.metrics.walks ?? 0)
+            }
+            return walks
+        }
+        let reader = rig.connect("reader")
+        let before = walks()
+        _ = reader.subscribe((0..<100).map { "dev/\($0)/command" } + ["dev/last/alarm"])
+        #expect(rig.settle { reader.payloads == ["alarm"] })
+        #expect(walks() == before + 1)
+    }
+
     @Test("searches on other loops that wait or get short pages still find everything")
     func remote() throws {
         let rig = try rig(workers: 2)

@@ -241,7 +241,7 @@ extension InboxMachine {
         result.incarnation = session.pointee.incarnation
         let isStored = session.pointee.hasQueue
         let last = Dictionary(
-            command.intents.enumerated().map { ($0.element.filter, $0.offset) },
+            command.intents.enumerated().map { (ByteKey($0.element.filter), $0.offset) },
             uniquingKeysWith: { $1 })
         for (position, intent) in command.intents.enumerated() {
             let done = removeIntent(index, intent.number, output)
@@ -250,7 +250,7 @@ extension InboxMachine {
             result.items.append(.init(wasOpen: done != nil, isWanted: wanted != nil))
             // Intents in one command were applied by one worker in this order, so only the last one
             // for each filter matters.
-            if let later = last[filter], later > position { continue }
+            if let later = last[ByteKey(filter)], later > position { continue }
             if let done, done.isAddition, !isStored || done.incarnation != result.incarnation {
                 // The intent's incarnation has ended, and the removal issued at its end may have
                 // reached dist before this addition.

@@ -14,7 +14,7 @@ struct IntentList {
     /// Sorted by number. At most half of them are gaps.
     private var slots: [(number: UInt64, intent: Intent?)] = []
     /// The ascending numbers of each filter's intents. Either complete or empty.
-    private var numbersByFilter: [[UInt8]: [UInt64]] = [:]
+    private var numbersByFilter: [ByteKey: [UInt64]] = [:]
     private(set) var count = 0
 
     var isEmpty: Bool { count == 0 }
@@ -26,7 +26,7 @@ struct IntentList {
 
     /// The ascending numbers of the intents that change the route of a filter.
     func numbers(of filter: [UInt8]) -> [UInt64] {
-        guard numbersByFilter.isEmpty else { return numbersByFilter[filter] ?? [] }
+        guard numbersByFilter.isEmpty else { return numbersByFilter[ByteKey(filter)] ?? [] }
         return slots.compactMap { $0.intent?.subscription.filter == filter ? $0.number : nil }
     }
 
@@ -57,9 +57,10 @@ struct IntentList {
         guard let intent = self[number] else { return nil }
         slots[position(of: number)].intent = nil
         count -= 1
-        if var numbers = numbersByFilter.removeValue(forKey: intent.subscription.filter) {
+        let key = ByteKey(intent.subscription.filter)
+        if var numbers = numbersByFilter.removeValue(forKey: key), numbers.count > 1 {
             numbers.removeAll { $0 == number }
-            if !numbers.isEmpty { numbersByFilter[intent.subscription.filter] = numbers }
+            numbersByFilter[key] = numbers
         }
         if isEmpty {
             self = IntentList()
@@ -70,7 +71,7 @@ struct IntentList {
     }
 
     private mutating func index(_ intent: Intent) {
-        numbersByFilter[intent.subscription.filter, default: []].append(intent.number)
+        numbersByFilter[ByteKey(intent.subscription.filter), default: []].append(intent.number)
     }
 
     /// The first slot whose number is at least `number`.

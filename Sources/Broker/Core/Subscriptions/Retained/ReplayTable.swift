@@ -8,8 +8,9 @@ import Policy
 /// while a control packet is in progress, because a later filter may need its `live` versions.
 struct ReplayTable {
     private struct Entry {
-        /// All replays of the session, including those in the two lists below.
-        var active: [ReplayTask] = []
+        /// All replays of the session, including those in the two lists below. Each is at its
+        /// `slot`.
+        private(set) var active: [ReplayTask] = []
         /// Replays that wait until the client has consumed earlier messages.
         var waitingForClient: [ReplayTask] = []
         /// Replays that wait because pages in flight may fill the client's window.
@@ -20,6 +21,21 @@ struct ReplayTable {
         /// hash. Replays skip it and older ones. Beyond `WorkerLimits.liveRetainedVersionsMax`, it
         /// grows only while a page is in flight, which could bring an older message.
         var live: [UInt64: LiveRetainedVersion] = [:]
+
+        mutating func add(_ task: ReplayTask) {
+            task.slot = Int32(active.count)
+            active.append(task)
+        }
+
+        /// Takes constant time, because one SUBSCRIBE may start a thousand replays.
+        mutating func remove(_ task: ReplayTask) {
+            let slot = Int(task.slot)
+            guard slot < active.count, active[slot] === task else { return }
+            let last = active.removeLast()
+            guard last !== task else { return }
+            last.slot = task.slot
+            active[slot] = last
+        }
     }
 
     /// By session generation.
@@ -38,13 +54,13 @@ struct ReplayTable {
 
     mutating func start(_ task: ReplayTask, _ session: SessionHandle) {
         session.pointee.flags.insert(.replays)
-        entries[session.pointee.generation, default: Entry()].active.append(task)
+        entries[session.pointee.generation, default: Entry()].add(task)
     }
 
     mutating func finish(_ task: ReplayTask, _ session: SessionHandle) {
         if task.isKept { recordChange(of: task.session) }
         guard var entry = entries.removeValue(forKey: session.pointee.generation) else { return }
-        entry.active.removeAll { $0 === task }
+        entry.remove(task)
         keepIfNeeded(entry, session)
     }
 
@@ -58,8 +74,8 @@ struct ReplayTable {
             task.isCancelled = true
             if task.isKept { recordChange(of: task.session) }
             entry.requestedCount -= task.asked
+            entry.remove(task)
         }
-        entry.active.removeAll(where: \.isCancelled)
         entry.waitingForClient.removeAll(where: \.isCancelled)
         entry.waitingForPages.removeAll(where: \.isCancelled)
         keepIfNeeded(entry, session)

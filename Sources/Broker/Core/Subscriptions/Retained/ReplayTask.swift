@@ -33,6 +33,8 @@ final class ReplayTask {
     var isFailing = false
     private var hasAllVersions = false
     var hasEnded = false
+    /// The replay's position among the active ones of its session. Set by `ReplayTable`.
+    var slot: Int32 = 0
     /// Whether the subscription has the prefix `$exclusive/`, which `filter` lacks.
     var isExclusive = false
     /// Whether the session's inbox has it as an `UnfinishedReplay`.
@@ -56,7 +58,11 @@ final class ReplayTask {
         self.maximumQoS = maximumQoS
         self.subscriptionID = subscriptionID
         self.left = left
-        isWildcard = filter.contains(0x2B) || filter.contains(0x23)
+        isWildcard = Self.hasWildcard(filter)
+    }
+
+    static func hasWildcard(_ filter: [UInt8]) -> Bool {
+        filter.contains { $0 == UInt8(ascii: "+") || $0 == UInt8(ascii: "#") }
     }
 
     /// Identifies the next page in `PageSizes`. The ranges of one filter differ in what they hold.

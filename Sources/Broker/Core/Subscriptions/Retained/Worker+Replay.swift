@@ -24,8 +24,40 @@ extension Worker {
         }
     }
 
-    /// Starts a replay. Earlier replays for the same filter must have been cancelled.
-    func startReplay(
+    /// Starts the replays of a SUBSCRIBE. Earlier replays of its filters must have been cancelled.
+    func startReplays(
+        _ entries: [SubscribeTask.Entry], _ holder: SubscribeTask, _ session: SessionHandle
+    ) {
+        // If a filter appears twice, the last occurrence wins.
+        var last: [ByteKey: Int] = [:]
+        var open: [Int] = []
+        for position in entries.indices where session.pointee.phase == .live {
+            let filter = entries[position].filter
+            if isKnownToMatchNothing(filter, session.pointee.tenant) {
+                reportMatches(0, of: filter, entries[position].grantedQoS, session)
+            } else if entries.count == 1 {
+                startReplay(entries[position], holder, session)
+            } else {
+                last[ByteKey(filter)] = position
+                open.append(position)
+            }
+        }
+        for position in open where last[ByteKey(entries[position].filter)] == position {
+            startReplay(entries[position], holder, session)
+        }
+    }
+
+    /// Whether a filter names one topic, whose range is on this worker and has no message for it.
+    /// Such a filter needs no `ReplayTask`.
+    private func isKnownToMatchNothing(_ filter: [UInt8], _ slot: TenantSlot) -> Bool {
+        guard !ReplayTask.hasWildcard(filter), !SharedName.hasPrefix(filter) else { return false }
+        let tenant = tenants.name(of: slot)
+        let key = RetainKeys.routingKey(tenant: tenant, topic: filter)
+        let machine = host.home(of: .retain, at: key)?.machine as? RetainMachine
+        return machine?.mayHold(topic: filter, of: tenant) == false
+    }
+
+    private func startReplay(
         _ entry: SubscribeTask.Entry, _ holder: SubscribeTask, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .live else { return }
@@ -376,11 +408,17 @@ extension Worker {
         replays.finish(task, session)
         task.hasEnded = true
         if task.inserting == 0 { settle(task, session) }
+        reportMatches(task.sent, of: task.filter, task.maximumQoS, session)
+    }
+
+    private func reportMatches(
+        _ count: Int, of filter: [UInt8], _ qos: QoS, _ session: SessionHandle
+    ) {
         report(.retainMsgMatched, session) {
             .retain(
                 .retainMsgMatched(
-                    filter: String(decoding: task.filter, as: UTF8.self),
-                    qos: Int(task.maximumQoS.rawValue), count: task.sent))
+                    filter: String(decoding: filter, as: UTF8.self), qos: Int(qos.rawValue),
+                    count: count))
         }
     }
 

@@ -92,13 +92,10 @@ extension Worker {
         let changed = task.entries.filter {
             !$0.code.isFailure && (!task.isSubscribe || mayReplay($0, session))
         }
-        // If a filter appears twice, the last occurrence wins.
-        var filters: Set<[UInt8]> = []
-        let latest = changed.reversed().filter { filters.insert($0.filter).inserted }
-        cancelReplays(of: filters, session)
-        if task.isSubscribe {
-            for entry in latest.reversed() { startReplay(entry, task, session) }
+        if session.pointee.flags.contains(.replays) {
+            cancelReplays(of: Set(changed.map(\.filter)), session)
         }
+        if task.isSubscribe { startReplays(changed, task, session) }
         replaySettled(task, session)
     }
 

@@ -35,15 +35,15 @@ extension Worker {
         var replacing: [Int] = []
         // The packet may contain a filter twice. Both occurrences must go into one command, because
         // the intent of the first would block the second in a separate command.
-        var isAdding: [[UInt8]: Bool] = [:]
+        var isAdding: [ByteKey: Bool] = [:]
         for position in open {
             // Save the granted QoS in the options, because the code may later be replaced by a
             // failure code.
             let entry = task.entries[position]
             task.entries[position].options = entry.grantedOptions
-            let hasRoom =
-                isAdding[entry.filter] ?? reserveSubscription(task, position, session)
-            isAdding[entry.filter] = hasRoom
+            let key = ByteKey(entry.filter)
+            let hasRoom = isAdding[key] ?? reserveSubscription(task, position, session)
+            isAdding[key] = hasRoom
             if hasRoom {
                 adding.append(position)
             } else {
