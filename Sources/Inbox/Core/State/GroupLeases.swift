@@ -62,7 +62,7 @@ final class GroupLeases {
     /// member into its slot.
     private(set) var members: [Member] = []
     /// The index in `members` for each name. Used only for lookups and never iterated.
-    private var positions: [[UInt8]: Int] = [:]
+    private var positions: [ByteKey: Int] = [:]
     /// The number of members that can accept another message.
     private var withRoom = 0
     /// For each leased entry, the name of its holder and its size in bytes. Used only for lookups
@@ -126,14 +126,16 @@ final class GroupLeases {
     }
 
     /// Position of a member, if it is online.
-    func position(of name: [UInt8]) -> Int? { positions[name] }
+    func position(of name: [UInt8]) -> Int? { positions[ByteKey(name)] }
 
     func isLeased(_ sequence: UInt64) -> Bool {
         holders[sequence] != nil || !discarded.isEmpty && discarded.contains(sequence)
     }
 
     func holder(of sequence: UInt64) -> Member? {
-        guard let holder = holders[sequence], let at = positions[holder.name] else { return nil }
+        guard let holder = holders[sequence], let at = positions[ByteKey(holder.name)] else {
+            return nil
+        }
         return members[at]
     }
 
@@ -161,7 +163,8 @@ final class GroupLeases {
     }
 
     func end(_ sequence: UInt64) {
-        guard let holder = holders.removeValue(forKey: sequence), let at = positions[holder.name]
+        guard let holder = holders.removeValue(forKey: sequence),
+            let at = positions[ByteKey(holder.name)]
         else { return }
         if holder.tag.isKey { nextUnleased = min(nextUnleased, keys.release(holder.tag)) }
         change(at) { member in
@@ -197,7 +200,7 @@ final class GroupLeases {
         _ credit: Int, to name: [UInt8], _ address: WorkerAddress, token: UInt64,
         ownerEpoch: OwnerEpoch, fenced: LivenessEpoch, isQueued: (UInt64) -> Bool
     ) {
-        if let at = positions[name] {
+        if let at = positions[ByteKey(name)] {
             if members[at].address == address, members[at].token == token {
                 if credit <= members[at].credit { recordRenewal(by: at, isQueued) }
                 return change(at) { $0.credit = credit }
@@ -207,7 +210,7 @@ final class GroupLeases {
         }
         failures.memberConnected(isQueued: isQueued)
         membersChanged()
-        positions[name] = members.count
+        positions[ByteKey(name)] = members.count
         lastSerial += 1
         members.append(
             Member(
@@ -233,12 +236,12 @@ final class GroupLeases {
     func remove(_ name: [UInt8], isNodeLost: Bool = false) {
         defer { examineRefusals() }
         membersChanged()
-        guard let at = positions.removeValue(forKey: name) else { return }
+        guard let at = positions.removeValue(forKey: ByteKey(name)) else { return }
         let gone = members[at]
         let last = members.removeLast()
         if at < members.count {
             members[at] = last
-            positions[last.name] = at
+            positions[ByteKey(last.name)] = at
         }
         if gone.room > 0 { withRoom -= 1 }
         nextUnleased = min(nextUnleased, gone.firstPassed)
@@ -271,7 +274,7 @@ final class GroupLeases {
     // MARK: Entries for one member
 
     func setTag(_ tag: MemberTag, of name: [UInt8]) {
-        guard let at = positions[name], members[at].tag != tag else { return }
+        guard let at = positions[ByteKey(name)], members[at].tag != tag else { return }
         members[at].tag = tag
         reviewAbsent()
     }
@@ -324,7 +327,7 @@ final class GroupLeases {
     func candidate(for entry: SessionQueue.Entry, awaited: @autoclosure () -> [[UInt8]]?)
         -> Candidate
     {
-        if !claims.isEmpty, let name = claims[entry.sequence], let at = positions[name] {
+        if !claims.isEmpty, let name = claims[entry.sequence], let at = positions[ByteKey(name)] {
             return .member(at)
         }
         if failures.affectsLeases, !entry.member.isKey, let own = candidate(forSuspect: entry) {
@@ -375,7 +378,8 @@ final class GroupLeases {
         // Just after an upgrade, a member has not sent its tag yet.
         if members.contains(where: { $0.tag == .none }) { return true }
         if absent == nil {
-            absent = Set(names.filter { positions[$0] == nil }.map { MemberTag(memberName: $0) })
+            absent = Set(
+                names.filter { positions[ByteKey($0)] == nil }.map { MemberTag(memberName: $0) })
         }
         return absent?.contains(tag.isStored ? tag : .none) == true
     }
@@ -540,7 +544,7 @@ final class GroupLeases {
         _ credit: GroupCreditMessage, from address: WorkerAddress, isQueued: (UInt64) -> Bool
     ) {
         guard isRestricted || credit.access != nil else { return }
-        guard let at = positions[credit.member], members[at].address == address,
+        guard let at = positions[ByteKey(credit.member)], members[at].address == address,
             members[at].token == credit.connectionToken
         else { return }
         let access = credit.access ?? GroupMemberAccess()
@@ -579,7 +583,8 @@ final class GroupLeases {
         let reader = members.firstIndex { $0.level != .revoked }
         return sequences.filter { sequence in
             if let name = taker(sequence) {
-                guard let at = positions[name], members[at].refused.contains(sequence) else {
+                guard let at = positions[ByteKey(name)], members[at].refused.contains(sequence)
+                else {
                     return false
                 }
             } else {

@@ -128,7 +128,24 @@ package enum InboxKeys {
     /// Returns the pseudo client ID of a shared group's inbox. It starts with a zero byte, which a
     /// real client ID cannot contain [MQTT-1.5.4-2].
     package static func groupID(share: String, group: [UInt8], filter: [UInt8]) -> [UInt8] {
-        [0] + Array(share.utf8) + [0x2F] + group + [0x2F] + filter
+        group.withUnsafeBytes { group in
+            filter.withUnsafeBytes { groupID(share: share, groupBytes: group, filterBytes: $0) }
+        }
+    }
+
+    /// The same with a single allocation, for the path of a message.
+    package static func groupID(
+        share: String, groupBytes: UnsafeRawBufferPointer, filterBytes: UnsafeRawBufferPointer
+    ) -> [UInt8] {
+        var id: [UInt8] = []
+        id.reserveCapacity(3 + share.utf8.count + groupBytes.count + filterBytes.count)
+        id.append(0)
+        id.append(contentsOf: share.utf8)
+        id.append(UInt8(ascii: "/"))
+        id.append(contentsOf: groupBytes)
+        id.append(UInt8(ascii: "/"))
+        id.append(contentsOf: filterBytes)
+        return id
     }
 
     /// Whether an ID is that of a `$share` group. An `$oshare` group cannot be declared.

@@ -200,7 +200,7 @@ extension RoutePlan {
     /// The client ID under which the group's inbox is stored.
     func inboxID(of group: PlanGroup) -> [UInt8] {
         InboxKeys.groupID(
-            share: group.isOrdered ? "$oshare" : "$share", group: [UInt8](string(group.name)),
-            filter: [UInt8](string(group.filter)))
+            share: group.isOrdered ? "$oshare" : "$share", groupBytes: string(group.name),
+            filterBytes: string(group.filter))
     }
 }
