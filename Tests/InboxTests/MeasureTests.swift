@@ -33,4 +33,31 @@ struct MeasureTests {
         let each = (metrics.sessionBytes - 256 * 1024) / count
         #expect(each <= 300, "\(each) bytes a session")
     }
+
+    @Test("a will needs no allocation of its own, and leaves the subscriptions intact")
+    func will() throws {
+        // The larger number of filters needs pages.
+        for filterCount in [1, 200] {
+            let host = InboxHarness()
+            let will = StoredWill(delaySeconds: 0, record: Array("gone".utf8))
+            var client = TestClient("pump")
+            try client.connect(host, will: will)
+            #expect(host.machine.metrics.extras == 0)
+            let filters = (0..<filterCount).map { Array("plant/7/device/\($0)/command".utf8) }
+            let command = SubscribeCommand(
+                session: client.session, ownerEpoch: client.epoch,
+                subscriptions: filters.map { .init(filter: $0, options: 1) })
+            host.apply(.subscribe(command))
+            func subscriptions() -> [Substring] {
+                let lines = host.machine.describe(client.session)?.split(separator: "\n") ?? []
+                return Array(lines.dropFirst().prefix { !$0.hasPrefix("next ") })
+            }
+            let before = subscriptions()
+            #expect(before.count == filterCount)
+            client.disconnect(host, .discardWill)
+            #expect(subscriptions() == before)
+            try client.connect(host, will: will)
+            #expect(subscriptions() == before)
+        }
+    }
 }

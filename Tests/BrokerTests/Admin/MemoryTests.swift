@@ -69,6 +69,36 @@ struct MemoryTests {
         #expect(client.connack?.sessionPresent == false)
     }
 
+    @Test(
+        "a will takes little beyond its topic and payload, and is released with its connection",
+        arguments: [(expiry: 0, ceiling: 300), (expiry: 3_600, ceiling: 100)])
+    func wills(expiry: Int, ceiling: Int) throws {
+        let count = 2_000
+        let will = WillMessage(
+            topic: Array("status/pump".utf8), payload: Array("offline".utf8), qos: .atLeastOnce,
+            retain: false)
+        func heldBytes(_ will: WillMessage?) throws -> Int {
+            let stage = try RigStage(workers: 1)
+            let admin = RigAdminClient(stage.rig)
+            let clients = (0..<count).map { RigClient(stage.rig, "pump-\($0)") }
+            for client in clients {
+                client.connect(to: 0, expirySeconds: UInt32(expiry)) { $0.will = will }
+            }
+            stage.settle(clients) { clients.allSatisfy(\.isConnected) }
+            let held = memory(admin, workers: 1)
+            for client in clients { client.leave() }
+            stage.pass(clients, turns: 60)
+            #expect(memory(admin, workers: 1)[.memoryWills] == 0)
+            let parts: [MetricID] = [
+                .memorySessions, .memoryColdStates, .memoryWills, .memoryOwners,
+                .memoryStoredSessions, .memoryStoredParts,
+            ]
+            return parts.reduce(0) { $0 + (held[$1] ?? 0) }
+        }
+        let each = try (heldBytes(will) - heldBytes(nil)) / count
+        #expect((1...ceiling).contains(each - will.topic.count - will.payload.count))
+    }
+
     @Test("the memory of a thousand sessions is reported per component and released on disconnect")
     func comeAndGo() throws {
         let stage = try RigStage(workers: 2)

@@ -7,8 +7,7 @@ struct SessionWillTests {
         "an outage postpones a will unless NoLWTWhenServerShuttingDown is false",
         arguments: [nil, true, false] as [Bool?])
     func outage(setting: Bool?) {
-        var will = SessionWill()
-        will.set(
+        var will = SessionWill(
             WillMessage(topic: [0x77], payload: [], qos: .atLeastOnce, retain: false),
             hasAssignedID: false)
         will.recordOutage()

@@ -165,7 +165,7 @@ extension InboxMachine {
         if session.pointee.kind == .stored, let seconds = command.expirySeconds {
             session.pointee.expirySeconds = seconds
         }
-        session.pointee.extras?.will?.cause = command.willCause
+        session.pointee.bytes.will?.cause = command.willCause
         if command.postponeWillSeconds != 0 {
             postponeWill(index, seconds: command.postponeWillSeconds)
         }
@@ -223,7 +223,7 @@ extension InboxMachine {
         _ index: Int32, _ position: ApplyPosition, _ output: MachineOutput,
         _ reason: InboxDropReason = .sessionEnded
     ) {
-        if sessions[index].pointee.extras?.will?.isPostponed == false {
+        if sessions[index].pointee.bytes.will?.isPostponed == false {
             publishWill(index, position, output)
         }
         removeAllSubscriptions(index, output)
@@ -258,7 +258,7 @@ extension InboxMachine {
         guard kind == .stored || kind == .willOnly else {
             return output.result.append(status: .noSession)
         }
-        if sessions[index].pointee.extras?.will != nil {
+        if sessions[index].pointee.bytes.will != nil {
             if command.publishesWill {
                 if leaderTerm != nil, sessions[index].pointee.connection >= 0 {
                     extras(index).awaitsDetach = true

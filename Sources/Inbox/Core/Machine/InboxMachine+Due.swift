@@ -18,8 +18,8 @@ extension InboxMachine {
         {
             due = min(due, next / 1000 * 1000 + (next % 1000 == 0 ? 0 : 1000))
         }
+        if let at = session.pointee.bytes.will?.dueAt, at != 0 { due = min(due, at) }
         if let extras = session.pointee.extras {
-            if let at = extras.will?.dueAt, at != 0 { due = min(due, at) }
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
             if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
             if let stream = extras.stream { due = min(due, stream.due) }
@@ -77,7 +77,7 @@ extension InboxMachine {
         removeWithdrawnDeclaration(index, output)
         publishDelayed(index, position, output)
         var changesMeta = false
-        if let at = session.pointee.extras?.will?.dueAt, at != 0, at <= now {
+        if let at = session.pointee.bytes.will?.dueAt, at != 0, at <= now {
             settleDueWill(index, position, output)
             changesMeta = true
         }

@@ -120,7 +120,7 @@ extension InboxMachine {
         }
         reportDropped(index, .nodeLost, 1, output)
         if position.version >= .isolation {
-            session.pointee.extras?.will?.cause = .nodeLost(connection.epoch)
+            session.pointee.bytes.will?.cause = .nodeLost(connection.epoch)
         }
         // It is unknown which entries were sent, so assume that all of them were.
         _ = disconnect(

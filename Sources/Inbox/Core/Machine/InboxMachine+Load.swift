@@ -126,7 +126,7 @@ extension InboxMachine {
         }
         if flags & 16 != 0 { session.pointee.bytes.setLogin(row.bytes16()) }
         if flags & 2 != 0 {
-            let will = SessionExtras.Will(
+            let will = WillState(
                 number: row.u64(), delaySeconds: row.u32(), dueAt: row.u64(),
                 byteCount: row.u32(), isPostponed: flags & 4 != 0, wasMissed: flags & 8 != 0,
                 cause: .decode(&row))

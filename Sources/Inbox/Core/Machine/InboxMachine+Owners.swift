@@ -100,7 +100,7 @@ extension InboxMachine {
         if record >= 0 {
             let session = sessions[record]
             result.hasStoredSession = session.pointee.kind == .stored
-            result.hasRecord = result.hasStoredSession || session.pointee.extras?.will != nil
+            result.hasRecord = result.hasStoredSession || session.pointee.bytes.will != nil
             // The attach then tells the connection to wait for the will.
             if session.pointee.extras?.hasWillInOutbox == true,
                 output.sendBuffer.versions.active >= .isolation

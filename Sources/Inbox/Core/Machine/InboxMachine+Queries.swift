@@ -23,9 +23,11 @@ extension InboxMachine {
         summary.limits = session.pointee.limits
         (summary.queuedMessages, summary.queuedBytes) = backlog(index)
         summary.pubrelsOwed = session.pointee.queue?.releasedCount ?? 0
+        if let will = session.pointee.bytes.will {
+            summary.hasWill = true
+            summary.willDueAt = WallTime(milliseconds: will.dueAt)
+        }
         if let extras = session.pointee.extras {
-            summary.hasWill = extras.will != nil
-            summary.willDueAt = WallTime(milliseconds: extras.will?.dueAt ?? 0)
             summary.outboxEntries = UInt32(extras.outbox.count)
             summary.inboundPacketIDs = UInt32(extras.openPacketIDs.count)
             summary.openIntents = UInt32(extras.intents.count)

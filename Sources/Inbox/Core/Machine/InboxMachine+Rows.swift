@@ -50,7 +50,7 @@ extension InboxMachine {
         let session = sessions[index]
         beginKey(index, .meta)
         beginValue()
-        let will = session.pointee.extras?.will
+        let will = session.pointee.bytes.will
         value.append(session.pointee.kind.rawValue)
         let login = session.pointee.bytes.login
         let loginFlag: UInt8 = login.isEmpty ? 0 : 16
@@ -190,7 +190,7 @@ extension InboxMachine {
     /// row.
     func putMetaOrRemove(_ index: Int32, _ output: MachineOutput) {
         let session = sessions[index]
-        let isKept = session.pointee.extras.map { !$0.isEmpty } ?? false
+        let isKept = session.pointee.bytes.will != nil || session.pointee.extras?.isEmpty == false
         if session.pointee.kind == .residue, !isKept {
             removeRecord(index, output)
         } else {

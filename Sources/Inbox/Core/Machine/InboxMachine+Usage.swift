@@ -7,8 +7,6 @@ extension InboxMachine {
     private static var slotBytes: Int { 16 }
     /// The allocator's padding of its names, and a typical login.
     private static var paddingBytes: Int { 16 }
-    /// The `SessionExtras` and `SessionParts` that hold a will.
-    private static var willMemoryBytes: Int { 368 }
 
     /// The charged memory that `recordBytes` does not include.
     package var partBytes: Int {
@@ -24,8 +22,8 @@ extension InboxMachine {
         let names = session.pointee.bytes.clientID.count + session.pointee.bytes.principal.count
         line(index).amounts.memoryBytes +=
             sign * (MemoryLayout<Session>.stride + Self.slotBytes + Self.paddingBytes + names)
+        if let will = session.pointee.bytes.will { count(will, of: index, sign) }
         guard let extras = session.pointee.extras else { return }
-        if let will = extras.will { count(will, of: index, sign) }
         line(index).amounts.otherDiskBytes += sign * (extras.stream?.chargedBytes ?? 0)
     }
 
@@ -35,13 +33,14 @@ extension InboxMachine {
         sessions[index].pointee.bytes.setPrincipal(principal)
     }
 
-    func setWill(_ will: SessionExtras.Will?, of index: Int32) {
-        if let old = exchange(&extras(index).will, with: will) { count(old, of: index, -1) }
+    func setWill(_ will: WillState?, of index: Int32) {
+        if let old = sessions[index].pointee.bytes.will { count(old, of: index, -1) }
+        sessions[index].pointee.bytes.will = will
         if let will { count(will, of: index, 1) }
     }
 
-    private func count(_ will: SessionExtras.Will, of index: Int32, _ sign: Int) {
-        line(index).amounts.memoryBytes += sign * Self.willMemoryBytes
+    private func count(_ will: WillState, of index: Int32, _ sign: Int) {
+        line(index).amounts.memoryBytes += sign * MemoryLayout<WillState>.size
         line(index).amounts.otherDiskBytes += sign * Int(will.byteCount)
     }
 

@@ -21,7 +21,7 @@ extension InboxMachine {
     private static let missedAfter: UInt64 = 1_000
 
     /// Returns the will delay, capped by how long the session outlives its connection.
-    private func effectiveDelay(_ index: Int32, _ will: SessionExtras.Will) -> UInt32 {
+    private func effectiveDelay(_ index: Int32, _ will: WillState) -> UInt32 {
         let session = sessions[index]
         return session.pointee.kind == .stored
             ? min(will.delaySeconds, session.pointee.expirySeconds) : 0
@@ -33,11 +33,11 @@ extension InboxMachine {
         _ index: Int32, _ command: AttachCommand, _ position: ApplyPosition,
         _ output: MachineOutput
     ) {
-        guard let will = sessions[index].pointee.extras?.will else { return }
+        guard let will = sessions[index].pointee.bytes.will else { return }
         if sessions[index].pointee.connection >= 0, position.version >= .isolation {
             // The client is back before the sweep of its fenced node has reached it.
             let old = connections[pointer: sessions[index].pointee.connection].pointee
-            if isFenced(old) { extras(index).will?.cause = .nodeLost(old.epoch) }
+            if isFenced(old) { sessions[index].pointee.bytes.will?.cause = .nodeLost(old.epoch) }
         }
         let isDue =
             will.isPostponed
@@ -53,9 +53,7 @@ extension InboxMachine {
     func settleWillAtDetach(
         _ index: Int32, _ reason: DetachReason, _ position: ApplyPosition, _ output: MachineOutput
     ) -> WillOutcome {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will else {
-            return .none
-        }
+        guard let will = sessions[index].pointee.bytes.will else { return .none }
         switch reason {
         case .discardWill:
             discardWill(index, output)
@@ -69,26 +67,30 @@ extension InboxMachine {
                 publishWill(index, position, output)
                 return .published
             }
-            extras.will?.dueAt = time.advanced(bySeconds: UInt64(delay)).milliseconds
+            delayWill(index, seconds: delay)
             return .delayed
         }
     }
 
+    private func delayWill(_ index: Int32, seconds: UInt32) {
+        let dueAt = time.advanced(bySeconds: UInt64(seconds)).milliseconds
+        sessions[index].pointee.bytes.will?.dueAt = dueAt
+    }
+
     /// Marks the will of a connection that is about to be detached as postponed.
     func postponeWill(_ index: Int32, seconds: UInt16) {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
-        extras.will?.delaySeconds = max(UInt32(seconds), effectiveDelay(index, will))
-        extras.will?.isPostponed = true
+        guard var will = sessions[index].pointee.bytes.will else { return }
+        will.delaySeconds = max(UInt32(seconds), effectiveDelay(index, will))
+        will.isPostponed = true
+        sessions[index].pointee.bytes.will = will
     }
 
     /// Restarts the delay of a postponed will after an outage. Returns whether the record has such
     /// a will.
     func renewPostponedWill(_ index: Int32, _ output: MachineOutput) -> Bool {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will,
-            will.isPostponed
-        else { return false }
-        extras.will?.dueAt = time.advanced(bySeconds: UInt64(will.delaySeconds)).milliseconds
-        extras.will?.wasMissed = false
+        guard let will = sessions[index].pointee.bytes.will, will.isPostponed else { return false }
+        delayWill(index, seconds: will.delaySeconds)
+        sessions[index].pointee.bytes.will?.wasMissed = false
         putMeta(index, output)
         return true
     }
@@ -96,17 +98,17 @@ extension InboxMachine {
     /// Publishes a will that is due. If a postponed will became due while the range was down, its
     /// delay is restarted once instead. The caller writes the meta row.
     func settleDueWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
+        guard let will = sessions[index].pointee.bytes.will else { return }
         guard will.isPostponed, !will.wasMissed, time.milliseconds > will.dueAt + Self.missedAfter
         else { return publishWill(index, position, output) }
-        extras.will?.dueAt = time.advanced(bySeconds: UInt64(will.delaySeconds)).milliseconds
-        extras.will?.wasMissed = true
+        delayWill(index, seconds: will.delaySeconds)
+        sessions[index].pointee.bytes.will?.wasMissed = true
     }
 
     /// Stores the will of a connection; the caller writes the meta row.
     func putWill(_ index: Int32, _ will: StoredWill, _ output: MachineOutput) {
         let number = nextNumber(index)
-        let stored = SessionExtras.Will(
+        let stored = WillState(
             number: number, delaySeconds: will.delaySeconds, dueAt: 0,
             byteCount: UInt32(will.record.count))
         setWill(stored, of: index)
@@ -117,7 +119,7 @@ extension InboxMachine {
     }
 
     func discardWill(_ index: Int32, _ output: MachineOutput) {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
+        guard let will = sessions[index].pointee.bytes.will else { return }
         beginKey(index, .will, will.number)
         delete(output)
         setWill(nil, of: index)
@@ -126,7 +128,7 @@ extension InboxMachine {
     /// Turns the will into an outbox entry that refers to the will's row. The caller writes the
     /// meta row.
     func publishWill(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard let extras = sessions[index].pointee.extras, let will = extras.will else { return }
+        guard let will = sessions[index].pointee.bytes.will else { return }
         setWill(nil, of: index)
         let session = sessions[index]
         workSummary.wills.add(1, tenant: session.pointee.tenant, bucket: session.pointee.bucket)

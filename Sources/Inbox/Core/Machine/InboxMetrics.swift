@@ -88,6 +88,7 @@ extension InboxMachine {
                 lines.append("paged \(paged.first..<paged.end) and \(paged.recent.count) recent")
             }
         }
+        if let will = sessions[index].pointee.bytes.will { lines.append("\(will)") }
         if let extras = sessions[index].pointee.extras {
             for intent in extras.intents.all() {
                 lines.append("\(intent.number) \(intent.isAddition) \(intent.incarnation)")
@@ -95,7 +96,6 @@ extension InboxMachine {
             }
             lines.append("\(extras.inbound) \(Array(extras.sources.all)) \(extras.outbox)")
             lines.append("\(extras.group.taken) \(extras.group.members)")
-            if let will = extras.will { lines.append("\(will)") }
             if let discarded = extras.discarded { lines.append("\(discarded)") }
         }
         return lines.joined(separator: "\n")

@@ -1,21 +1,29 @@
 import Base
 
-/// The variable-length data of a session in one allocation: names, login and subscriptions.
+/// The variable-length data of a session in one allocation: names, login, will and subscriptions.
 ///
 /// ```
-///   client id | principal | login | PackedSubscriptions, or a reference to SubscriptionPages
+///   client id | principal | login | WillState | PackedSubscriptions or SubscriptionPages
 /// ```
-/// The allocation has the exact size. Subscriptions move to pages once they exceed
-/// `PackedSubscriptions.bytesMax`, which those of most sessions never do.
+/// The allocation has the exact size, and moves when that changes. Subscriptions move to pages, of
+/// which it holds a reference, once they exceed `PackedSubscriptions.bytesMax`. Those of most
+/// sessions never do.
 struct SessionBytes: ~Copyable {
     private typealias PagesReference = Unmanaged<SubscriptionPages>
+
+    /// Which of the optional parts the allocation has.
+    private struct Layout: OptionSet {
+        let rawValue: UInt8
+        static var will: Layout { Layout(rawValue: 1) }
+        static var pages: Layout { Layout(rawValue: 2) }
+    }
 
     private var base: UnsafeMutableRawPointer?
     private var clientCount: UInt16
     private var principalCount: UInt16
     private var subscriptionBytes: UInt16 = 0
     private var loginCount: UInt8 = 0
-    private var hasPages = false
+    private var layout: Layout = []
 
     init(clientID: UnsafeRawBufferPointer) {
         clientCount = UInt16(clientID.count)
@@ -32,7 +40,10 @@ struct SessionBytes: ~Copyable {
     }
 
     private var loginOffset: Int { Int(clientCount) + Int(principalCount) }
-    private var head: Int { loginOffset + Int(loginCount) }
+    private var willOffset: Int { loginOffset + Int(loginCount) }
+    private var willCount: Int { layout.contains(.will) ? MemoryLayout<WillState>.size : 0 }
+    private var hasPages: Bool { layout.contains(.pages) }
+    private var head: Int { willOffset + willCount }
     private var usedBytes: Int { head + Int(subscriptionBytes) }
     /// Bytes of the allocation and of the pages.
     var byteCount: Int { usedBytes + (pages?.byteCount ?? 0) }
@@ -97,6 +108,23 @@ struct SessionBytes: ~Copyable {
         }
     }
 
+    /// Add and remove it with `InboxMachine.setWill`, which charges the tenant.
+    var will: WillState? {
+        get {
+            guard layout.contains(.will) else { return nil }
+            return base?.loadUnaligned(fromByteOffset: willOffset, as: WillState.self)
+        }
+        set {
+            if let newValue {
+                withUnsafeBytes(of: newValue) { splice(willOffset, willCount, $0) }
+                layout.insert(.will)
+            } else if layout.contains(.will) {
+                splice(willOffset, willCount, part(0, 0))
+                layout.remove(.will)
+            }
+        }
+    }
+
     /// `range` is relative to the start of the subscriptions.
     private mutating func replace(_ range: Range<Int>, with bytes: UnsafeRawBufferPointer) {
         splice(head + range.lowerBound, range.count, bytes)
@@ -133,7 +161,7 @@ struct SessionBytes: ~Copyable {
         }
         let all = 0..<Int(subscriptionBytes)
         withUnsafeBytes(of: PagesReference.passRetained(pages)) { replace(all, with: $0) }
-        hasPages = true
+        layout.insert(.pages)
     }
 
     mutating func removeSubscription(_ filter: [UInt8]) {
@@ -144,7 +172,7 @@ struct SessionBytes: ~Copyable {
 
     mutating func removeSubscriptions() {
         pagesReference?.release()
-        hasPages = false
+        layout.remove(.pages)
         replace(0..<Int(subscriptionBytes), with: part(0, 0))
     }
 }

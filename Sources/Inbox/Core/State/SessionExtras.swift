@@ -1,28 +1,10 @@
 import Base
 import KV
 
-/// State that only some records need: a will, an outbox, pending route changes and group members.
+/// State that only some records need: an outbox, pending route changes and group members.
 ///
 /// It is allocated on first use and may be freed when `isEmpty` is true.
 final class SessionExtras {
-    /// The will of a connection. Its record is stored in the will row with this `number`.
-    struct Will: Equatable {
-        var number: UInt64
-        var delaySeconds: UInt32
-        /// When the will is due, in milliseconds of range time. 0 while its connection is attached.
-        var dueAt: UInt64
-        var byteCount: UInt32
-        /// The connection's node shut down. The client has `delaySeconds` to reconnect, regardless
-        /// of its session's type and expiry.
-        var isPostponed = false
-        /// The range was down when the postponed will became due, and the delay was restarted.
-        var wasMissed = false
-        var cause = WillCause.unknown
-
-        /// The will's bits in the flags of the meta row.
-        var flags: UInt8 { 2 | (isPostponed ? 4 : 0) | (wasMissed ? 8 : 0) }
-    }
-
     /// A message that is waiting for fan-out. Its record is stored in the entry's row or in a
     /// will's row.
     struct OutboxEntry: Equatable {
@@ -86,7 +68,6 @@ final class SessionExtras {
     }
 
     var discarded: DiscardedRows?
-    var will: Will?
     /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
     /// receivers with every entry.
     var outboxOrigin: UInt64 = 0
@@ -126,7 +107,7 @@ final class SessionExtras {
 
     var hasWork: Bool { !outbox.isEmpty || !intents.isEmpty }
     var isEmpty: Bool {
-        will == nil && !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
+        !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
             && idempotency.isEmpty && discarded == nil && stream == nil
             && replays.isEmpty && unfinishedReplays.isEmpty && delayed == nil
     }

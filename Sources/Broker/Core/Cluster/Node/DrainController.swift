@@ -97,7 +97,7 @@ struct DrainController {
     /// Whether a session has a will that could not be postponed any more after the current stops.
     @inline(__always)
     func mustPostponeWill(of session: SessionHandle, key: @autoclosure () -> [UInt8]) -> Bool {
-        guard !endingKeys.isEmpty, session.pointee.cold?.will.message != nil else { return false }
+        guard !endingKeys.isEmpty, session.pointee.flags.contains(.hasWill) else { return false }
         let key = key()
         return endingKeys.contains { $0.contains(key) }
     }
@@ -155,6 +155,6 @@ struct DrainController {
     private func mayClose(_ session: SessionHandle) -> Bool {
         let phase = session.pointee.phase
         return phase != .closing && (isStopping || phase != .awaitsConnect)
-            && (closesAll || session.pointee.cold?.will.message != nil)
+            && (closesAll || session.pointee.flags.contains(.hasWill))
     }
 }

@@ -76,9 +76,9 @@ extension Worker {
             of: session, key: InboxKeys.routingKey(sessionName(session)))
         guard draining.closesAll || isMajorityStopping else { return }
         if draining.isActive || isMajorityStopping {
-            session.pointee.cold?.will.recordDrain()
+            sessions.wills[session]?.pointee.recordDrain()
         } else {
-            session.pointee.cold?.will.recordOutage()
+            sessions.wills[session]?.pointee.recordOutage()
         }
         let outage = isMajorityStopping ? DrainController.majorityStops : draining.outageCause
         let cause = draining.isActive ? nil : outage

@@ -109,7 +109,7 @@ extension Worker {
     /// Rejects a client without a persistent session under memory pressure. Called once it is known
     /// whether such a session exists.
     func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
-        let will = Int(session.pointee.cold?.will.chargedBytes ?? 0)
+        let will = sessions.wills.size(of: session)
         let tenant = session.pointee.tenant
         let isStored = will > 0 || session.pointee.windows.isStored
         if !hasSession || will > WorkerLimits.resumedWillBytesMax,

@@ -8,7 +8,7 @@ extension MoveRank {
         guard session.pointee.phase == .live else { return nil }
         let flags = session.pointee.flags
         // The next connection would get another client ID, and so could not cancel the will.
-        if flags.contains(.hasAssignedID), session.pointee.cold?.will.message != nil { return nil }
+        if flags.contains(.hasAssignedID), flags.contains(.hasWill) { return nil }
         let safe: MoveRank = session.pointee.windows.version == .v5 ? .directed : .undirected
         if flags.contains(.outlastsMove) {
             // A client that has asked for a clean start may do so again.

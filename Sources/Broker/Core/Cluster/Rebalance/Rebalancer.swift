@@ -167,7 +167,7 @@ final class Rebalancer {
     }
 
     private func move(_ session: SessionHandle) {
-        session.pointee.cold?.will.recordMove()
+        worker.sessions.wills[session]?.pointee.recordMove()
         let turn = nextTurn()
         let reference =
             session.pointee.windows.version == .v5

@@ -206,16 +206,6 @@ extension Worker {
         }
     }
 
-    /// Drops the will of a connecting client if the rules deny it.
-    func dropDeniedWill(_ session: SessionHandle) {
-        guard session.pointee.access?.permissions != nil,
-            let will = session.pointee.cold?.will.message,
-            !permitsWill(will, session)
-        else { return }
-        refuseWill(will, session)
-        session.pointee.cold?.will.discard()
-    }
-
     // MARK: Rule changes
 
     @inline(__always)

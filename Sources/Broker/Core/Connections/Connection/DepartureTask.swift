@@ -59,7 +59,7 @@ final class DepartureTask {
             add(.deliveries)
         }
         guard let command else { return }
-        if command.reason == .discardWill || session.pointee.cold?.will.message == nil {
+        if command.reason == .discardWill || !session.pointee.flags.contains(.hasWill) {
             add(.earlyDetach)
         } else {
             add(command.postponeWillSeconds == 0 ? .detach : .postponedDetach)

@@ -3,11 +3,22 @@ import Inbox
 import MQTT
 import Policy
 
-/// The will of one connection, and what decides when it is published. Part of `SessionColdState`.
+/// The fixed-size part of one connection's will, and what decides when it is published.
+///
+/// `WillTable` owns it, and stores the topic, the properties and the payload behind it.
 package struct SessionWill {
-    private(set) var message: WillMessage?
+    /// In seconds.
+    let delayInterval: UInt32
+    let propertiesCount: UInt32
+    /// CONNECT gives the topic and the payload a 16-bit length each.
+    let topicCount: UInt16
+    let payloadCount: UInt16
+    let messageExpiry: UInt32?
+    let payloadFormat: UInt8?
+    let qos: QoS
+    let retain: Bool
     /// The client sent no client id, so it is assigned a different one on each connection.
-    private var hasAssignedID = false
+    private let hasAssignedID: Bool
     /// The node is closing the connection for a shutdown or a drain.
     private(set) var isClosedByDrain = false
     /// The broker is closing the connection for a rebalance. No setting discards or hastens such a
@@ -17,31 +28,17 @@ package struct SessionWill {
     /// will.
     private var isClosedByOutage = false
 
-    /// What the tenant's account has for the will.
-    private(set) var chargedBytes: UInt32 = 0
-
-    package init() {}
-
-    /// Returns the bytes to charge. Call it once, when the will is final.
-    mutating func makeCharge() -> Int {
-        guard let message else { return 0 }
-        chargedBytes = UInt32(
-            clamping: SessionColdState.byteCount + message.topic.count + message.payload.count
-                + message.forwardedProperties.count)
-        return Int(chargedBytes)
-    }
-
-    /// The part of the charge that is outside the `SessionColdState`.
-    var messageBytes: Int { max(Int(chargedBytes) - SessionColdState.byteCount, 0) }
-
-    mutating func takeCharge() -> Int { Int(exchange(&chargedBytes, with: 0)) }
-
-    package mutating func set(_ message: WillMessage?, hasAssignedID: Bool) {
-        self.message = message
+    package init(_ message: WillMessage, hasAssignedID: Bool) {
+        delayInterval = message.delayInterval
+        propertiesCount = UInt32(message.forwardedProperties.count)
+        topicCount = UInt16(message.topic.count)
+        payloadCount = UInt16(message.payload.count)
+        messageExpiry = message.messageExpiry
+        payloadFormat = message.payloadFormat
+        qos = message.qos
+        retain = message.retain
         self.hasAssignedID = hasAssignedID
     }
-
-    mutating func discard() { message = nil }
 
     mutating func recordDrain() { isClosedByDrain = true }
 
@@ -63,7 +60,7 @@ package struct SessionWill {
         let waits =
             isMoved || isClosedByDrain && noWillAtShutdown == nil
             || isClosedByOutage && noWillAtShutdown != false
-        guard waits, message != nil else { return 0 }
+        guard waits else { return 0 }
         // A client with an assigned id cannot be recognized when it reconnects, so a postponed will
         // could be published after its return.
         if hasAssignedID, !isStored { return 0 }
@@ -72,10 +69,12 @@ package struct SessionWill {
         let seconds = UInt16(clamping: Int(keepAlive) * 3 / 2)
         return min(max(seconds, bounds.lowerBound), bounds.upperBound)
     }
+}
 
-    /// The will as its inbox stores it, or nil if there is none.
+extension WillTable {
+    /// A session's will as its inbox stores it, or nil if there is none.
     func stored(of session: SessionHandle, tenant: [UInt8], at time: WallTime) -> StoredWill? {
-        guard let will = message else { return nil }
+        guard let will = message(of: session) else { return nil }
         var writer = ByteWriter(capacity: 128 + will.payload.count)
         let fields = MessageRecordFields(
             qos: will.qos, retain: will.retain, expirySeconds: will.messageExpiry,

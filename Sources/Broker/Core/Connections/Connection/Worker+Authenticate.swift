@@ -156,7 +156,7 @@ extension Worker {
                 return disconnectUnauthorized(session)
             }
             // The stored will cannot be withdrawn while its connection lasts.
-            if let will = session.pointee.cold?.will.message, !permitsWill(will, session) {
+            if let will = sessions.wills.message(of: session), !permitsWill(will, session) {
                 let reason = "the new token's rules deny the will"
                 return disconnect(
                     session, .notAuthorized, .disconnect(.reAuthFailed(reason: reason)))

@@ -34,7 +34,7 @@ extension Worker {
         }
         raiseDisconnected(session, event, because: cause)
         flapping.countDisconnect(session, event)
-        session.pointee.cold?.will.recordClose(event.kind)
+        sessions.wills[session]?.pointee.recordClose(event.kind)
         leave(session)
         output.settle(session)
         output.tracer?.closing(session, event, cause)
@@ -179,7 +179,6 @@ extension Worker {
         output.stopWatching(session)
         largePackets.remove(session.ref)
         if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
-        if let will = session.pointee.cold?.will { sessions.willBytes -= will.messageBytes }
         cleanBackpressure.endDelays(session, &timers)
         leaveGroups(session)
         suspendReplays(session)
@@ -211,6 +210,10 @@ extension Worker {
             ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
         session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
+        if session.pointee.flags.contains(.hasWill) {
+            chargeClient(-sessions.wills.size(of: session), session)
+            sessions.wills.remove(session)
+        }
         tenants.giveBackConnection(session)
         if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
         session.pointee.transition(.closed)
@@ -245,14 +248,14 @@ extension Worker {
             command.expirySeconds = 0
             command.reason = .discardWill
         }
-        if command.reason == .connectionLost, let cold = session.pointee.cold {
+        if command.reason == .connectionLost, let will = sessions.wills[session]?.pointee {
             let tenant = tenants[session.pointee.tenant]
-            command.postponeWillSeconds = cold.will.postponement(
+            command.postponeWillSeconds = will.postponement(
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
         if command.reason == .connectionLost, sendBuffer.versions.active >= .isolation,
-            let will = session.pointee.cold?.will.message, will.retain
+            let will = sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.
             let isDelayed = command.postponeWillSeconds == 0 && session.pointee.windows.isStored
@@ -274,18 +277,19 @@ extension Worker {
         // Before CONNACK no connection was established, so none was lost and the will is discarded.
         // The exception is a persistent session's delayed will. It replaces the will that this
         // attach cancelled, until the next attach cancels it in turn.
-        let isDelayed = session.pointee.cold?.will.message.map { $0.delayInterval > 0 } ?? false
+        let isDelayed = (sessions.wills[session]?.pointee.delayInterval ?? 0) > 0
         if session.pointee.phase != .live, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
-        if let will = session.pointee.cold?.will.message, !permitsWill(will, session) {
+        if let will = sessions.wills.message(of: session), !permitsWill(will, session) {
             refuseWill(will, session)
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        let isShutdown = draining.isActive || session.pointee.cold?.will.isClosedByDrain == true
+        let isShutdown =
+            draining.isActive || sessions.wills[session]?.pointee.isClosedByDrain == true
         if isShutdown, settings.noWillWhenServerShuttingDown == true {
-            if let will = session.pointee.cold?.will.message {
+            if let will = sessions.wills.message(of: session) {
                 dropWill(will, .willSuppressed, session)
             }
             return .discardWill

@@ -175,12 +175,8 @@ extension Worker {
         session.pointee.keepAlive = settings.keepAlive(requested: packet.keepAlive)
         session.pointee.agreed.isBridge = packet.isBridge
         cold.handshake.expirySeconds = packet.sessionExpirySeconds(within: settings)
-        let will = keptWill(packet.will, session)
-        cold.will.set(will, hasAssignedID: packet.clientID.isEmpty)
         if packet.clientID.isEmpty { session.pointee.flags.insert(.hasAssignedID) }
-        dropDeniedWill(session)
-        chargeClient(cold.will.makeCharge(), session)
-        sessions.willBytes += cold.will.messageBytes
+        if let will = packet.will { keepWill(will, session) }
         cold.authentication.keepMethod(of: packet)
         let isStored = cold.handshake.expirySeconds > 0
         if isStored { session.pointee.flags.insert(.hasExpiry) }
@@ -200,14 +196,19 @@ extension Worker {
         }
     }
 
-    /// Drops a will whose topic is reserved or delayed. The client is still accepted.
-    private func keptWill(_ will: WillMessage?, _ session: SessionHandle) -> WillMessage? {
-        guard let will,
-            ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
-                || will.topic.withUnsafeBytes({ isDelayed($0, session) })
-        else { return will }
-        dropWill(will, .invalidTopic, session)
-        return nil
+    /// Keeps a will, unless its topic is reserved or delayed, or the rules deny it. The client is
+    /// accepted either way.
+    private func keepWill(_ will: WillMessage, _ session: SessionHandle) {
+        if ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+            || will.topic.withUnsafeBytes({ isDelayed($0, session) })
+        {
+            return dropWill(will, .invalidTopic, session)
+        }
+        if session.pointee.access?.permissions != nil, !permitsWill(will, session) {
+            return refuseWill(will, session)
+        }
+        sessions.wills.add(will, to: session)
+        chargeClient(sessions.wills.size(of: session), session)
     }
 
     // MARK: Ownership and persistent session
@@ -218,7 +219,7 @@ extension Worker {
         pauseInput(session, for: .controlPacket)
         // If the client gives up and moves to another node, this will must not be published. Only
         // a read shows that, so the connection is read until more input arrives.
-        if host.isClustered, session.pointee.cold?.will.message != nil {
+        if host.isClustered, session.pointee.flags.contains(.hasWill) {
             port.resumeInput(session.pointee.connection)
         }
         let name = sessionName(session)
@@ -280,8 +281,8 @@ extension Worker {
         session.pointee.ownerEpoch = response.ownerEpoch
         session.pointee.flags.insert(.owned)
         guard admitUnderMemoryPressure(response.hasRecord, session) else { return }
-        guard let cold = session.pointee.cold else { return }
-        if session.pointee.windows.isStored || response.hasRecord || cold.will.message != nil
+        if session.pointee.windows.isStored || response.hasRecord
+            || session.pointee.flags.contains(.hasWill)
             || isWanted(.disconnected, session.pointee.tenant)
         {
             attach(session, sentThrough: response.sentThrough)
@@ -340,7 +341,8 @@ extension Worker {
                 .clientConnected(
                     sessionID: session.pointee.eventID, keepAlive: Int(session.pointee.keepAlive),
                     cleanStart: packet.cleanStart,
-                    sessionPresent: sessionPresent, hasWill: cold.will.message != nil))
+                    sessionPresent: sessionPresent,
+                    hasWill: session.pointee.flags.contains(.hasWill)))
         }
         sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.

@@ -12,8 +12,7 @@ struct LocalSessionTable: ~Copyable {
     private(set) var nextGeneration: UInt32
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
-    /// The topics, properties and payloads of the sessions' wills.
-    var willBytes = 0
+    var wills = WillTable()
     private var coldStateCount = 0
     private(set) var countByListener = CounterRow()
     private(set) var received = TrafficCounters()
@@ -113,7 +112,7 @@ struct LocalSessionTable: ~Copyable {
 
     // MARK: Memory
 
-    /// Bytes of the cells, without the names and the cold states.
+    /// Bytes of the cells, without the names, the wills and the cold states.
     var byteCount: Int { slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride }
     var coldStateBytes: Int { coldStateCount * SessionColdState.byteCount }
 }

@@ -1,6 +1,6 @@
 /// The state that only some sessions have, behind one pointer.
 ///
-/// A persistent session without a will, aliases or other cold state holds only its `StoredState`.
+/// A persistent session without aliases or other cold state holds only its `StoredState`.
 enum OptionalSessionState {
     case none
     case stored(StoredState)

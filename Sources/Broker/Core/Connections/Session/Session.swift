@@ -63,6 +63,8 @@ struct Session: ~Copyable {
         static let hasAssignedID = Flags(rawValue: 1 << 1)
         /// The queue was reported as nearly full and has not been empty since.
         static let reportedNearlyFull = Flags(rawValue: 1 << 7)
+        /// Changed only by `WillTable`.
+        static let hasWill = Flags(rawValue: 1 << 26)
         /// A DISCONNECT with reason code 0 was received, so the will is discarded.
         static let willDiscarded = Flags(rawValue: 1 << 3)
         static let problemInformation = Flags(rawValue: 1 << 4)

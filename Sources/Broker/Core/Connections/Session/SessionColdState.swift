@@ -10,7 +10,6 @@ final class SessionColdState {
     var peer: PeerName?
     var handshake = ConnectHandshake()
     var authentication = EnhancedAuthentication()
-    var will = SessionWill()
     var inboundAliases = InboundAliases()
     var outboundAliases: OutboundAliases?
     /// Bytes by which a large message raises the output limits until the output has drained.
@@ -38,8 +37,7 @@ final class SessionColdState {
     /// connected session can free it.
     var isUnused: Bool {
         let hasProtocolState =
-            will.message != nil || will.chargedBytes > 0 || handshake.packet != nil
-            || !inboundAliases.isEmpty
+            handshake.packet != nil || !inboundAliases.isEmpty
             || outboundAliases != nil || expiryOverride != nil || authentication.isInUse
             || peer?.isRelayed == true
         let hasWork =

@@ -129,7 +129,7 @@ extension AdminSession {
         isStored = session.pointee.windows.isStored
         owner = Owner(address: address, token: session.token)
         node = address.node
-        hasWill = session.pointee.cold?.will.message != nil
+        hasWill = session.pointee.flags.contains(.hasWill)
         subscriptionCount = UInt32(session.pointee.filters.count)
         queuedMessages = UInt32(session.pointee.windows.queue.count)
         queuedBytes = UInt64(session.pointee.windows.queue.byteCount)

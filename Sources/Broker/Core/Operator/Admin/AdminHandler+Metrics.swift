@@ -167,7 +167,7 @@ extension AdminHandler {
         snapshot[.memoryColdStates] =
             UInt64(clamping: worker.sessions.coldStateBytes)
             + worker.metrics.storedLive * UInt64(StoredState.byteCount)
-        snapshot[.memoryWills] = UInt64(clamping: worker.sessions.willBytes)
+        snapshot[.memoryWills] = UInt64(clamping: worker.sessions.wills.byteCount)
         snapshot[.memoryMessages] = UInt64(clamping: worker.output.memory.recordBytes)
         snapshot[.memoryStoreChanges] = UInt64(clamping: worker.host.layerBytes)
         snapshot[.memoryTimers] = UInt64(worker.timers.byteCount)

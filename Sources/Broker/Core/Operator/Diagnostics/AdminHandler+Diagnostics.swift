@@ -47,7 +47,7 @@ extension AdminHandler {
             finish(.usage(TenantUsage.list(worker.options.accounts, from: start, limit: limit)))
         case .will(let name):
             withConnection(name, ticket) { session in
-                finish(.will(session.pointee.cold?.will.message.map { WillSummary($0) }))
+                finish(.will(worker.sessions.wills.message(of: session).map { WillSummary($0) }))
             }
         case .traffic(let name):
             withConnection(name, ticket) { finish(.traffic($0.pointee.traffic)) }

@@ -24,7 +24,7 @@ extension Worker {
             expirySeconds: cold.handshake.expirySeconds,
             limits: tenants.queuePolicy(session.pointee.tenant).storedLimits,
             sentThrough: sentThrough,
-            will: cold.will.stored(of: session, tenant: name.tenant, at: messageTime))
+            will: sessions.wills.stored(of: session, tenant: name.tenant, at: messageTime))
         if sendBuffer.versions.active >= .isolation {
             command.isTracked = isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {

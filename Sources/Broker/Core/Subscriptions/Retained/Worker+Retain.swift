@@ -35,7 +35,7 @@ extension Worker {
                 publisherHash: message.publisherHash, endedAt: endedAt,
                 dispatchedAt: message.publishedAt)
         } else if host.isClustered, source == nil, let reading = input.reading,
-            let own = sessions[reading].pointee.cold?.will.message, own.retain, own.topic == topic,
+            sessions.wills.isRetained(on: topic, by: sessions[reading]),
             sendBuffer.versions.active >= .isolation
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)

@@ -206,9 +206,8 @@ struct TenantRegistry: ~Copyable {
     func giveBackConnection(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
-        let will = session.pointee.cold?.will.takeCharge() ?? 0
         load.charge(
-            -Self.fixedBytes(session) - Self.socketBytes - will, .clients,
+            -Self.fixedBytes(session) - Self.socketBytes, .clients,
             to: cache[session.pointee.tenant].pointee.account)
         giveBack(.totalConnections, 1, session.pointee.tenant)
         giveBack(.totalSessionMemoryBytes, Self.fixedBytes(session), session.pointee.tenant)
