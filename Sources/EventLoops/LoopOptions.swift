@@ -22,7 +22,7 @@ package struct LoopOptions: Sendable {
     /// Whether each worker loop is pinned to one processor.
     package var pinsThreads = true
     /// The maximum number of connections per loop, including those that are still closing.
-    package var connectionsMax = 1_000_000
+    package var connectionsMax = 1 << 21
     /// The maximum number of connections accepted per listener and turn.
     package var acceptsPerTurn = 64
     /// How long accepting pauses when the process is out of descriptors.
