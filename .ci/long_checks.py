@@ -96,6 +96,7 @@ RELEASE = [
     Check("stalling-disk", limit=15),
     Check("shards", limit=30),
     Check("measure-memory", limit=120),
+    Check("million", limit=300),
     Check("packaging-test", limit=120),
     Check("install-test SUITE=trixie", limit=90),
     Check("embedding", limit=90),

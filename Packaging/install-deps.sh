@@ -16,6 +16,8 @@
 #   Packaging/install-deps.sh --console  also the browser that `make console-test` drives
 #   Packaging/install-deps.sh --deb      also what `make deb` needs
 #   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs; Helm and Kubernetes only with micromamba
+#   Packaging/install-deps.sh --scale    also what `make million` needs on the host
+#   Packaging/install-deps.sh --guest    also QEMU and, in .build-guest, the kernel with which it starts a guest
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Fails if Swift or a library is older than Docs/Start/INSTALL.md allows, and warns about an old kernel.
@@ -164,6 +166,32 @@ if [ "${1:-}" = "--cluster" ]; then
     need_command mount mount
     need_command cc gcc
     /usr/bin/python3 -c 'import paho.mqtt.client' 2>/dev/null || missing+=(python3-paho-mqtt)
+fi
+
+if [ "${1:-}" = "--scale" ] || [ "${1:-}" = "--guest" ]; then
+    # A guest has none of the libraries that the package busybox needs.
+    if ! command -v busybox >/dev/null || ldd "$(command -v busybox)" >/dev/null 2>&1; then missing+=(busybox-static); fi
+fi
+
+# The package is only unpacked, because installing it would change how this machine boots.
+fetch_guest_kernel() {
+    local package
+    package=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
+    [ -n "$package" ] || return 1
+    mkdir -p .build-guest
+    (cd .build-guest && apt-get download -qq "$package") || return 1
+    dpkg-deb --fsys-tarfile .build-guest/"$package"_*.deb |
+        tar -x -O --wildcards './boot/vmlinuz-*' >.build-guest/vmlinuz.part || return 1
+    rm .build-guest/"$package"_*.deb
+    mv .build-guest/vmlinuz.part .build-guest/vmlinuz
+}
+
+if [ "${1:-}" = "--guest" ]; then
+    need_command qemu-system-x86_64 qemu-system-x86
+    if [ ! -e .build-guest/vmlinuz ] && ! fetch_guest_kernel && ! { apt-get update && fetch_guest_kernel; }; then
+        echo "cannot download Debian's linux-image-cloud-amd64; copy an x86-64 kernel to .build-guest/vmlinuz" >&2
+        exit 1
+    fi
 fi
 
 if ! command -v swift >/dev/null 2>&1; then

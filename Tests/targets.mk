@@ -240,6 +240,10 @@ turns: ## fail if a million connections make the turns of a worker longer [ARGS=
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench turns $(ARGS)
 
+.PHONY: million
+million: build ## connect a million real clients to one node, in a guest if necessary [ARGS="--count 20000"]
+	python3 -B Tests/System/Scale/million.py $(ARGS)
+
 fleet: deps ## connect 200,000 clients to 15 nodes at once, and kill a node [ARGS="--rate 500"]
 	$(call build,apus)
 	$(call build,apus-perf)

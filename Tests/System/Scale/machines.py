@@ -1,0 +1,114 @@
+"""Runs the `run.sh` of a folder on a machine whose only network device is its own loopback.
+
+The script runs in BusyBox's shell, in that folder. The programs beside it may use the host's shared libraries.
+"""
+
+import os
+import re
+import resource
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+KERNEL = ROOT / ".build-guest/vmlinuz"
+NAMESPACE = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
+# For the node's reserve, and the other files of both programs.
+SPARE_DESCRIPTORS = 2_000
+# The kernel's hardening and accounting only make an emulated guest slower.
+KERNEL_ARGUMENTS = ("console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 audit=0 apparmor=0 nowatchdog "
+                    "cgroup_disable=memory randomize_kstack_offset=off hardened_usercopy=off tsc=reliable")
+INIT = """#!/bin/busybox sh
+/bin/busybox --install -s /bin
+mount -t proc proc /proc
+mount -t sysfs sysfs /sys
+mount -t devtmpfs dev /dev
+sysctl -q -w fs.nr_open={descriptors} fs.file-max={files} fs.epoll.max_user_watches={files}
+sysctl -q -w net.core.netdev_max_backlog={files} net.ipv4.tcp_max_orphans={files}
+ulimit -n {descriptors}
+cd /work
+LD_LIBRARY_PATH={libraries} sh run.sh
+poweroff -f
+"""
+
+
+def host_allows(connections):
+    """Whether both ends of this many connections fit into a network namespace of this host."""
+    def setting(name):
+        return int(Path("/proc/sys", name).read_text())
+
+    # TCP keep-alive probes come in bursts, and the loopback device drops what exceeds its backlog.
+    return (resource.getrlimit(resource.RLIMIT_NOFILE)[1] >= connections + SPARE_DESCRIPTORS
+            and setting("fs/file-max") >= 2 * (connections + SPARE_DESCRIPTORS)
+            and setting("net/core/netdev_max_backlog") >= connections // 10
+            and subprocess.run([*NAMESPACE, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0)
+
+
+def choose(connections):
+    """The fastest machine that can hold the connections."""
+    if host_allows(connections):
+        return "host"
+    return "kvm" if os.access("/dev/kvm", os.R_OK | os.W_OK) else "emulated"
+
+
+def memory_bytes(connections):
+    """Enough for both programs and the sockets of both ends."""
+    return (1 << 30) + connections * 11_000
+
+
+def require_memory(connections):
+    available = int(re.search(r"MemAvailable:\s*(\d+)", Path("/proc/meminfo").read_text())[1]) << 10
+    if available < memory_bytes(connections):
+        sys.exit(f"{connections:,} connections need {memory_bytes(connections) >> 20} MiB of memory, "
+                 f"and {available >> 20} MiB are available; choose a smaller --count")
+
+
+def install(machine):
+    subprocess.run([ROOT / "Packaging/install-deps.sh", "--scale" if machine == "host" else "--guest"], check=True)
+
+
+def command(machine, folder, connections):
+    """The command that runs `folder/run.sh`, with its output on stdout. It may write beside `folder`."""
+    if machine == "host":
+        return [*NAMESPACE, f"--wd={folder}", "busybox", "sh", "run.sh"]
+    if machine == "kvm":
+        processor = ["-accel", "kvm", "-cpu", "host", "-smp", "2"]
+    else:
+        # The guest's clock counts its instructions and skips its idle time. So the load of the host changes neither
+        # the guest's CPU times nor its timeouts.
+        processor = ["-accel", "tcg", "-cpu", "Nehalem", "-icount", "shift=0,sleep=off", "-rtc", "clock=vm"]
+    return ["qemu-system-x86_64", *processor, "-m", f"{memory_bytes(connections) >> 20}M", "-nodefaults",
+            "-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", KERNEL, "-append", KERNEL_ARGUMENTS,
+            "-initrd", pack(folder, connections)]
+
+
+def libraries(folder):
+    """The shared libraries of the programs in a folder."""
+    programs = [path for path in folder.iterdir() if os.access(path, os.X_OK)]
+    listing = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout
+    return {Path(path) for path in re.findall(r"(/\S+) \(0x", listing)}
+
+
+def pack(folder, connections):
+    """Writes the guest's root file system, which it keeps in memory, and returns the archive's path."""
+    root, archive = folder.with_name("root"), folder.with_name("root.cpio")
+    shutil.copytree(folder, root / "work")
+    for name in ("bin", "dev", "proc", "sys", "tmp"):
+        (root / name).mkdir()
+    shutil.copy(shutil.which("busybox"), root / "bin")
+    needed = libraries(folder)
+    for library in needed:
+        copy = root / library.relative_to("/")
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(library, copy)
+    descriptors = connections + SPARE_DESCRIPTORS
+    (root / "init").write_text(INIT.format(
+        descriptors=descriptors, files=3 * descriptors, libraries=":".join({str(path.parent) for path in needed})))
+    (root / "init").chmod(0o755)
+    names = "".join(f"{path.relative_to(root)}\n" for path in sorted(root.rglob("*")))
+    with archive.open("wb") as output:
+        subprocess.run(
+            ["busybox", "cpio", "-o", "-H", "newc"], input=names.encode(), stdout=output, cwd=root, check=True)
+    shutil.rmtree(root)
+    return archive
