@@ -226,9 +226,10 @@ final class MachineBench {
     var output: MachineOutput
     var pairs: [[UInt8]: [UInt8]] = [:]
     var index: UInt64 = 0
-    /// Bodies of `routePatch` messages to each worker, in order.
-    var patches: [WorkerAddress: [[UInt8]]] = [:]
-    var released: UInt64 = 0
+    /// The patches in the log, in order.
+    var patches: [[UInt8]] = []
+    /// The workers that were woken to read the log.
+    var woken: [WorkerAddress] = []
 
     static let workers = (0..<2).map {
         WorkerAddress(node: NodeID(1), worker: WorkerIndex(UInt16($0)))
@@ -239,7 +240,8 @@ final class MachineBench {
             DistMachineOptions(
                 stamp: DistRangeStamp(
                     range: RangeID(store: .dist, number: number), boundaryVersion: 1),
-                startKey: startKey, workers: Self.workers, seed: seed))
+                startKey: startKey, workers: Self.workers,
+                patches: BroadcastLog(members: 1).member(0), seed: seed))
         output = MachineOutput(sendBuffer: sendBuffer)
     }
 
@@ -247,19 +249,18 @@ final class MachineBench {
         ApplyPosition(index: index, time: .zero, term: 1, isLeader: true)
     }
 
-    /// Applies a command. Returns its result codes, and the hold that delays its response, if any.
+    /// Applies a command. Returns its result codes.
     @discardableResult
     func apply(
         _ build: (inout RouteCommandEncoder) -> Void
-    ) -> (codes: [RouteCode], hold: UInt64?) {
+    ) -> [RouteCode] {
         var command = RouteCommandEncoder()
         build(&command)
         index += 1
         command.writer.withSpan { machine.apply($0, at: position, output: output) }
         let codes = output.result.withSpan { RouteResultDecoder.codes($0) } ?? []
-        let hold = output.holdResponseUntil
         settle()
-        return (codes, hold)
+        return codes
     }
 
     func applyDue() {
@@ -274,12 +275,12 @@ final class MachineBench {
                 #expect(!isNew || self.pairs[key.array] == nil, "an insert replaces a pair")
                 self.pairs[key.array] = value.array
             }, delete: { self.pairs[$0.array] = nil })
-        if let through = output.releasedThrough { released = through }
+        while let patch = machine.options.patches.next() { patches.append(Array(patch)) }
         output.removeAll()
         for worker in Self.workers {
             let block = sendBuffer.block(to: worker)
-            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, body in
-                if kind == .routePatch { self.patches[worker, default: []].append(body.array) }
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in
+                if kind == .routePatch { self.woken.append(worker) }
             }
             block.bytes.removeAll()
         }

@@ -71,9 +71,9 @@ struct DistFormatTests {
             [1, 0, 1, 0x74, 0, 1, 0x61, 0, 1] + Self.long(2) + [0, 3] + Self.long(4)
             + Self.long(5)
         #expect([UInt8](command.writer.bytes) == [1, 0, 0, 0, 1] + item)
-        #expect(bench.apply { $0.add(route) }.codes == [.added])
+        #expect(bench.apply { $0.add(route) } == [.added])
         #expect(
-            bench.patches[MachineBench.workers[0]] == [
+            bench.patches == [
                 [1] + Self.long(1) + Self.long(1) + [1] + Self.long(1) + [0, 0, 0, 1] + item
             ])
     }
@@ -86,7 +86,7 @@ struct DistFormatTests {
         let again = bench.reloaded(seed: 2)
         let route = Route(
             tenant: Array("t".utf8), filter: Array("+".utf8), receiver: Self.transient)
-        #expect(again.apply { $0.add(route) }.codes == [.epochVoid])
+        #expect(again.apply { $0.add(route) } == [.epochVoid])
     }
 
     @Test("a tenant's wildcard bounds contain its own wildcard filters and no others")

@@ -47,16 +47,14 @@ final class LocalRouteBench {
 
     private func collect() {
         for bench in machines {
-            mail += bench.patches[own] ?? []
-            bench.patches = [:]
+            mail += bench.patches
+            bench.patches = []
         }
     }
 
     func deliver() {
         guard !mail.isEmpty else { return }
-        mail.removeFirst().withRawSpan {
-            cache.applyPatch($0, from: WorkerAddress(node: NodeID(1), worker: WorkerIndex(9)))
-        }
+        mail.removeFirst().withRawSpan { cache.applyPatch($0) }
     }
 
     /// The plan of a topic, and whether it was a cache hit.

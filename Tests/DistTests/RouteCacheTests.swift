@@ -78,9 +78,9 @@ final class CacheBench {
         _ index: Int, told: @escaping (inout NaiveRoutes) -> Void,
         _ build: (inout RouteCommandEncoder) -> Void
     ) {
-        machines[index].patches = [:]
+        machines[index].patches = []
         machines[index].apply(build)
-        for body in machines[index].patches[own] ?? [] { mail[index].append(.patch(body, told)) }
+        for body in machines[index].patches { mail[index].append(.patch(body, told)) }
     }
 
     func ask(_ id: QueryID, part: Int) {
@@ -100,14 +100,19 @@ final class CacheBench {
         mail[index].append(.response(query.id, part: query.part, bytes: bytes))
     }
 
+    /// Delivers a machine's oldest patch before the responses that it has sent earlier.
+    func deliverPatchEarly(_ index: Int) {
+        let position = mail[index].firstIndex { if case .patch = $0 { true } else { false } }
+        if let position { mail[index].insert(mail[index].remove(at: position), at: 0) }
+        deliver(index)
+    }
+
     /// Delivers the oldest pending message from a machine to the worker.
     func deliver(_ index: Int) {
         guard !mail[index].isEmpty else { return }
         switch mail[index].removeFirst() {
         case .patch(let body, let change):
-            body.withRawSpan {
-                cache.applyPatch($0, from: WorkerAddress(node: NodeID(1), worker: WorkerIndex(9)))
-            }
+            body.withRawSpan { cache.applyPatch($0) }
             change(&told)
         case .response(let id, let part, let bytes):
             let progress = bytes.withRawSpan { span -> QueryProgress in
@@ -192,7 +197,8 @@ struct RouteCacheTests {
             case 4, 5, 6:
                 bench.respond(0)
                 bench.respond(1)
-            case 7, 8, 9, 10, 11, 12, 13: bench.deliver(generator.random.below(2))
+            case 7, 8, 9, 10, 11, 12: bench.deliver(generator.random.below(2))
+            case 13: bench.deliverPatchEarly(generator.random.below(2))
             default:
                 let tenant = generator.tenant()
                 let topic = generator.topic()
@@ -410,7 +416,7 @@ struct RouteCacheTests {
         patch.append(RoutePatch.formatVersion)
         patch.append(bigEndian: UInt64(9))
         patch.append(bigEndian: UInt32(0))
-        patch.array.withRawSpan { bench.cache.applyPatch($0, from: bench.own) }
+        patch.array.withRawSpan { bench.cache.applyPatch($0) }
         bench.respond(0)
         bench.deliver(0)
         #expect(bench.cache.metrics.queryRestarts == 1)
@@ -459,40 +465,6 @@ struct RouteCacheTests {
         #expect(
             bench.lookup(tenant, topic) == bench.told.plan(tenant, topic), "seed \(seed)")
         #expect(bench.cache.metrics.queryRestarts == 0)
-    }
-
-    @Test("patch progress is reported once to each home worker, with a machine message header")
-    func progress() {
-        let bench = CacheBench(seed: 1)
-        for filter in ["a", "b", "c"] {
-            bench.change(
-                Route(
-                    tenant: [1], filter: Array(filter.utf8),
-                    receiver: .transient(
-                        address: bench.own, epoch: LivenessEpoch(1), token: 1)),
-                isAddition: true)
-        }
-        settle(bench)
-        let sendBuffer = SendBuffer()
-        bench.cache.acknowledgePatches(sendBuffer)
-        bench.cache.acknowledgePatches(sendBuffer)
-        let home = WorkerAddress(node: NodeID(1), worker: WorkerIndex(9))
-        var bodies: [[UInt8]] = []
-        _ = SendBuffer.forEachFrame(in: sendBuffer.block(to: home).bytes.bytes) { kind, body in
-            #expect(kind == .routePatchApplied)
-            bodies.append(body.array)
-        }
-        #expect(bodies.count == 1)
-        for body in bodies {
-            body.withRawSpan { span in
-                var reader = ByteReader(span)
-                let head = try? MachineMessage(span, reader: &reader)
-                #expect(head?.range == RangeID(store: .dist, number: 1))
-                bench.machines[0].machine.receive(
-                    .routePatchApplied, span.extracting(reader.offset..<span.byteCount),
-                    from: bench.own, output: bench.machines[0].output)
-            }
-        }
     }
 
     @Test("plans sort group members by locality and keep an ordered publisher on one member")

@@ -22,13 +22,13 @@ struct RouteTableTests {
                 bench.apply { $0.fence(node, through: LivenessEpoch(1)) }
                 naive.fence(node, LivenessEpoch(1))
             } else if generator.random.chance(percent: 60) {
-                let codes = bench.apply { $0.add(route, membersMax: UInt32(membersMax)) }.codes
+                let codes = bench.apply { $0.add(route, membersMax: UInt32(membersMax)) }
                 #expect(codes == [naive.add(route, membersMax: membersMax)], "seed \(seed)")
                 known.append(route)
             } else {
                 let member = known.randomElement(using: &generator.random)
                 let victim = generator.random.chance(percent: 80) ? member ?? route : route
-                let codes = bench.apply { $0.remove(victim) }.codes
+                let codes = bench.apply { $0.remove(victim) }
                 #expect(codes == [naive.remove(victim)], "seed \(seed) step \(step)")
             }
             if generator.random.chance(percent: 20) { bench.applyDue() }
@@ -116,7 +116,7 @@ struct RouteTableTests {
             let route = Route(
                 tenant: Array("t1".utf8), filter: Array("a/+".utf8),
                 group: RouteGroup(kind: .unordered, name: Array("g".utf8)), receiver: receiver)
-            return bench.apply { $0.add(route, membersMax: 2) }.codes
+            return bench.apply { $0.add(route, membersMax: 2) }
         }
         #expect(codes == [[.added], [.added], [.groupFull]])
     }
@@ -131,7 +131,7 @@ struct RouteTableTests {
                 group: RouteGroup(kind: .unordered, name: Array("g".utf8)), receiver: receiver)
             let expected = naive.add(route, membersMax: 3)
             for bench in benches {
-                #expect(bench.apply { $0.add(route, membersMax: 3) }.codes == [expected])
+                #expect(bench.apply { $0.add(route, membersMax: 3) } == [expected])
             }
         }
         func connection(_ node: UInt64, _ token: UInt64) -> RouteReceiver {
@@ -191,7 +191,7 @@ struct RouteTableTests {
                                 clientID: Array("client-\(block * 1_000 + number)".utf8),
                                 incarnation: 1, options: 1, subscriptionID: 0)))
                 }
-            }.codes
+            }
             #expect(codes.allSatisfy { $0 == .added })
         }
         let (content, pages) = bench.match(tenant, filter)
@@ -233,7 +233,7 @@ struct RouteTableTests {
         for filter in ["a/#/b", "a+", "#a", "", "a/b#"] {
             let codes = bench.apply {
                 $0.add(Route(tenant: [1], filter: Array(filter.utf8), receiver: receiver))
-            }.codes
+            }
             #expect(codes == [.malformed])
         }
         var random = SeededRandom(seed: 5)
@@ -248,9 +248,6 @@ struct RouteTableTests {
                 bench.machine.apply($0, at: bench.position, output: bench.output)
                 bench.output.removeAll()
                 bench.machine.query($0, ticket: QueryTicket(1), output: bench.output)
-                bench.machine.receive(
-                    .routePatchApplied, $0, from: MachineBench.workers[0],
-                    output: bench.output)
             }
             bench.settle()
         }
@@ -330,31 +327,24 @@ struct RouteTableTests {
         #expect(left.machine.routeCount + right.machine.routeCount == naive.count)
     }
 
-    @Test("a response is held until every worker of the node has applied the patch")
-    func held() {
+    @Test("a route change wakes the workers only when the log has grown by its limit")
+    func wakesRarely() {
         let bench = MachineBench(seed: 1)
-        let route = Route(
-            tenant: [1], filter: Array("a/+".utf8),
-            receiver: .stored(clientID: [65], incarnation: 1, options: 0, subscriptionID: 0))
-        let first = bench.apply {
-            $0.add(route)
-            $0.add(Route(tenant: [1], filter: Array("b".utf8), receiver: route.receiver))
+        let name = [UInt8](repeating: 97, count: 1_000)
+        let receiver = RouteReceiver.stored(
+            clientID: [65], incarnation: 1, options: 0, subscriptionID: 0)
+        let limit = BroadcastLog.unreadBytesMax / name.count
+        for number in 0..<limit {
+            #expect(bench.patches.count == number)
+            if number == limit / 2 { #expect(bench.woken == []) }
+            let filter = name + Array("\(number)".utf8)
+            bench.apply { $0.add(Route(tenant: [1], filter: filter, receiver: receiver)) }
         }
-        #expect(first.hold == 2)
-        acknowledge(bench, 0, 2)
-        #expect(bench.released == 0)
-        #expect(bench.apply { $0.add(route) }.hold == 2, "a retry is held like the original")
-        acknowledge(bench, 1, 1)
-        #expect(bench.released == 1)
-        acknowledge(bench, 1, 9)
-        #expect(bench.released == 1, "a patch number that was never sent is ignored")
-        acknowledge(bench, 1, 2)
-        #expect(bench.released == 2)
-        #expect(bench.apply { $0.add(route) }.hold == nil, "all workers have the patch")
+        #expect(bench.woken == MachineBench.workers)
     }
 
-    @Test("the new half of a split holds responses until every worker has the earlier patches")
-    func heldAfterCut() throws {
+    @Test("the new half of a split announces itself, and continues the patch numbers")
+    func patchesAfterSplit() throws {
         let bench = MachineBench(seed: 1)
         func route(_ filter: String) -> Route {
             Route(
@@ -362,7 +352,6 @@ struct RouteTableTests {
                 receiver: .stored(clientID: [65], incarnation: 1, options: 0, subscriptionID: 0))
         }
         for number in 0..<40 { bench.apply { $0.add(route("filter/\(number)")) } }
-        for worker in 0..<2 { acknowledge(bench, worker, 39) }
         let requested = try #require(bench.machine.middleKey)
         let key = try #require(bench.machine.splitKey(near: requested))
         let half = MachineBench(seed: 1, startKey: key, number: 2)
@@ -376,11 +365,8 @@ struct RouteTableTests {
         #expect(half.machine.nextDue == .zero)
         half.applyDue()
         var cache = RouteCache(own: MachineBench.workers[0], seed: 1)
-        for worker in MachineBench.workers {
-            let asked = try #require(half.patches[worker]?.first)
-            #expect(half.patches[worker]?.count == 1)
-            asked.withRawSpan { cache.applyPatch($0, from: MachineBench.workers[1]) }
-        }
+        #expect(half.patches.count == 1)
+        for patch in half.patches { patch.withRawSpan { cache.applyPatch($0) } }
         #expect(cache.metrics.clears == 0 && cache.metrics.patches == 0)
         #expect(half.machine.nextDue == .distantFuture)
         let last = try #require(
@@ -388,24 +374,9 @@ struct RouteTableTests {
                 let exact = DistKeys.exactKey(tenant: [1], topic: Array($0.utf8))
                 return KeyOrder.compare(exact, key) >= 0
             })
-        #expect(half.apply { $0.add(route(last)) }.hold == 40, "awaits the parent's patch")
-        #expect(half.apply { $0.remove(route(last)) }.hold == 41)
-        acknowledge(half, 0, 41)
-        acknowledge(half, 1, 40)
-        #expect(half.released == 40)
-        acknowledge(half, 1, 41)
-        #expect(half.released == 41)
-    }
-
-    private func acknowledge(_ bench: MachineBench, _ worker: Int, _ number: UInt64) {
-        var writer = ByteWriter()
-        bench.machine.options.stamp.encode(into: &writer)
-        writer.append(bigEndian: number)
-        writer.withSpan {
-            bench.machine.receive(
-                .routePatchApplied, $0, from: MachineBench.workers[worker],
-                output: bench.output)
-        }
-        bench.settle()
+        half.apply { $0.remove(route(last)) }
+        #expect(half.machine.patchNumber == 41)
+        try #require(half.patches.last).withRawSpan { cache.applyPatch($0) }
+        #expect(cache.metrics.clears == 0 && cache.metrics.patches == 1)
     }
 }

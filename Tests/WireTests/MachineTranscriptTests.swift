@@ -21,7 +21,9 @@ struct MachineTranscriptTests {
     func dist() throws {
         let stamp = DistRangeStamp(range: RangeID(store: .dist, number: 11), boundaryVersion: 12)
         let machine = DistMachine(
-            DistMachineOptions(stamp: stamp, startKey: [], workers: [Transcript.home], seed: 1))
+            DistMachineOptions(
+                stamp: stamp, startKey: [], workers: [Transcript.home],
+                patches: BroadcastLog(members: 1).member(0), seed: 1))
         let transcript = Transcript(machine)
         func apply(_ name: String, _ build: (inout RouteCommandEncoder) -> Void) {
             var command = RouteCommandEncoder()

@@ -35,6 +35,13 @@ static inline void apus_atomic_store_release_u64(uint64_t *target, uint64_t valu
     atomic_store_explicit((_Atomic uint64_t *)target, value, memory_order_release);
 }
 
+// Stores `value` with release ordering if the target is 0. Returns whether it did.
+static inline bool apus_atomic_link_u64(uint64_t *target, uint64_t value) {
+    uint64_t expected = 0;
+    return atomic_compare_exchange_strong_explicit(
+        (_Atomic uint64_t *)target, &expected, value, memory_order_release, memory_order_relaxed);
+}
+
 static inline void apus_atomic_fence(void) { atomic_thread_fence(memory_order_seq_cst); }
 
 // Sequentially consistent operations for the sleep and wake protocol. See LoopHandle in EventLoops.

@@ -173,6 +173,7 @@ final class DistFixture {
     static let tenant = Array("tenant-a".utf8)
 
     private let machine: DistMachine
+    private let patches = BroadcastLog(members: 1).member(0)
     private let sendBuffer = SendBuffer()
     private let output: MachineOutput
     private var query = ByteWriter(capacity: 256)
@@ -183,7 +184,7 @@ final class DistFixture {
             DistMachineOptions(
                 stamp: DistRangeStamp(
                     range: RangeID(store: .dist, number: 1), boundaryVersion: 1), startKey: [],
-                workers: Self.workers, seed: 1))
+                workers: Self.workers, patches: patches, seed: 1))
         output = MachineOutput(sendBuffer: sendBuffer)
         for start in stride(from: 0, to: filters, by: 100) {
             _ = apply { command in
@@ -221,7 +222,7 @@ final class DistFixture {
         command.writer.withSpan { machine.apply($0, at: position, output: output) }
         defer {
             output.removeAll()
-            for block in sendBuffer.blocks { block.bytes.removeAll() }
+            while patches.next() != nil {}
         }
         return UInt64(output.result.count)
     }

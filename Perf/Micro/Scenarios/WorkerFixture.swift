@@ -26,6 +26,7 @@ final class WorkerFixture {
             node.loops = LoopOptions(poller: .epoll, workers: workers)
             node.authenticator = AnonymousAuthenticator(allowsRemote: true, rule: TenantRule())
             node.measureMemory = { nil }
+            node.routePatches = BroadcastLog(members: workers)
             let socket = ListenerOptions(address: .unix(path: path))
             node.listeners = [NodeOptions.Listener(name: "bench", socket: socket)]
             var overrides = TenantOverrides()

@@ -7,8 +7,10 @@ package struct DistMachineOptions: Sendable {
     package var stamp: DistRangeStamp
     /// First key of the range.
     package var startKey: [UInt8]
-    /// All workers of this node. Each is notified of every route change.
+    /// All workers of this node.
     package var workers: [WorkerAddress]
+    /// The home worker's access to the log from which all workers read the patches.
+    package var patches: BroadcastLog.Member
     /// The seed of the tables' keyed hashes, provided by the system or the simulator.
     package var seed: UInt64
     /// The byte and trie visit limits for one topic's page. Tests lower them.
@@ -16,27 +18,31 @@ package struct DistMachineOptions: Sendable {
     package var pageVisits = DistLimits.pageVisits
 
     package init(
-        stamp: DistRangeStamp, startKey: [UInt8], workers: [WorkerAddress], seed: UInt64
+        stamp: DistRangeStamp, startKey: [UInt8], workers: [WorkerAddress],
+        patches: BroadcastLog.Member, seed: UInt64
     ) {
         self.stamp = stamp
         self.startKey = startKey
         self.workers = workers
+        self.patches = patches
         self.seed = seed
     }
 }
 
 /// The state machine of one dist range. It stores routes, determines the receivers of a topic, and
-/// notifies every worker on its node of route changes.
+/// publishes route changes to the workers of its node.
 ///
 /// The machine is owned by the replica's home worker. Its replicated state is the routes and
 /// fences, which are all held in memory (`RouteTable`) and written to the range's keys as they
-/// change. Its volatile state is the patch numbers and how far each worker has applied the patches.
-/// The response to a SUBSCRIBE is held until every worker has applied the patch
-/// (`holdResponseUntil`), so no route cache returns stale routes afterwards.
+/// change. Its volatile state is the number of the last patch.
+///
+/// A patch is in the node's log before `apply` returns, and so before any response. A worker reads
+/// that log after it has received an input and before it handles it. A PUBLISH that follows a
+/// SUBACK therefore never meets a stale route cache, although nothing waits for the workers.
 ///
 /// ```
-///   SUBSCRIBE -> command -> apply -> patch n to every worker -> routePatchApplied n from each
-///                            response held until n  <---------- release(through: n)
+///   home:    command -> apply -> append patch n -> response -> SUBACK
+///   worker:                                                    PUBLISH -> read through n -> route
 /// ```
 /// Routes of fenced epochs are ignored immediately. `applyDue` then removes them from memory and
 /// from the store in steps. Routes that await removal are not part of the replicated state, so
@@ -45,19 +51,16 @@ package final class DistMachine: RangeMachine, CachedMachine {
     package private(set) var options: DistMachineOptions
     var table: RouteTable
     /// The number of the last patch. A new machine starts at 0. The right half of a split continues
-    /// the original range's numbering, because responses from before the split may still be waiting
-    /// for those patches.
+    /// the original range's numbering.
     package private(set) var patchNumber: UInt64 = 0
-    /// The last patch that each worker has applied, indexed like `options.workers`.
-    private var applied: [UInt64]
-    /// Whether to send an empty patch, which makes the workers report their progress once although
-    /// nothing has changed.
-    private var needsProgressReport = false
+    /// Whether to publish an empty patch, which tells the caches where the numbering continues.
+    private var needsAnnouncement = false
     private var sweepPhase = SweepPhase.exact
     private var sweepPosition = 0
     /// Items of the patch being collected.
     private var patch = ByteWriter(capacity: 256)
     private var patchCount: UInt32 = 0
+    private var patchWriter = ByteWriter(capacity: 256)
     /// The items of the patches since `takeChanges`. Nil while they are not recorded.
     private var changes: [UInt8]?
     private var keyWriter = ByteWriter(capacity: 128)
@@ -74,7 +77,6 @@ package final class DistMachine: RangeMachine, CachedMachine {
         self.charges = charges
         self.options = options
         table = RouteTable(seed: options.seed)
-        applied = Array(repeating: 0, count: options.workers.count)
     }
 
     package func rangeChanged(_ descriptor: RangeDescriptor) {
@@ -112,7 +114,6 @@ package final class DistMachine: RangeMachine, CachedMachine {
             }
         }
         sendPatch(output)
-        if patchNumber > appliedEverywhere { output.holdResponseUntil = patchNumber }
     }
 
     private func itemCount(_ command: RawSpan, _ reader: inout ByteReader) -> Int? {
@@ -260,17 +261,19 @@ package final class DistMachine: RangeMachine, CachedMachine {
         patchCount += 1
     }
 
-    /// Sends the collected items to every worker of this node, under the next patch numbers.
+    /// Publishes the collected items to the workers of this node, under the next patch numbers.
     private func sendPatch(_ output: MachineOutput) {
-        guard patchCount > 0 || needsProgressReport else { return }
-        needsProgressReport = false
-        for worker in options.workers {
-            output.sendBuffer.send(.routePatch, to: worker) { writer in
-                options.stamp.encode(into: &writer)
-                writer.append(RoutePatch.formatVersion)
-                writer.append(bigEndian: patchNumber + 1)
-                writer.append(bigEndian: patchCount)
-                writer.append(patch.bytes)
+        guard patchCount > 0 || needsAnnouncement else { return }
+        needsAnnouncement = false
+        patchWriter.removeAll()
+        options.stamp.encode(into: &patchWriter)
+        patchWriter.append(RoutePatch.formatVersion)
+        patchWriter.append(bigEndian: patchNumber + 1)
+        patchWriter.append(bigEndian: patchCount)
+        patchWriter.append(patch.bytes)
+        if options.patches.append(patchWriter.bytes) {
+            for worker in options.workers {
+                output.sendBuffer.send(.routePatch, to: worker) { _ in }
             }
         }
         if changes != nil { recordChanges() }
@@ -294,34 +297,14 @@ package final class DistMachine: RangeMachine, CachedMachine {
         return changes
     }
 
-    private var appliedEverywhere: UInt64 { applied.min() ?? patchNumber }
-
-    package func receive(
-        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
-    ) {
-        guard kind == .routePatchApplied, let index = options.workers.firstIndex(of: address)
-        else { return }
-        var reader = ByteReader(body)
-        do throws(ByteShortage) {
-            let stamp = try DistRangeStamp(body, reader: &reader)
-            let number = try reader.readUInt64(body)
-            guard stamp.range == options.stamp.range, number <= patchNumber else { return }
-            let before = appliedEverywhere
-            applied[index] = max(applied[index], number)
-            if appliedEverywhere > before { output.release(through: appliedEverywhere) }
-        } catch {
-            metrics.unreadableMessages += 1
-        }
-    }
-
     // MARK: Sweeping
 
     package var nextDue: WallTime {
-        table.addresses.fencedRoutes > 0 || needsProgressReport ? .zero : .distantFuture
+        table.addresses.fencedRoutes > 0 || needsAnnouncement ? .zero : .distantFuture
     }
 
     package func applyDue(at position: ApplyPosition, output: MachineOutput) {
-        if needsProgressReport { sendPatch(output) }
+        if needsAnnouncement { sendPatch(output) }
         var left = DistLimits.sweepSlice
         while left > 0, table.addresses.fencedRoutes > 0 {
             if sweepPosition >= table.slotCount(sweepPhase) { nextSweepPhase() }
@@ -358,12 +341,18 @@ package final class DistMachine: RangeMachine, CachedMachine {
 
     // MARK: Remaining `RangeMachine` requirements
 
+    package func receive(
+        _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
+    ) {
+        // This machine takes only commands and queries.
+    }
+
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
         // This machine never reads from the store, because every route is in memory.
     }
 
     package func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput) {
-        // Patches are sent to this node's workers regardless of which replica is the leader.
+        // Patches are published regardless of which replica is the leader.
     }
 
     package func releaseUsage() { charges.releaseAll() }
@@ -389,7 +378,7 @@ package final class DistMachine: RangeMachine, CachedMachine {
         options.seed = random.next()
         let other = DistMachine(options, charges: charges.sibling())
         other.patchNumber = patchNumber
-        other.needsProgressReport = patchNumber > 0
+        other.needsAnnouncement = patchNumber > 0
         for (node, epoch) in table.addresses.fences.sorted(by: { $0.key < $1.key }) {
             _ = other.table.fence(node, through: epoch)
             other.writeFence(node, epoch, output)
@@ -435,15 +424,13 @@ package struct DistMetrics: Equatable, Sendable {
     package var unreadableMessages: UInt64 = 0
 }
 
-/// The format of the route patches that a state machine sends to the workers of its node, and of
-/// their acknowledgements.
+/// The format of the route patches that a state machine publishes to the workers of its node.
 ///
 /// ```
-///   routePatch:         stamp, version u8 (1), number of the first item u64, count u32, items
-///   routePatchApplied:  head (MachineMessage), stamp, number of the last applied patch u64
+///   stamp, version u8 (1), number of the first item u64, count u32, items
 /// ```
 /// Each item is a `RouteItem`. An addition replaces the receiver's previous route. A patch without
-/// items only requests an acknowledgement of the earlier patches.
+/// items announces the upper half of a split.
 package enum RoutePatch {
     package static let formatVersion: UInt8 = 1
 }

@@ -37,9 +37,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// `ClusterVersion.isolation`.
     case relayed = 76
 
-    /// Dist replica to every worker of its own node: a route was added or removed.
+    /// Dist replica to every worker of its own node, without a body: many patches are unread.
     case routePatch = 16
-    /// Worker to the dist replica: this worker has applied all patches up to a number.
+    /// No longer sent.
     case routePatchApplied = 17
     /// Between a replica's home worker and the cluster loop: a Raft read-index request and its
     /// response.

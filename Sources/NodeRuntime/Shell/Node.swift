@@ -130,6 +130,8 @@ package struct NodeOptions: Sendable {
     package var faults: (percent: Int, splitsMax: Int)?
     /// The number of trie nodes that a range visits for one page of a topic's routes.
     package var matchVisits = DistLimits.pageVisits
+    /// Carries route changes to the workers. Each start needs a new one, with a member per worker.
+    package var routePatches = BroadcastLog(members: 1)
     /// Set by the node.
     var beats: LoopHeartbeats?
     var gate: DrainGate?
@@ -365,6 +367,7 @@ extension NodeOptions {
         var options = WorkerOptions(
             address: address, epoch: epoch, seed: seed, tenants: tenants, accounts: accounts,
             wantedEvents: wantedEvents, limits: limits, load: load)
+        options.routePatches = routePatches.member(Int(index.rawValue))
         options.fanOut = fanOut
         options.wakeUps = wakeUps
         if isClustered { options.wakeUps.isAutomatic = false }
@@ -436,7 +439,7 @@ extension NodeOptions {
         let descriptor = state.descriptor
         return switch descriptor.id.store {
         case .dist:
-            makeDistMachine(descriptor, seed, usage)
+            makeDistMachine(descriptor, address.worker, seed, usage)
         case .inbox:
             InboxMachine(
                 options: InboxMachine.Options(
@@ -460,12 +463,13 @@ extension NodeOptions {
     }
 
     private func makeDistMachine(
-        _ descriptor: RangeDescriptor, _ seed: UInt64, _ usage: UsageLedger
+        _ descriptor: RangeDescriptor, _ home: WorkerIndex, _ seed: UInt64, _ usage: UsageLedger
     ) -> DistMachine {
         var options = DistMachineOptions(
             stamp: DistRangeStamp(
                 range: descriptor.id, boundaryVersion: descriptor.boundaryVersion),
-            startKey: descriptor.bounds.start, workers: addresses, seed: seed)
+            startKey: descriptor.bounds.start, workers: addresses,
+            patches: routePatches.member(Int(home.rawValue)), seed: seed)
         options.pageVisits = matchVisits
         return DistMachine(options, charges: MemoryCharges(usage))
     }

@@ -151,6 +151,7 @@ package final class Rig {
     }
 
     private func beginAlone() {
+        settings.routePatches = BroadcastLog(members: options.workers)
         for index in 0..<options.workers {
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
             let worker = settings.makeWorker(
@@ -214,6 +215,7 @@ package final class Rig {
         // Use a new seed, so that a message for a connection of an earlier epoch matches no
         // connection of this one.
         settings.seed = random.next()
+        settings.routePatches = BroadcastLog(members: options.workers)
         let workers = (0..<options.workers).map { index in
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
             let storePort = SimulatedStateStorePort(disk.store, stage, seed: random.next())

@@ -30,7 +30,7 @@ extension Worker {
 
     private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         switch kind {
-        case .proposal, .query, .routePatchApplied, .inboxCredit, .ownerReleased, .inboxUnlogged,
+        case .proposal, .query, .inboxCredit, .ownerReleased, .inboxUnlogged,
             .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
             .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
             .checkpointRequest, .cacheLeaseRequest,
@@ -47,7 +47,7 @@ extension Worker {
         case .balancerDecision: reportBalancerDecisions(body)
         case .rangeReport: receiveRangeReport(body)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
-        case .routePatch: routing.applyPatch(body, from: sender)
+        case .routePatch: routing.catchUp()
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
@@ -89,7 +89,7 @@ extension Worker {
         case .flapping: flapping.receiveFlapReport(body)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
-            .nodeAlive, .nodeHealth,
+            .nodeAlive, .nodeHealth, .routePatchApplied,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break

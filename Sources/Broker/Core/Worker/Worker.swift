@@ -175,7 +175,8 @@ package final class Worker {
         queueScreen = QueueScreen(hash: hash, isClustered: options.isClustered)
         uploads = Uploads(options.load)
         filters = FilterTable(seed: options.seed)
-        routing = RouteResolver(address: options.address, seed: options.seed)
+        routing = RouteResolver(
+            address: options.address, patches: options.routePatches, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
         fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
@@ -221,8 +222,11 @@ package final class Worker {
 
     // MARK: Turn
 
-    /// Sets the time that the worker uses until the next call.
+    /// Sets the time that the worker uses until the next call, and brings its routes up to date.
+    /// Call it for every input, after that has been read and before it is passed in. Otherwise a
+    /// PUBLISH could miss a subscription whose SUBACK has preceded it.
     package func beginTurn(now: Instant, wallTime: WallTime) {
+        routing.catchUp()
         guard clock.advance(now: now, wallTime: wallTime) else { return }
         noticeChangedRules()
         events.history.milliseconds = wallTime.milliseconds
@@ -273,7 +277,6 @@ package final class Worker {
         if cleanBackpressure.hasOverflowed { endSlowConsumers() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if cleanBackpressure.hasDue { sendDueAcknowledgements() }
-        routing.confirmPatches(sendBuffer)
         if seenSources.wantsSurvey { survey.addSeenSources() }
         if routing.hasNewTopics { queryNewTopics() }
         if client.unlogged.nextDeadline <= now { reviewUnlogged() }

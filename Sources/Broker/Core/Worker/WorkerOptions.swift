@@ -15,6 +15,8 @@ package struct WorkerOptions: Sendable {
     package var platformEvents = PlatformEventHub()
     package var limits: NodeLimitStore
     package var load: NodeLoad
+    /// This worker's access to the route changes of its node's replicas.
+    package var routePatches = BroadcastLog(members: 1).member(0)
     package var fanOut = FanOutLimits()
     package var wakeUps = WakeUpOptions()
     package var balancer: BalancerOptions?

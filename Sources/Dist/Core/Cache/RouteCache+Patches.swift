@@ -12,14 +12,6 @@ struct CachedPatch {
     var item: [UInt8]
 }
 
-/// How far this worker has applied one range's patches.
-struct PatchProgress {
-    var stamp: DistRangeStamp
-    var home: WorkerAddress
-    var number: UInt64
-    var isAcknowledged: Bool
-}
-
 /// Maps the name of every tenant that this worker has ever queried to the worker's number for that
 /// tenant.
 ///
@@ -45,9 +37,8 @@ struct CachedTenants {
 }
 
 extension RouteCache {
-    /// Applies a `routePatch` message from a state machine on this node. `acknowledgePatches`
-    /// acknowledges it to the sender at the end of the turn.
-    package mutating func applyPatch(_ body: RawSpan, from home: WorkerAddress) {
+    /// Applies a `RoutePatch` of a state machine on this node.
+    package mutating func applyPatch(_ body: RawSpan) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
             let stamp = try DistRangeStamp(body, reader: &reader)
@@ -57,7 +48,7 @@ extension RouteCache {
             }
             let first = try reader.readUInt64(body)
             let count = UInt64(try reader.readUInt32(body))
-            note(stamp, home, first: first, count: count)
+            note(stamp.range, first: first, count: count)
             guard appliesPatches else { return }
             for number in first..<first + count {
                 try applyItem(body, &reader, stamp.range, number)
@@ -84,37 +75,13 @@ extension RouteCache {
         }
     }
 
-    /// Acknowledges the applied patches, with one `routePatchApplied` message per range.
-    package mutating func acknowledgePatches(_ sendBuffer: SendBuffer) {
-        guard hasUnacknowledgedPatches else { return }
-        hasUnacknowledgedPatches = false
-        let noKey: [UInt8] = []
-        for index in progress.indices where !progress[index].isAcknowledged {
-            progress[index].isAcknowledged = true
-            let known = progress[index]
-            sendBuffer.send(.routePatchApplied, to: known.home) { writer in
-                // No routing key is needed: if the range no longer exists, nothing waits for its
-                // patches.
-                MachineMessage.encodeHead(
-                    range: known.stamp.range, boundaryVersion: known.stamp.boundaryVersion,
-                    key: noKey.span.bytes, into: &writer)
-                known.stamp.encode(into: &writer)
-                writer.append(bigEndian: known.number)
-            }
-        }
-    }
-
     /// Records a range's patch progress. A gap in the patch numbers means that changes were missed,
     /// so the whole cache is invalidated.
-    private mutating func note(
-        _ stamp: DistRangeStamp, _ home: WorkerAddress, first: UInt64, count: UInt64
-    ) {
-        hasUnacknowledgedPatches = true
-        let next = PatchProgress(
-            stamp: stamp, home: home, number: first + count - 1, isAcknowledged: false)
-        guard let index = progress.firstIndex(where: { $0.stamp.range == stamp.range }) else {
+    private mutating func note(_ range: RangeID, first: UInt64, count: UInt64) {
+        let next = (range: range, number: first + count - 1)
+        guard let index = progress.firstIndex(where: { $0.range == range }) else {
             // The right half of a split continues the original range's numbering and starts with an
-            // empty patch. The earlier patches arrived over the same channel under the original
+            // empty patch. The earlier patches precede it in the log under the original
             // range's ID. An open query may hold patches of one filter under both IDs and could not
             // tell which of them a response includes, so all queries restart.
             if first != 1 { queries.restartAll() }

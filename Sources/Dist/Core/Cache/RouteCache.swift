@@ -133,10 +133,8 @@ package struct RouteCache: ~Copyable {
     /// Whether `invalidate` affected the topic of the query that completed last, while that query
     /// was open. Its plan may then lack the change.
     package internal(set) var isLastPlanOutdated = false
-    /// How far each range's patches have been applied, for acknowledging them to the range.
-    var progress: [PatchProgress] = []
-    /// Whether some element of `progress` is not acknowledged.
-    var hasUnacknowledgedPatches = false
+    /// The last patch of each range that has been applied.
+    var progress: [(range: RangeID, number: UInt64)] = []
     package internal(set) var metrics = RouteCacheMetrics()
 
     /// `own` is this worker's address. `seed` is provided by the system or the simulator.

@@ -20,6 +20,7 @@ struct RouteResolver: ~Copyable {
     }
 
     private var cache: RouteCache
+    private let patches: BroadcastLog.Member
     private var matches = MatchTable()
     /// Queries that have not been sent, and how many of them `batchNewTopics` has visited.
     private var newTopics: [QueryID] = []
@@ -34,7 +35,10 @@ struct RouteResolver: ~Copyable {
     /// Until when plans from other nodes may be used. While it is zero, none of them is cached.
     private var cachedUntil = Instant.zero
 
-    init(address: WorkerAddress, seed: UInt64) { cache = RouteCache(own: address, seed: seed) }
+    init(address: WorkerAddress, patches: BroadcastLog.Member, seed: UInt64) {
+        cache = RouteCache(own: address, seed: seed)
+        self.patches = patches
+    }
 
     // MARK: The cache
 
@@ -55,13 +59,17 @@ struct RouteResolver: ~Copyable {
         cache.isCached(tenant: UInt32(bitPattern: tenant.index), topic: topic, with: plan)
     }
 
-    mutating func applyPatch(_ body: RawSpan, from home: WorkerAddress) {
-        cache.applyPatch(body, from: home)
+    /// Applies every route change that this node's replicas have made so far. SUBACK does not wait
+    /// for this, so it must happen between the arrival of an input and its routing.
+    @inline(__always)
+    mutating func catchUp() {
+        if patches.hasUnread { applyPatches() }
     }
 
-    /// Tells the ranges which of their patches have been applied.
-    @inline(__always)
-    mutating func confirmPatches(_ sendBuffer: SendBuffer) { cache.acknowledgePatches(sendBuffer) }
+    @inline(never)
+    private mutating func applyPatches() {
+        while let patch = patches.next() { cache.applyPatch(RawSpan(_unsafeBytes: patch)) }
+    }
 
     mutating func clearCache() { cache.invalidateAll() }
 
