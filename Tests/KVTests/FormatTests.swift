@@ -28,8 +28,8 @@ struct FormatTests {
         var table = LaneTable()
         table.fence(NodeID(8), through: LivenessEpoch(2))
         [0xAA].withUnsafeBytes { bytes in
-            table.record(1, of: lane, result: .init(rebasing: bytes[0..<1]), hold: 0)
-            table.record(2, of: lane, result: .init(rebasing: bytes[0..<1]), hold: 7)
+            table.record(1, of: lane, result: .init(rebasing: bytes[0..<1]))
+            table.record(2, of: lane, result: .init(rebasing: bytes[0..<1]))
         }
         return table
     }()
@@ -95,14 +95,22 @@ struct FormatTests {
         #expect(text5 == "010001" + text)
     }
 
-    @Test("a lane table has the documented encoding")
-    func laneTable() {
-        let text6 = Self.hex { Self.table.encode(into: &$0) }
+    @Test("a lane table has the documented encoding, and its unused field is ignored")
+    func laneTable() throws {
+        var writer = ByteWriter()
+        Self.table.encode(into: &writer)
+        let text6 = Self.hex { $0.append(writer.bytes) }
         #expect(
             text6 == "01" + "00000001" + "0000000000000008"
                 + "0000000000000002" + "00000001" + Self.node + "0000000000000001" + "0003"
-                + "0000000000000003" + "0000000000000000" + "00000001aa" + "0000000000000007"
+                + "0000000000000003" + "0000000000000000" + "00000001aa" + "0000000000000000"
                 + "00000001aa")
+        // Releases up to 0.6.0 write a number before each result.
+        writer.patch(bigEndian: UInt64(7), at: writer.count - 13)
+        let bytes = writer.array
+        var reader = ByteReader(bytes.span.bytes)
+        let decoded = try LaneTable(bytes.span.bytes, reader: &reader)
+        #expect(decoded == Self.table)
     }
 
     @Test("machine message headers and lease messages have the documented encoding")

@@ -234,7 +234,7 @@ struct HomeMoveTests {
         #expect(follower.store.states.isEmpty)
     }
 
-    @Test("the old home forwards messages, except patch acknowledgements and overtaken ones")
+    @Test("the old home forwards messages, except overtaken ones")
     func forwardsMessages() throws {
         let net = try HomeNet()
         func send(_ kind: MessageKind, serial number: UInt64 = 0) {
@@ -249,7 +249,6 @@ struct HomeMoveTests {
         send(.inboxUnlogged, serial: 2)
         try move(net)
         send(.inboxUnlogged, serial: 1)
-        send(.routePatchApplied)
         #expect(net[1].machine?.messages == 0)
         send(.inboxUnlogged, serial: 3)
         #expect(net[1].machine?.messages == 1)

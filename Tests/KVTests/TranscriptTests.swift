@@ -6,7 +6,7 @@ import Testing
 struct TranscriptTests {
     @Test(
         "a host's responses match the transcript",
-        arguments: ["lanes", "holds", "split", "fence", "questions"])
+        arguments: ["lanes", "split", "fence", "questions"])
     func transcript(name: String) throws {
         let url = try #require(
             Bundle.module.url(forResource: name, withExtension: "txt", subdirectory: "Transcripts"))

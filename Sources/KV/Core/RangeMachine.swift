@@ -11,9 +11,9 @@ import Base
 /// A machine keeps two kinds of state separate:
 /// - Replicated state is changed only by `apply` and `applyDue`, and is equal on all replicas at
 ///   the same index.
-/// - Volatile state is known only to the leader or to this node (owners, credits, patch
-///   acknowledgements). It is changed by `query` and `receive`, is lost when leadership changes,
-///   and never affects a result of `apply`.
+/// - Volatile state is known only to the leader or to this node (owners, credits). It is changed
+///   by `query` and `receive`, is lost when leadership changes, and never affects a result of
+///   `apply`.
 package protocol RangeMachine: AnyObject {
     /// Applies one committed command and writes its result to `output.result`. The result must
     /// depend only on replicated state and the arguments, because a retry is answered from the
@@ -61,8 +61,8 @@ package protocol RangeMachine: AnyObject {
     /// one.
     func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
 
-    /// Handles a message that is neither a command nor a query: credit, a patch acknowledgement or
-    /// a released owner. Changes volatile state only.
+    /// Handles a message that is neither a command nor a query: credit or a released owner.
+    /// Changes volatile state only.
     func receive(
         _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput)
 
@@ -284,12 +284,6 @@ package final class MachineOutput {
     /// Outgoing messages. The host drops them on a replica that is not the leader, except for the
     /// kinds that every replica sends to the workers of its own node (`MessageKind.isLocal`).
     package let sendBuffer: SendBuffer
-    /// Set by `apply` to hold the response until `release(through:)` reaches this number. For
-    /// example, a route change is acknowledged only after every loop has seen it. The result itself
-    /// is stored in the lane immediately.
-    package var holdResponseUntil: UInt64?
-    /// Highest number released so far in this call.
-    package private(set) var releasedThrough: UInt64?
     /// The query responses produced in this call: each ticket with its range in `responseBytes`.
     package private(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
     package private(set) var responseBytes = ByteWriter(capacity: 1024)
@@ -308,11 +302,6 @@ package final class MachineOutput {
         responses.append((ticket, ByteRange(offset: start, count: responseBytes.count - start)))
     }
 
-    /// Releases every held response whose number is at most `number`.
-    package func release(through number: UInt64) {
-        releasedThrough = max(releasedThrough ?? 0, number)
-    }
-
     /// Requests stored values. They arrive in `completeRead` with the same token.
     package func read(_ token: UInt64, keys: [[UInt8]], bytesMax: Int = .max) {
         reads.append(MachineRead(token: token, keys: keys, bytesMax: bytesMax))
@@ -322,8 +311,6 @@ package final class MachineOutput {
     package func removeAll() {
         result.removeAll()
         writes.removeAll()
-        holdResponseUntil = nil
-        releasedThrough = nil
         responses.removeAll(keepingCapacity: true)
         if responseBytes.count > RangeLimits.keptBytesMax {
             responseBytes = ByteWriter()

@@ -5,8 +5,8 @@ import RangeSimulation
 /// Drives a single host from text: takes commands and returns the frames that the host sends.
 ///
 /// ```
-///  propose [lane=1] [epoch=1] number=N [range=1] [version=1] KEY=NUMBER[!HOLD] ...
-///  ask [range=1] [version=1] KEY       release N [at KEY]        split KEY     fence EPOCH
+///  propose [lane=1] [epoch=1] number=N [range=1] [version=1] KEY=NUMBER ...
+///  ask [range=1] [version=1] KEY       credit N [at KEY]         split KEY     fence EPOCH
 ///  turn [N]                            lists
 /// ```
 /// A lane is a worker of node 1; the host is on node 9. Ranges made by splits are r2, r3, ...
@@ -44,7 +44,7 @@ final class HostTranscript {
         switch words[0] {
         case "propose": propose(options, rest)
         case "ask": ask(options, rest)
-        case "release": release(rest)
+        case "credit": credit(rest)
         case "split": _ = host.split(range(options), near: Array(rest[0].utf8))
         case "fence": host.fence(NodeID(1), through: LivenessEpoch(UInt64(rest[0]) ?? 0))
         case "turn":
@@ -86,12 +86,10 @@ final class HostTranscript {
                 number: number(options, "number"), time: .zero, count: commands.count
             ).encode(into: &writer)
             for command in commands {
-                let parts = command.split(whereSeparator: { $0 == "=" || $0 == "!" })
+                let parts = command.split(separator: "=")
                 let key = Array(parts[0].utf8)
                 var body = ByteWriter()
-                JournalMachine.append(
-                    key, UInt64(parts[1]) ?? 0, hold: parts.count > 2 ? UInt64(parts[2]) : nil,
-                    into: &body)
+                JournalMachine.append(key, UInt64(parts[1]) ?? 0, into: &body)
                 writer.append(lengthPrefixed32: key.span.bytes)
                 body.withSpan { writer.append(lengthPrefixed32: $0) }
             }
@@ -109,7 +107,7 @@ final class HostTranscript {
         }
     }
 
-    private func release(_ rest: [String]) {
+    private func credit(_ rest: [String]) {
         receive(.inboxCredit, lane: 1) { writer in
             let key = Array((rest.count > 2 ? rest[2] : "a").utf8)
             MachineMessage.encodeHead(

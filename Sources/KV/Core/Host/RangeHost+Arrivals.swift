@@ -173,8 +173,6 @@ extension RangeHost {
             return MachineMessage.respond(
                 to: author, body, isAccepted: false, leader: leader(of: message.range), sendBuffer)
         }
-        // Patch numbers belong to one machine. After a move, the range's new machine has its own.
-        if kind == .routePatchApplied { return }
         let key = body.array(message.key)
         guard message.hops < RangeLimits.messageHopsMax,
             let target = map.descriptor(message.range.store, at: key),

@@ -22,16 +22,10 @@ extension RangeHost {
 
     func holdsLease(_ replica: RangeReplica) -> Bool { replica.lease.until > now }
 
-    /// The highest index up to which every entry is applied here and known to every worker of this
-    /// node.
-    private func visibleIndex(_ replica: RangeReplica) -> UInt64 {
-        replica.unacknowledged.first.map { $0.index - 1 } ?? replica.logIndex
-    }
-
-    /// Whether an entry's effect is visible everywhere, so that its response may be sent.
-    func isVisible(_ hold: UInt64, _ index: UInt64, _ replica: RangeReplica) -> Bool {
-        hold <= replica.releasedThrough
-            && (replica.granted.isEmpty || replica.granted.isVisible(index, at: now))
+    /// Whether an entry's effect is visible everywhere, so that its response may be sent. On its
+    /// own node, an entry is visible as soon as it is applied.
+    func isVisible(_ index: UInt64, _ replica: RangeReplica) -> Bool {
+        replica.granted.isEmpty || replica.granted.isVisible(index, at: now)
     }
 
     // MARK: The holder's side
@@ -75,7 +69,7 @@ extension RangeHost {
 
     private func sendLeaseRequest(_ replica: RangeReplica, number: UInt64) {
         guard let leader = replica.descriptor.leader else { return }
-        let index = visibleIndex(replica)
+        let index = replica.logIndex
         replica.lease.reportedIndex = index
         sendBuffer.send(.leaseRequest, to: leader) { writer in
             LeaseRequest(
@@ -85,17 +79,10 @@ extension RangeHost {
         }
     }
 
-    /// Reports to the leader how far the applied entries are known to every local worker, so that
-    /// it can release its responses.
+    /// Reports to the leader how far the entries are applied, so that it can release its responses.
     func reportVisibleIndex(_ replica: RangeReplica) {
-        guard usesReadLeases(replica) else { return }
-        if !replica.unacknowledged.isEmpty {
-            replica.unacknowledged.removeAll { $0.hold <= replica.releasedThrough }
-        }
-        guard !replica.isLeading else { return }
-        if visibleIndex(replica) > replica.lease.reportedIndex {
-            sendLeaseRequest(replica, number: 0)
-        }
+        guard usesReadLeases(replica), !replica.isLeading else { return }
+        if replica.logIndex > replica.lease.reportedIndex { sendLeaseRequest(replica, number: 0) }
     }
 
     func receiveGrant(_ body: RawSpan) throws(ByteShortage) {

@@ -246,7 +246,6 @@ extension RangeHost {
         var position = replica.position
         position.epoch = envelope.lane.epoch
         if replica.version >= .isolation { position.isLeaderFull = envelope.isLeaderFull }
-        var hold: UInt64 = 0
         if responses.results.count > RangeLimits.keptBytesMax {
             responses.results = ByteWriter(capacity: 4096)
         }
@@ -262,24 +261,18 @@ extension RangeHost {
             invariant(size <= RangeLimits.resultBytesMax, "result too large: \(size) bytes")
             responses.results.append(bigEndian: UInt32(truncatingIfNeeded: size))
             responses.results.append(output.result.bytes)
-            hold = max(hold, output.holdResponseUntil ?? 0)
             output.result.removeAll()
-            output.holdResponseUntil = nil
         }
         metrics.commands += UInt64(envelope.count)
-        replica.lanes.record(
-            envelope.number, of: envelope.lane, result: responses.results.bytes, hold: hold)
+        replica.lanes.record(envelope.number, of: envelope.lane, result: responses.results.bytes)
         let changes = output.writes.count
         let operations = max(changes, envelope.count)
         if replica.balance.meter.count(operations) {
             sampleWrites(of: replica, operations: operations)
         }
         processOutput(replica)
-        if hold > replica.releasedThrough, usesReadLeases(replica) {
-            replica.unacknowledged.append((replica.logIndex, hold))
-        }
-        guard isVisible(hold, replica.logIndex, replica) else {
-            holdResponse(envelope, until: hold, at: replica.logIndex, for: sender, replica)
+        guard isVisible(replica.logIndex, replica) else {
+            holdResponse(envelope, at: replica.logIndex, for: sender, replica)
             return changes
         }
         respond(.proposalResponse, to: sender) { writer in
@@ -297,9 +290,9 @@ extension RangeHost {
         _ replica: RangeReplica
     ) {
         let next = replica.lanes.next(of: envelope.lane)
-        replica.lanes.withResult(of: envelope.lane, number: envelope.number) { result, hold in
-            guard isVisible(hold, index, replica) else {
-                return holdResponse(envelope, until: hold, at: index, for: sender, replica)
+        replica.lanes.withResult(of: envelope.lane, number: envelope.number) { result in
+            guard isVisible(index, replica) else {
+                return holdResponse(envelope, at: index, for: sender, replica)
             }
             respond(.proposalResponse, to: sender) { writer in
                 ProposalResponse(.applied, to: envelope, nextNumber: next).encode(into: &writer)
@@ -309,12 +302,11 @@ extension RangeHost {
     }
 
     private func holdResponse(
-        _ envelope: CommandEnvelope, until hold: UInt64, at index: UInt64,
-        for sender: WorkerAddress,
+        _ envelope: CommandEnvelope, at index: UInt64, for sender: WorkerAddress,
         _ replica: RangeReplica
     ) {
         guard replica.isLeading else { return }
-        replica.hold(envelope, until: hold, index: index, for: sender, now: now)
+        replica.hold(envelope, index: index, for: sender, now: now)
         if !replica.granted.isEmpty {
             leasesDue = min(leasesDue, replica.granted.nextEnd(behind: index, at: now))
         }

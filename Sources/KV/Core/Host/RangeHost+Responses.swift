@@ -11,10 +11,6 @@ extension RangeHost {
             replica.reads += output.reads
             activate(replica)
         }
-        if let released = output.releasedThrough, released > replica.releasedThrough {
-            replica.releasedThrough = released
-            release(replica)
-        }
         output.removeAll()
         replica.nextDue = replica.machine.nextDue
         if !replica.isDueProposed { earliestDue = min(earliestDue, replica.due) }
@@ -38,9 +34,9 @@ extension RangeHost {
     /// Sends the held responses that no longer need to wait.
     func release(_ replica: RangeReplica) {
         reportVisibleIndex(replica)
-        let released = replica.held.filter { isVisible($0.until, $0.index, replica) }
+        let released = replica.held.filter { isVisible($0.index, replica) }
         if released.isEmpty { return }
-        replica.held.removeAll { isVisible($0.until, $0.index, replica) }
+        replica.held.removeAll { isVisible($0.index, replica) }
         for response in released {
             respondToRepeat(response.envelope, at: response.index, to: response.address, replica)
         }

@@ -122,7 +122,6 @@ extension RangeHost {
         let half = RangeReplica(
             descriptor: upper, machine: machine, engine: replica.engine, lanes: replica.lanes,
             appliedIndex: replica.appliedIndex, time: replica.time)
-        half.releasedThrough = replica.releasedThrough
         half.version = replica.version
         half.members = replica.members
         half.clock = replica.clock

@@ -182,8 +182,6 @@ package final class RangeHost {
         replica.version = state.version
         replica.members = state.members
         machine.membersChanged(state.members)
-        // No loop has cached a route yet, so no response has to wait for an invalidation.
-        replica.lanes.releaseAll()
         replica.logIndex = state.logIndex
         replica.logTerm = state.logTerm
         replica.history = state.history

@@ -50,8 +50,6 @@ final class RangeReplica {
     var nextDue = WallTime.distantFuture
     /// Whether a `due` entry has been proposed and not yet applied.
     var isDueProposed = false
-    /// The machine has released all holds up to this number.
-    var releasedThrough: UInt64 = 0
     /// Responses that are waiting to be released. At most `RangeLimits.heldResponsesMax`.
     var held: [HeldResponse] = []
     /// Reads that the machine has requested. They complete in a later turn.
@@ -64,9 +62,6 @@ final class RangeReplica {
     /// This replica's read lease, which lets it serve queries without being leader; see
     /// `RangeHost+Leases`.
     var lease = HeldLease()
-    /// Applied entries that some worker of this node has not acknowledged yet, each with the
-    /// release number that it waits for.
-    var unacknowledged: [(index: UInt64, hold: UInt64)] = []
     /// The read leases granted to other nodes. Set on the leader only.
     var granted = GrantedLeases()
     /// Set on a new leader until it knows the owner of every client ID; see `OwnerResync`.
@@ -82,9 +77,7 @@ final class RangeReplica {
     var newLeases: [LeaseRequest] = []
 
     struct HeldResponse {
-        /// The machine must have released this number before the response is sent.
-        var until: UInt64
-        /// The entry at this index must also be visible on every node that holds a read lease.
+        /// The entry at this index must be visible on every node that holds a read lease.
         var index: UInt64
         var since: Instant
         var envelope: CommandEnvelope
@@ -152,7 +145,7 @@ final class RangeReplica {
     /// Holds a response. If it is already held, it is redirected to the sender of the latest retry
     /// and keeps its original release condition.
     func hold(
-        _ envelope: CommandEnvelope, until: UInt64, index: UInt64, for address: WorkerAddress,
+        _ envelope: CommandEnvelope, index: UInt64, for address: WorkerAddress,
         now: Instant
     ) {
         let known = held.firstIndex {
@@ -164,7 +157,7 @@ final class RangeReplica {
         } else if held.count < RangeLimits.heldResponsesMax {
             held.append(
                 HeldResponse(
-                    until: until, index: index, since: now, envelope: envelope, address: address))
+                    index: index, since: now, envelope: envelope, address: address))
         }
     }
 }

@@ -31,14 +31,10 @@ package struct LaneTable: Equatable, Sendable {
         var next: UInt64
         /// Results indexed by number modulo the window. Unused slots are empty.
         var results: [[UInt8]]
-        /// For each result, the release number that its response waits for, or 0 if it does not
-        /// wait.
-        var holds: [UInt64]
 
         init(next: UInt64) {
             self.next = next
             results = Array(repeating: [], count: RangeLimits.laneWindow)
-            holds = Array(repeating: 0, count: RangeLimits.laneWindow)
         }
     }
 
@@ -67,36 +63,26 @@ package struct LaneTable: Equatable, Sendable {
 
     /// Moves the lane past `number`, which was accepted.
     package mutating func record(
-        _ number: UInt64, of lane: LaneID, result: UnsafeRawBufferPointer, hold: UInt64
+        _ number: UInt64, of lane: LaneID, result: UnsafeRawBufferPointer
     ) {
         let slot = Int(number % UInt64(RangeLimits.laneWindow))
         let store: (inout Lane) -> Void = { lane in
             lane.next = number + 1
             lane.results[slot].removeAll(keepingCapacity: true)
             lane.results[slot].append(contentsOf: result)
-            lane.holds[slot] = hold
         }
         store(&lanes[lane, default: Lane(next: number)])
     }
 
-    /// Calls `body` with the stored result of a duplicate batch and the release number that its
-    /// response waits for.
+    /// Calls `body` with the stored result of a duplicate batch.
     package func withResult<R>(
-        of lane: LaneID, number: UInt64, _ body: (_ result: RawSpan, _ hold: UInt64) -> R
+        of lane: LaneID, number: UInt64, _ body: (_ result: RawSpan) -> R
     ) -> R? {
         guard let known = lanes[lane], number < known.next,
             known.next - number <= UInt64(RangeLimits.laneWindow)
         else { return nil }
         let slot = Int(number % UInt64(RangeLimits.laneWindow))
-        return known.results[slot].withRawSpan { body($0, known.holds[slot]) }
-    }
-
-    /// Clears all holds. Called when the replica has restarted, and with it every cache on its
-    /// node.
-    package mutating func releaseAll() {
-        for lane in lanes.keys {
-            lanes[lane]?.holds = Array(repeating: 0, count: RangeLimits.laneWindow)
-        }
+        return known.results[slot].withRawSpan { body($0) }
     }
 
     /// The highest fenced epoch of a node, or 0 if there is none.
@@ -130,15 +116,15 @@ extension LaneTable {
             writer.append(bigEndian: lane.next)
             for number in Self.kept(before: lane.next) {
                 let slot = Int(number % UInt64(RangeLimits.laneWindow))
-                writer.append(bigEndian: lane.holds[slot])
+                writer.append(bigEndian: UInt64(0))
                 writer.append(bigEndian: UInt32(lane.results[slot].count))
                 writer.append(lane.results[slot])
             }
         }
     }
 
-    /// Encodes the part that verification compares. Holds are local to a node, and a result of dist
-    /// may depend on how far the replica has swept fenced routes.
+    /// Encodes the part that verification compares. A result of dist may depend on how far the
+    /// replica has swept fenced routes.
     func encodeNumbers(into writer: inout ByteWriter) {
         for (node, epoch) in floors.sorted(by: { $0.key < $1.key }) {
             for number in [node.rawValue, epoch.rawValue] { writer.append(bigEndian: number) }
@@ -172,7 +158,8 @@ extension LaneTable {
         guard lane.next >= 1 else { throw ByteShortage() }
         for number in Self.kept(before: lane.next) {
             let slot = Int(number % UInt64(RangeLimits.laneWindow))
-            lane.holds[slot] = try reader.readUInt64(bytes)
+            // Up to 0.6.0, this was a number that only the running process could interpret.
+            _ = try reader.readUInt64(bytes)
             lane.results[slot] = bytes.array(try reader.takeLengthPrefixed32(bytes))
         }
         lanes[LaneID(node: node, epoch: epoch, worker: worker)] = lane

@@ -1,7 +1,7 @@
 import Base
 
-/// The header of every message to a replica's machine (credit, patch acknowledgement, released
-/// owner). It names the range, and a key for finding the right half if the range has been split.
+/// The header of every message to a replica's machine (credit, released owner). It names the
+/// range, and a key for finding the right half if the range has been split.
 ///
 /// ```
 ///   version u8 = 2 | hops u8 | original sender (node u64, worker u16) if hops > 0

@@ -6,12 +6,11 @@ import KV
 ///
 /// ```
 ///   command:  0 append | key length u16 | key | number u64     result: list position u32
-///             1 append, response held until released: as above, then hold number u64
 ///             2 timed append: as above, then milliseconds u64; appends when that time is due
 ///   query:    0 list | key length u16 | key    response: number u64 ...
 ///             1 all keys                       response: (key length u16 | key | count u32) ...
 ///             2 list, read from the engine     response: number u64 ...
-///   message:  number u64: releases the held responses up to that number
+///   message:  any bytes; it is only counted
 ///   rows:     key -> number u64 ...
 ///             key | FF | at u64 | number u64 -> empty (a timer)
 ///   summary:  digest u64
@@ -86,13 +85,12 @@ package final class JournalMachine: RangeMachine {
     }
 
     package static func append(
-        _ key: [UInt8], _ number: UInt64, hold: UInt64? = nil, at time: UInt64? = nil,
+        _ key: [UInt8], _ number: UInt64, at time: UInt64? = nil,
         into writer: inout ByteWriter
     ) {
-        writer.append(hold != nil ? 1 : time != nil ? 2 : 0)
+        writer.append(time != nil ? 2 : 0)
         writer.append(lengthPrefixed16: key)
         writer.append(bigEndian: number)
-        if let hold { writer.append(bigEndian: hold) }
         if let time { writer.append(bigEndian: time) }
     }
 
@@ -111,7 +109,6 @@ package final class JournalMachine: RangeMachine {
                 output.writes.put(key: timer.row, value: [])
                 return
             }
-            if kind == 1 { output.holdResponseUntil = try reader.readUInt64(command) }
             output.result.append(bigEndian: UInt32(lists[key]?.count ?? 0))
             add(number, to: key, output)
         } catch {
@@ -174,8 +171,6 @@ package final class JournalMachine: RangeMachine {
         _ kind: MessageKind, _ body: RawSpan, from address: WorkerAddress, output: MachineOutput
     ) {
         messages += 1
-        var reader = ByteReader(body)
-        if let number = try? reader.readUInt64(body) { output.release(through: number) }
     }
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
