@@ -173,6 +173,27 @@ struct CacheLeaseTests {
         #expect(leases.generation == 6 && leases.expiry(of: [Self.range]) == .zero)
     }
 
+    @Test("a new leader continues a lease only if the holder has missed nothing")
+    func handover() {
+        func isContinued(_ change: (inout CacheLeaseGrant) -> Void) -> Bool {
+            var leases = HeldCacheLeases()
+            leases.record(Self.grant(index: 5), from: LeaderFixture.address(1))
+            var grant = Self.grant(term: 3, index: 7)
+            grant.emptyEntries = 2
+            grant.until = Self.until + RangeLimits.leaseRenewAfter
+            change(&grant)
+            leases.record(grant, from: LeaderFixture.address(2))
+            return leases.generation == 1
+        }
+        #expect(isContinued { _ in })
+        #expect(!isContinued { $0.emptyEntries = 1 })
+        #expect(!isContinued { $0.index = 4 })
+        #expect(!isContinued { $0.term = 1 })
+        #expect(!isContinued { $0.boundaryVersion += 1 })
+        #expect(!isContinued { $0.until = .zero })
+        #expect(!isContinued { $0.until = Self.until + RangeLimits.leaseTime })
+    }
+
     @Test("a lease does not cover a range whose boundaries have changed")
     func coverage() {
         var leases = HeldCacheLeases()

@@ -19,6 +19,7 @@ struct LeasedRouteCacheTests {
             var options = RigOptions()
             (options.nodes, options.workers, options.copiesMax) = (4, 1, 3)
             options.rangesPerStore = 1
+            options.versions = Array(repeating: .supported, count: options.nodes)
             let rig = Rig(seed: 7, options)
             self.rig = rig
             let workers = rig.rigWorkers.map(\.worker)
@@ -111,6 +112,41 @@ struct LeasedRouteCacheTests {
         stage.subscribe("a")
         stage.checkDelivery("a")
         stage.cache("a")
+    }
+
+    @Test("cached routes survive a transfer of the leadership, and are still invalidated")
+    func transfer() throws {
+        let stage = try Stage()
+        stage.cache("a")
+        let host = stage.rig.rigWorkers[try stage.leader()].worker.host
+        let range = host.map[.dist][0]
+        let target = try #require(range.voters.first { $0 != host.address.node })
+        host.requestTransfer(range.id, to: target, ticket: RangeChangeTicket(.test, 1))
+        let end = stage.rig.now + RangeLimits.leaseTime * 3
+        stage.settle { stage.rig.now >= end }
+        #expect(stage.rig.rigWorkers[try stage.leader()].worker.address.node == target)
+        #expect(!stage.publish("a"))
+        stage.subscribe("a")
+        stage.checkDelivery("a")
+    }
+
+    @Test("a subscription right after a transfer is found")
+    func subscribesAfterTransfer() throws {
+        let stage = try Stage()
+        stage.cache("a")
+        let host = stage.rig.rigWorkers[try stage.leader()].worker.host
+        let range = host.map[.dist][0]
+        let target = try #require(range.voters.first { $0 != host.address.node })
+        host.requestTransfer(range.id, to: target, ticket: RangeChangeTicket(.test, 1))
+        // The new leader applies the route before it knows the holder.
+        stage.rig.isolated = [stage.publisherNode]
+        stage.settle { !host.isLeading(.dist, at: []) }
+        let asked = stage.subscriber.subscribe(["a"], retainHandling: .doNotSend)
+        let index = host.metrics.commands
+        stage.settle { host.metrics.commands > index }
+        stage.rig.isolated = []
+        stage.settle { stage.subscriber.responses[asked] != nil }
+        stage.checkDelivery("a")
     }
 
     @Test("a subscription in the upper half of a split is found, and both halves are leased")

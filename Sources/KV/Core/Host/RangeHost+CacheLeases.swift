@@ -63,9 +63,10 @@ extension RangeHost {
         _ = (replica.machine as? any CachedMachine)?.takeChanges()
         let isGranted = replica.granted.caches.grant(
             request.holder, index: replica.logIndex, at: now)
-        let grant = CacheLeaseGrant(
+        var grant = CacheLeaseGrant(
             to: request, term: replica.descriptor.leaderTerm, index: replica.logIndex,
             until: isGranted ? Instant(nanoseconds: request.number) + RangeLimits.leaseTime : .zero)
+        if sendBuffer.versions.active >= .definitions { grant.emptyEntries = replica.emptyEntries }
         sendBuffer.send(.cacheLeaseGrant, to: request.holder) { grant.encode(into: &$0) }
     }
 

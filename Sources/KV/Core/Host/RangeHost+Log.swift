@@ -150,6 +150,7 @@ extension RangeHost {
                 "\(entry.range): entry \(entry.index) follows \(replica.logIndex)")
             replica.logIndex = entry.index
             replica.logTerm = entry.term
+            replica.emptyEntries += 1
             replica.history.note(LogPosition(index: entry.index, term: entry.term))
             guard !reader.isAtEnd else { return 1 }
             if entry.isMembershipChange {
@@ -164,6 +165,7 @@ extension RangeHost {
         } catch {
             invariantFailed("an entry of \(replica.descriptor.id) has no header")
         }
+        replica.emptyEntries = 0
         LogEntry.forEachItem(in: bytes, from: reader.offset, replica) { inner in
             applied += apply(
                 inner.kind, bytes.extracting(inner.payload.range), from: inner.from, to: replica)

@@ -12,6 +12,7 @@ package protocol CachedMachine: AnyObject {
 /// ```
 ///  version u8 = 1 | range id | boundary version u64 | term u64 | log index u64
 ///  holder's epoch u64 | end of the lease by the holder's boot clock, in nanoseconds u64
+///  empty entries u64 (from `ClusterVersion.definitions` on, and only if it is not 0)
 /// ```
 package struct CacheLeaseGrant: Equatable, Sendable {
     package static let formatVersion: UInt8 = 1
@@ -25,6 +26,8 @@ package struct CacheLeaseGrant: Equatable, Sendable {
     package var epoch: LivenessEpoch
     /// Zero if the lease is denied until the holder has acknowledged `index`.
     package var until: Instant
+    /// This many entries up to `index` have changed nothing.
+    package var emptyEntries: UInt64 = 0
 
     package init(to request: LeaseRequest, term: UInt64, index: UInt64, until: Instant) {
         range = request.range
@@ -41,6 +44,7 @@ package struct CacheLeaseGrant: Equatable, Sendable {
         for number in [boundaryVersion, term, index, epoch.rawValue, until.nanoseconds] {
             writer.append(bigEndian: number)
         }
+        if emptyEntries > 0 { writer.append(bigEndian: emptyEntries) }
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
@@ -52,6 +56,7 @@ package struct CacheLeaseGrant: Equatable, Sendable {
         index = try reader.readUInt64(bytes)
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
         until = Instant(nanoseconds: try reader.readUInt64(bytes))
+        if !reader.isAtEnd { emptyEntries = try reader.readUInt64(bytes) }
     }
 }
 

@@ -5,9 +5,9 @@ import Base
 ///
 /// Owned by one worker. One entry for each `dist` range at most.
 ///
-/// Invariant: while `generation` is unchanged, every lease has kept its grantor and the worker has
-/// received the changes of every entry up to the lease's index. Whatever was cached or queried in
-/// an earlier generation must not be used again.
+/// Invariant: while `generation` is unchanged, the worker has received the changes of every entry
+/// up to each lease's index. Whatever was cached or queried in an earlier generation must not be
+/// used again.
 package struct HeldCacheLeases {
     private struct Lease {
         let grantor: WorkerAddress
@@ -15,6 +15,16 @@ package struct HeldCacheLeases {
         let boundaryVersion: UInt64
         var index: UInt64
         var until: Instant
+
+        /// Whether another leader, or the leader's new home, continues this lease: nothing has
+        /// changed since `index`, and the request was sent before the lease ended.
+        func isHandedOver(by grant: CacheLeaseGrant, from other: WorkerAddress) -> Bool {
+            guard other != grantor || grant.term != term, grant.term >= term,
+                grant.boundaryVersion == boundaryVersion, grant.index >= index
+            else { return false }
+            return grant.index - index <= grant.emptyEntries && grant.until > until
+                && grant.until < until + RangeLimits.leaseTime
+        }
     }
 
     private var leases: [RangeID: Lease] = [:]
@@ -38,7 +48,7 @@ package struct HeldCacheLeases {
             leases[grant.range]?.until = max(known.until, grant.until)
             return
         }
-        generation &+= 1
+        if leases[grant.range]?.isHandedOver(by: grant, from: grantor) != true { generation &+= 1 }
         leases[grant.range] = Lease(
             grantor: grantor, term: grant.term, boundaryVersion: grant.boundaryVersion,
             index: grant.index, until: grant.until)
