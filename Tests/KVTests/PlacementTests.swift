@@ -208,5 +208,8 @@ struct PlacementTests {
         #expect(RangeCounts(loops: 1) == RangeCounts(each: 4))
         #expect(RangeCounts(loops: 32) == RangeCounts(dist: 8, inbox: 32, retain: 8))
         #expect(RangeCounts(loops: 256) == RangeCounts(dist: 16, inbox: 64, retain: 16))
+        #expect(RangeCounts(loops: 8, isClustered: true) == RangeCounts(loops: 8))
+        #expect(
+            RangeCounts(loops: 32, isClustered: true) == RangeCounts(dist: 4, inbox: 12, retain: 4))
     }
 }

@@ -25,7 +25,7 @@ extension NodeOptions {
         // clients.
         loops.pinsThreads =
             configuration.pinsLoops && loops.workers >= LoopGroup.processorCount
-        rangeCounts = RangeCounts(configuration.cluster, loops: loops.workers)
+        rangeCounts = RangeCounts(configuration, loops: loops.workers)
         role = configuration.cluster.role
         zone = configuration.cluster.zone
         verifyInterval = configuration.cluster.verifyInterval

@@ -13,8 +13,9 @@ extension NodeOptions {
 
 extension RangeCounts {
     /// The counts of `cluster.ranges.*`, where `auto` depends on the number of loops.
-    package init(_ configured: Configuration.Cluster, loops: Int) {
-        self.init(loops: loops)
+    package init(_ configuration: Configuration, loops: Int) {
+        self.init(loops: loops, isClustered: configuration.listeners.contains { $0.kind == .links })
+        let configured = configuration.cluster
         if configured.distRanges > 0 { dist = configured.distRanges }
         if configured.inboxRanges > 0 { inbox = configured.inboxRanges }
         if configured.retainRanges > 0 { retain = configured.retainRanges }

@@ -125,14 +125,14 @@ package enum OptionTable {
         .integer(
             "cluster.ranges.inbox", \.cluster.inboxRanges, 0...1_024, zero: "auto", .restart,
             "Number of ranges for sessions at the first start of a cluster or single node. "
-                + "`auto` is one per loop, from 4 to 64. If initial members differ, the highest "
-                + "number applies."),
+                + "`auto` is one per loop, from 4 to 12 in a cluster and to 64 on a single node. "
+                + "If initial members differ, the highest number applies."),
         .integer(
             "cluster.ranges.dist", \.cluster.distRanges, 0...256, zero: "auto", .restart,
-            "The same for routes. `auto` is one per four loops, from 4 to 16."),
+            "The same for routes. `auto` is 4, or up to 16 on a large single node."),
         .integer(
             "cluster.ranges.retain", \.cluster.retainRanges, 0...256, zero: "auto", .restart,
-            "The same for retained messages. `auto` is one per four loops, from 4 to 16."),
+            "The same for retained messages. `auto` is 4, or up to 16 on a large single node."),
         .integer(
             "cluster.voters", \.cluster.voters, 1...7, .restart,
             "Number of voting replicas per range in a new cluster. Must be odd and the same on "
