@@ -186,6 +186,10 @@ package final class Node {
         let traits = options.listeners.map { WorkerShell.ListenerTraits($0, seed: seed) }
         let beats = LoopHeartbeats(workers: options.loops.workers)
         let gate = DrainGate(workers: options.loops.workers)
+        options.routePatches = BroadcastLog(members: options.loops.workers)
+        if let meter = options.store?.clusterLoopMeter {
+            options.balancer?.measureClusterLoop = { meter.thousandths }
+        }
         options.beats = beats
         options.gate = gate
         let adminGateway = options.adminGateway ?? AdminGateway()

@@ -124,6 +124,18 @@ struct BalancerTests {
         #expect(cluster.decisions("postponeSplit").map(\.reason) == ["load: no loop is spare"])
     }
 
+    @Test("load causes no split while the cluster loop is saturated")
+    func busyClusterLoop() throws {
+        var options = BalancerOptions.eager()
+        options.measureClusterLoop = { 1_000 }
+        let cluster = try BalancedCluster(options)
+        cluster.connect(sessions: 24)
+        cluster.run(seconds: 3)
+        #expect(cluster.decisions("split").isEmpty)
+        let reasons = cluster.decisions("postponeSplit").map(\.reason)
+        #expect(Set(reasons) == ["load: the cluster loop is the limit"])
+    }
+
     @Test("a large range is split, up to the limit of ranges")
     func splitsBySize() throws {
         var options = BalancerOptions.eager(splitLoad: 0, splitBytes: 1)

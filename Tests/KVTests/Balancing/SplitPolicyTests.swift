@@ -80,6 +80,17 @@ struct SplitPolicyTests {
         #expect(action { $0.loadMedian?.smallerShare = 0.2 } == "postpone")
     }
 
+    @Test("load causes no split while the cluster loop is the limit, but size does")
+    func busyClusterLoop() {
+        #expect(action { $0.clusterLoopUtilization = 0.6 } == "postpone")
+        let split = "split at [7]"
+        #expect(action { ($0.clusterLoopUtilization, $0.loopUtilization) = (0.4, 0.1) } == split)
+        #expect(action { ($0.clusterLoopUtilization, $0.loopUtilization) = (0.6, 0.9) } == split)
+        #expect(
+            action { ($0.clusterLoopUtilization, $0.bytes, $0.keys) = (1, 1 << 30, 2) }
+                == "split at []")
+    }
+
     @Test("a large range is split in the middle unless it has one key")
     func bySize() {
         #expect(action { ($0.sustainedLoad, $0.bytes, $0.keys) = (0, 512 << 20, 2) } == "keep")

@@ -9,6 +9,8 @@ package struct BalancerOptions: Sendable {
     package var interval = Duration.seconds(2)
     /// A range with at least this many operations per second is spread by load, any other by count.
     package var busyLoad = 100
+    /// Returns the thousandths of a core that the node's cluster loop uses. Called on any loop.
+    package var measureClusterLoop: @Sendable () -> Int = { 0 }
 
     package init() {}
 

@@ -8,6 +8,10 @@ public struct LoadSplitPolicy: SplitPolicy {
     public var ageMin = Duration.seconds(10)
     /// A loop that works for a smaller share of the time needs no relief.
     public var utilizationMin = 0.05
+    /// From this utilization on, a cluster loop that is busier than the range's loop is the limit.
+    /// A split would then only divide the same load into more log entries. The value leaves room
+    /// for peaks, because a split cannot be undone.
+    public var clusterLoopUtilizationMax = 0.5
     /// The least share of the load that each half must get.
     public var shareMin = 0.25
     /// A wildcard SUBSCRIBE queries every `retain` range, so load creates no more of them than
@@ -23,6 +27,8 @@ public struct LoadSplitPolicy: SplitPolicy {
         guard range.store != .retain || range.rangeCount < retainRangesMax else {
             return .postpone(reason: "load: more ranges would slow wildcard subscriptions")
         }
+        guard range.clusterLoopUtilization < max(clusterLoopUtilizationMax, range.loopUtilization)
+        else { return .postpone(reason: "load: the cluster loop is the limit") }
         guard let median = range.loadMedian, median.smallerShare >= shareMin else {
             return .postpone(reason: "load: no key divides it; one key may be hot")
         }

@@ -50,6 +50,9 @@ public struct RangeStatistics: Equatable, Sendable {
     public var age = Duration.zero
     /// The share of the last interval that the leader's loop spent working, from 0 to 1.
     public var loopUtilization = 0.0
+    /// The share of a core that the cluster loop of the leader's node uses, from 0 to 1. That loop
+    /// replicates all ranges of the node.
+    public var clusterLoopUtilization = 0.0
     /// Whether the cluster has a loop that leads much less load than this range has, and that no
     /// other busy range needs.
     public var hasSpareLoop = false

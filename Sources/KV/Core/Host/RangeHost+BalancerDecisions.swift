@@ -89,6 +89,7 @@ extension RangeHost {
         range.sustainedLoad = meter.sustainedLoad
         range.age = replica.balance.age(at: now)
         range.loopUtilization = Double(balancer.utilization.thousandths) / 1_000
+        range.clusterLoopUtilization = Double(balancer.options?.measureClusterLoop() ?? 0) / 1_000
         guard range.load > 0 else { return range }
         // Without a store or a second replica, both halves would stay on this loop.
         let canLeaveLoop = checkpointer.hasStore || !replica.members.isAlone
