@@ -65,9 +65,17 @@ final class PublicKey: @unchecked Sendable {
         return PublicKey(.rsa, owning: handle)
     }
 
-    /// OpenSSL refuses a point that is not on the curve.
+    /// The coordinates are big-endian numbers of any length. OpenSSL refuses a point that is not on
+    /// the curve.
     static func ecdsa(_ curve: Curve, x: [UInt8], y: [UInt8]) -> PublicKey? {
-        let handle = ([0x04] + x + y).withUnsafeBytes { point in
+        var encoded: [UInt8] = [0x04]
+        for coordinate in [x, y] {
+            let digits = coordinate.drop { $0 == 0 }
+            guard digits.count <= curve.byteCount else { return nil }
+            encoded += [UInt8](repeating: 0, count: curve.byteCount - digits.count)
+            encoded += digits
+        }
+        let handle = encoded.withUnsafeBytes { point in
             curve.rawValue.withCString { group in
                 build("EC") {
                     OSSL_PARAM_BLD_push_utf8_string($0, name("group"), group, 0) == 1
@@ -124,9 +132,7 @@ final class PublicKey: @unchecked Sendable {
             let nistName = EC_curve_nid2nist(OBJ_sn2nid(group)),
             let curve = Curve(rawValue: String(cString: nistName))
         else { return nil }
-        return ecdsa(
-            curve, x: number("qx", of: key, byteCount: curve.byteCount),
-            y: number("qy", of: key, byteCount: curve.byteCount))
+        return ecdsa(curve, x: number("qx", of: key), y: number("qy", of: key))
     }
 
     private static func parse(_ der: [UInt8]) -> OpaquePointer? {
@@ -149,12 +155,11 @@ final class PublicKey: @unchecked Sendable {
     }
 
     /// A parameter of a key in big-endian order; empty if the key lacks it.
-    private static func number(_ name: String, of key: OpaquePointer, byteCount: Int = 0) -> [UInt8]
-    {
+    private static func number(_ name: String, of key: OpaquePointer) -> [UInt8] {
         var value: OpaquePointer?
         defer { BN_free(value) }
         guard EVP_PKEY_get_bn_param(key, name, &value) == 1 else { return [] }
-        var bytes = [UInt8](repeating: 0, count: max(byteCount, Int(BN_num_bits(value) + 7) / 8))
+        var bytes = [UInt8](repeating: 0, count: Int(BN_num_bits(value) + 7) / 8)
         BN_bn2binpad(value, &bytes, Int32(bytes.count))
         return bytes
     }

@@ -6,10 +6,15 @@ import Policy
 ///
 /// The set is fetched at startup, at every `jwksRefresh`, and when none of its keys verifies a
 /// token. At most one fetch runs at a time, and clients cannot cause more than one a second. If
-/// a fetch fails, the earlier keys stay in use until they are `ageMax` old.
+/// a fetch fails, the earlier keys stay in use until they are `ageMax` old. While the server's
+/// `Retry-After` lasts, nothing is fetched.
 final class RemoteKeySet: Sendable {
     static let ageMax = Duration.seconds(86_400)
     private static let fetchIntervalMin = Duration.seconds(1)
+    /// The longest pause that a server can ask for, because it delays new keys.
+    private static let retryAfterMax = Duration.seconds(300)
+    /// The pause after status 429 without `Retry-After`.
+    private static let retryAfterDefault = Duration.seconds(10)
     private static let timeout = Duration.seconds(5)
     /// The maximum number of logins that wait for a fetch. It is below
     /// `TokenAuthenticator.pendingMax`, so that they leave room for tokens with known keys.
@@ -21,6 +26,10 @@ final class RemoteKeySet: Sendable {
         var attemptedAt: Instant?
         /// Why the last fetch failed, or nil if it succeeded.
         var problem: String?
+        /// The end of the pause that the server has asked for.
+        var pausedUntil = Instant.zero
+        /// What has been logged about the skipped keys of the current set.
+        var warnings: [String] = []
         var fetch: Task<Void, Never>?
         var waiting = 0
     }
@@ -92,8 +101,9 @@ final class RemoteKeySet: Sendable {
         return keys.filter { $0.fits(header) }
     }
 
-    /// Starts a fetch unless one is running, and waits for it.
+    /// Starts a fetch unless one is running or the server has asked for a pause, and waits for it.
     private func refresh() async {
+        guard environment.now() >= state.withLock({ $0.pausedUntil }) else { return }
         let running = state.withLock { state in
             let task = state.fetch ?? Task { await self.fetch() }
             state.fetch = task
@@ -134,11 +144,34 @@ final class RemoteKeySet: Sendable {
         } catch {
             return (nil, error.description)
         }
-        guard response.status == 200 else { return (nil, "status \(response.status)") }
-        guard var keys = WebKeySet.keys(in: response.body) else {
+        guard response.status == 200 else {
+            pause(after: response)
+            return (nil, "status \(response.status)")
+        }
+        guard let set = WebKeySet(response.body) else {
             return (nil, "the response is not a key set of at most \(WebKeySet.keysMax) keys")
         }
+        report(set.warnings)
+        var keys = set.keys
         for index in keys.indices { keys[index].source = source }
         return (keys, keys.isEmpty ? "it has no supported signing key" : nil)
+    }
+
+    private func pause(after response: OutboundHTTP.Response) {
+        let asked = Duration.seconds(max(response.retryAfterSeconds, 0))
+        let length = asked == .zero && response.status == 429 ? Self.retryAfterDefault : asked
+        let end = environment.now() + min(length, Self.retryAfterMax)
+        state.withLock { $0.pausedUntil = end }
+    }
+
+    /// Logs each skipped key once, and not again at every fetch.
+    private func report(_ warnings: [String]) {
+        let logged = state.withLock { state in
+            defer { state.warnings = warnings }
+            return state.warnings
+        }
+        for warning in warnings where !logged.contains(warning) {
+            environment.warn("authentication.jwt.jwksURL: " + warning)
+        }
     }
 }

@@ -7,6 +7,9 @@ struct TokenClaims {
     /// An issuer whose clock is slightly ahead makes tokens that begin in the future.
     private static let startLeewayMin = Duration.seconds(5)
 
+    /// The claims that hold a list as words with spaces between them (RFC 8693, 4.2).
+    private static let scopeClaims: [ExactName] = ["scope", "scp"]
+
     private let values: ExactJSON
 
     init(verified token: [UInt8]) throws(AuthenticationRefusal) {
@@ -22,6 +25,7 @@ struct TokenClaims {
         guard options.issuers.isEmpty || issuer.map(options.issuers.contains) == true else {
             throw Self.refusal("the token's issuer is not accepted", "issuer")
         }
+        try checkRequired(options.requiredClaims)
         let earliness = max(options.leeway, Self.startLeewayMin) / .seconds(1)
         if let start = try time("nbf"), start > Double(now.milliseconds) / 1_000 + earliness {
             throw Self.refusal("the token is not valid yet", "leeway")
@@ -40,6 +44,42 @@ struct TokenClaims {
         }
         guard accepted.isEmpty || (named ?? []).contains(where: accepted.contains) else {
             throw Self.refusal("the token's audience is not accepted", "audience")
+        }
+    }
+
+    private func checkRequired(_ required: [RequiredClaim]) throws(AuthenticationRefusal) {
+        for name in required.map(\.name) {
+            guard let found = values.value(at: name.text)?.nonNull else {
+                throw Self.refusal("the token's claim '\(name.text)' is missing", "requiredClaims")
+            }
+            let present = (found.items ?? [found]).compactMap(Self.text).flatMap {
+                Self.parts(of: $0, in: name)
+            }
+            let isMet = required.contains {
+                $0.name == name
+                    && Self.parts(of: $0.value.text, in: name).allSatisfy(present.contains)
+            }
+            guard isMet else {
+                throw Self.refusal(
+                    "the token's claim '\(name.text)' lacks the required value", "requiredClaims")
+            }
+        }
+    }
+
+    /// A string, a Boolean or a whole number, as the configuration writes it.
+    private static func text(_ value: ExactJSON) -> String? {
+        if let flag = value.flag { return String(flag) }
+        // From 2^53, a double no longer tells neighbouring integers apart.
+        if let number = value.number, abs(number) < 0x1p53, let whole = Int(exactly: number) {
+            return String(whole)
+        }
+        return value.text
+    }
+
+    private static func parts(of text: String, in name: ExactName) -> [ExactName] {
+        guard scopeClaims.contains(name) else { return [ExactName(text)] }
+        return text.utf8.split(separator: UInt8(ascii: " ")).map {
+            ExactName(String(decoding: $0, as: UTF8.self))
         }
     }
 

@@ -7,6 +7,9 @@ struct TokenHeader: Sendable {
     var kid: ExactName?
 
     private static let period = UInt8(ascii: ".")
+    /// Types of token that an issuer signs with the same keys, but that grant no access (RFC 8725,
+    /// 3.11).
+    private static let foreignTypes = ["logout+jwt", "secevent+jwt", "token-introspection+jwt"]
 
     /// Whether a password has three parts, of which the first begins like an encoded JSON object.
     static func resemblesToken(_ password: [UInt8]) -> Bool {
@@ -22,6 +25,10 @@ struct TokenHeader: Sendable {
         }
         guard header["crit"]?.nonNull == nil else {
             throw .badUserOrPassword("the token requires extensions (crit) that Apus does not have")
+        }
+        let type = header["typ"]?.text?.lowercased()
+        if let foreign = foreignTypes.first(where: { type == $0 || type == "application/" + $0 }) {
+            throw .badUserOrPassword("a token of type '\(foreign)' is not for logins")
         }
         return TokenHeader(alg: alg, kid: kid?.text.map { ExactName($0) })
     }

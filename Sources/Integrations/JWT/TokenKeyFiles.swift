@@ -10,7 +10,7 @@ enum TokenKeyFiles {
         -> [TokenKey]
     {
         var keys = options.secretFile.isEmpty ? [] : try secrets(options, warn: warn)
-        for path in options.publicKeyFiles { keys += try publicKeys(path) }
+        for path in options.publicKeyFiles { keys += try publicKeys(path, warn: warn) }
         return keys
     }
 
@@ -57,7 +57,9 @@ enum TokenKeyFiles {
             remedy: "list public keys in authentication.jwt.publicKeyFiles")
     }
 
-    private static func publicKeys(_ path: String) throws(PolicyFileError) -> [TokenKey] {
+    private static func publicKeys(_ path: String, warn: (String) -> Void)
+        throws(PolicyFileError) -> [TokenKey]
+    {
         let bytes = SecretFile.text(try PolicyFiles.bytes(path))
         if bytes.contains("PRIVATE KEY-----".utf8)
             || (try? ExactJSONParser.object(bytes))?["d"] != nil
@@ -66,6 +68,7 @@ enum TokenKeyFiles {
                 path: path, problem: "holds a private key",
                 remedy: "give only the public key; from PEM: openssl pkey -pubout -in FILE")
         }
+        for warning in WebKeySet(bytes)?.warnings ?? [] { warn("\(path): \(warning)") }
         guard let keys = keys(in: bytes), !keys.isEmpty else {
             throw PolicyFileError(
                 path: path,
@@ -79,7 +82,7 @@ enum TokenKeyFiles {
 
     /// Returns nil if the bytes have none of the known forms, or if a PEM block is unusable.
     private static func keys(in bytes: [UInt8]) -> [TokenKey]? {
-        if let keys = WebKeySet.keys(in: bytes) { return keys }
+        if let set = WebKeySet(bytes) { return set.keys }
         if let key = WebKeySet.key(in: bytes) { return [key] }
         let blocks = String(decoding: bytes, as: UTF8.self)
             .split(separator: "-----BEGIN", omittingEmptySubsequences: false).dropFirst()

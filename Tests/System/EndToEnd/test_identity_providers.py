@@ -5,10 +5,12 @@ import json
 import ssl
 import time
 
+import harness
 import jwt
+from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from mqtt_client import AUTH, encode_properties
-from service_test import BAD_PASSWORD, NOT_AUTHORIZED, ServiceTest, saved_forms
+from service_test import BAD_PASSWORD, NOT_AUTHORIZED, UNAVAILABLE, ServiceTest, saved_forms
 from test_jwt import EDWARDS, P256, RSA, SECRET, STRANGER, handmade, pem, web_key
 
 KELVIN = "\u212a"
@@ -112,6 +114,61 @@ class ProviderTests(ServiceTest):
             server.respond = lambda _, key=key, kid=kid: (200, {"keys": [web_key(key, "ES256", kid)]})
             self.assertEqual(self.login(password=token(key, "ES256", kid)), 0)
         self.assertEqual(self.login(password=token(P256, "ES256", "one")), BAD_PASSWORD)
+
+    def test_key_sets_that_bend_the_rfc_are_read(self):
+        # The x coordinate of the curve's base point begins with a zero byte.
+        key = ec.derive_private_key(1, ec.SECP521R1())
+        point = key.public_key().public_numbers()
+        forms = {"short": {"x": point.x.to_bytes(65, "big")}, "long": {"y": point.y.to_bytes(67, "big")}}
+        keys = [web_key(key, "ES512", kid) | {name: base64.urlsafe_b64encode(value).decode()}
+                for kid, form in forms.items() for name, value in form.items()]
+        keys += [web_key(key, "ES512", "empty") | {"key_ops": [], "use": "", "alg": ""}]
+        self.use(jwksURL=self.server(lambda _: (200, {"keys": keys})).url)
+        self.assertEqual([self.login(password=token(key, "ES512", one["kid"])) for one in keys], [0, 0, 0])
+
+    def test_a_skipped_signing_key_is_logged_once(self):
+        point = web_key(P256, "ES256", "bent")
+        keys = [point | {"y": point["x"]}, point | {"kid": "cipher", "use": "enc"}, web_key(RSA, "RS256", "good")]
+        server = self.server(lambda _: (200, {"keys": keys}))
+        self.use(jwksURL=server.url)
+        self.assertEqual(self.login(password=token(P256, "ES256", "bent")), BAD_PASSWORD)
+        keys.append(point | {"kid": "signer", "key_ops": ["sign"]})
+        self.assertEqual(self.login(password=token(P256, "ES256", "signer")), BAD_PASSWORD)
+        self.assert_logged("skipped key 'signer': its key_ops lack 'verify'")
+        self.assertEqual(self.node.log.count("its x and y are not a point on P-256"), 1)
+        self.use(publicKeyFiles=self.cluster.write("set.json", json.dumps({"keys": keys})))
+        self.assert_logged("set.json: skipped key 'bent'")
+        self.assertNotIn("skipped key 'cipher'", self.node.log.replace("\\'", "'"))
+
+    def test_no_key_set_is_fetched_during_retry_after(self):
+        server = self.server(lambda _: (429, {}, {"Retry-After": 300}))
+        self.use(jwksURL=server.url)
+        harness.wait_until(lambda: server.requests)
+        self.assertEqual([self.login(password=token(P256, "ES256", "new")) for _ in range(3)], [UNAVAILABLE] * 3)
+        self.assertEqual(len(server.requests), 1)
+
+    def test_required_claims(self):
+        self.use(requiredClaims=[
+            "client_id=app", "client_id=other=app", "scope=mqtt read", "realm.roles=device", "verified=true", "ver=2"])
+        good = {"client_id": "app", "scope": "read openid mqtt", "realm": {"roles": ["user", "device"]},
+                "verified": True, "ver": 2}
+        for change in [{}, {"client_id": "other=app"}, {"scope": ["mqtt", "read"]}, {"verified": "true"}]:
+            self.assertEqual(self.login(password=token(**good | change)), 0, change)
+        bad = [{name: good[name] for name in good if name != missing} for missing in good]
+        bad += [good | change for change in [
+            {"client_id": "App"}, {"client_id": "my app"}, {"client_id": None}, {"client_id": {"app": 1}},
+            {"scope": "mqtt"}, {"scope": "mqtt reader"}, {"realm": {"roles": []}}, {"realm": "device"},
+            {"verified": False}, {"ver": 2.5}]]
+        for claims in bad:
+            self.assertEqual(self.login(password=token(**claims)), BAD_PASSWORD, claims)
+        self.assert_logged("the token's claim 'client_id' is missing")
+        for item in ["client_id", "client_id=", "=app", "client_id = app"]:
+            self.assert_check_fails("client_id=app", f"authentication.jwt.requiredClaims={item}")
+
+    def test_a_logout_token_is_refused(self):
+        self.use()
+        for kind, code in {"at+jwt": 0, "logout+jwt": BAD_PASSWORD, "application/Logout+JWT": BAD_PASSWORD}.items():
+            self.assertEqual(self.login(password=handmade({"alg": "HS256", "typ": kind}, {"sub": "ann"})), code, kind)
 
     def test_a_token_in_the_user_name(self):
         for place, codes in {"password": [BAD_PASSWORD, 0], "username": [0, BAD_PASSWORD], "either": [0, 0]}.items():

@@ -26,6 +26,7 @@ package struct JWTConfiguration: Equatable, Sendable {
     package var outbound = OutboundConfiguration()
     package var audiences: [ExactName] = []
     package var issuers: [ExactName] = []
+    package var requiredClaims: [RequiredClaim] = []
     package var leeway = Duration.zero
     package var claims = IdentityFields(user: "sub")
 
@@ -90,6 +91,11 @@ package struct JWTConfiguration: Equatable, Sendable {
         names(
             "issuer", \.issuers,
             "A token's `iss` claim must be one of these. If unset, it is not checked."),
+        .list(
+            "requiredClaims", \.requiredClaims, "items such as client_id=app", .reload,
+            "Claims that a token must have, each as `name=value`. If a name is listed several "
+                + "times, one of its values is enough.", print: \.text,
+            parse: { item($0).flatMap { RequiredClaim($0) } }),
         .duration(
             "leeway", \.leeway, .zero...(.seconds(3_600)), .reload,
             "How long a token is valid after `exp` and before `nbf`. `nbf` gets at least 5 s."),

@@ -1,0 +1,22 @@
+import Policy
+
+/// An item of `authentication.jwt.requiredClaims`, written as `name=value`.
+package struct RequiredClaim: Equatable, Sendable {
+    /// The claim's name, or a path with dots.
+    package let name: ExactName
+    package let value: ExactName
+
+    /// Returns nil unless the text has a name and a value, without spaces around either.
+    package init?(_ text: String) {
+        let parts = text.utf8.split(
+            separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
+        let space = UInt8(ascii: " ")
+        guard parts.count == 2,
+            parts.allSatisfy({ !$0.isEmpty && $0.first != space && $0.last != space })
+        else { return nil }
+        name = ExactName(String(decoding: parts[0], as: UTF8.self))
+        value = ExactName(String(decoding: parts[1], as: UTF8.self))
+    }
+
+    var text: String { "\(name.text)=\(value.text)" }
+}
