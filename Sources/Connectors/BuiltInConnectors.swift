@@ -1,8 +1,15 @@
+import Glibc
 import Sinks
 
 /// Creates the connectors of the `apus` program. Creating one uses no network. It fails if this
 /// node lacks a library or a secret, so that another node can take the work.
 package enum BuiltInConnectors {
+    /// Removes the environment variables that would change what a sink writes. Call this before any
+    /// thread starts.
+    package static func prepareProcess() {
+        for name in PostgresLogin.settingVariables { unsetenv(name) }
+    }
+
     package static func sink(
         _ definition: SinkDefinition, _ context: ConnectorContext
     ) throws(ConnectorFailure) -> any SinkConnector {

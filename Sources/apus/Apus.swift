@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import CommandLines
+import Connectors
 import Ctl
 import Glibc
 import Integrations
@@ -27,6 +28,7 @@ struct Apus: ParsableCommand {
 
     static func main() {
         HTTPTransport.prepareProcess()
+        BuiltInConnectors.prepareProcess()
         ForgivingParser(self, redirects: redirects).run(Array(CommandLine.arguments.dropFirst()))
     }
 }

@@ -13,6 +13,9 @@ struct PostgresLogin {
         "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
     ]
 
+    /// libpq sends these variables to every server as settings, and has no option against that.
+    static let settingVariables = ["PGTZ", "PGDATESTYLE", "PGGEQO"]
+
     private let serverName: String?
     private var options: [String: String]
 
