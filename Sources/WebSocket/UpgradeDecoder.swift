@@ -80,6 +80,8 @@ package enum Subprotocol: Sendable {
     case mqtt
     /// The name that clients of MQTT 3.1 use.
     case mqttv31
+    /// Not registered, but some clients of MQTT 3.1.1 use it.
+    case mqttv311
 
     /// The name on the wire.
     package var name: String {
@@ -87,6 +89,7 @@ package enum Subprotocol: Sendable {
         case .none: ""
         case .mqtt: "mqtt"
         case .mqttv31: "mqttv3.1"
+        case .mqttv311: "mqttv3.1.1"
         }
     }
 }
@@ -99,7 +102,7 @@ package struct UpgradeOptions: Sendable {
     package var headerBytesMax: Int
     /// The maximum number of header fields.
     package var headerCountMax: Int
-    /// Whether a client must offer `mqtt` or `mqttv3.1`, as [MQTT-6.0.0-3] requires.
+    /// Whether a client must offer a `Subprotocol`, as [MQTT-6.0.0-3] requires.
     package var requiresSubprotocol: Bool
     /// The origins of web pages that may connect, such as `https://example.org`, compared
     /// case-insensitively. If empty, any origin is allowed. The check does not apply to clients

@@ -134,7 +134,7 @@ struct UpgradeFields {
         HeaderText.forEachElement(bytes, value) { element in
             offersSubprotocol = true
             guard subprotocol == .none else { return false }
-            for known in [Subprotocol.mqtt, .mqttv31] {
+            for known in [Subprotocol.mqtt, .mqttv31, .mqttv311] {
                 let name = Array(known.name.utf8)
                 if HeaderText.equals(bytes, element, name, ignoringCase: false) {
                     subprotocol = known

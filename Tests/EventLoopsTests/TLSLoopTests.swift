@@ -274,6 +274,31 @@ struct TLSLoopTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
+    @Test("valid records before a broken one are delivered", arguments: PollerKind.backends)
+    func recordsBeforeFailure(poller: PollerKind) throws {
+        let rig = try rig(poller, tls: store())
+        var received: [UInt8] = []
+        rig.handler.onReceived = { _, bytes in
+            received += bytes
+            return bytes.count
+        }
+        let client = try TLSSocket(rig.port, clientContext)
+        #expect(
+            rig.run {
+                client.pump(); return !rig.handler.open.isEmpty
+            })
+        client.side.send([1, 2, 3])
+        client.side.send([4])
+        var records = client.side.takeOutgoing()
+        records[records.count - 1] ^= 1
+        #expect(client.socket.send(records) == records.count)
+        #expect(rig.run { !rig.handler.ended.isEmpty })
+        #expect(received == [1, 2, 3])
+        #expect(
+            rig.handler.ended.map(\.reason)
+                == [.handshakeFailed("TLS: decryption failed or bad record mac")])
+    }
+
     @Test("the client's close_notify closes the connection", arguments: PollerKind.backends)
     func clientFarewell(poller: PollerKind) throws {
         let rig = try rig(poller, tls: store())

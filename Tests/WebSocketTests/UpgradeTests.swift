@@ -44,6 +44,18 @@ struct UpgradeTests {
         #expect(request.subprotocol == .mqttv31)
     }
 
+    @Test("the unregistered subprotocol mqttv3.1.1 is accepted")
+    func unregisteredSubprotocol() {
+        var writer = ByteWriter()
+        ClientFrameEncoder.appendRequest(
+            key: Base64.encode(SecureRandom.bytes(16)), subprotocols: "mqttv3.1.1", to: &writer)
+        guard case .complete(let request) = decode(writer.array) else {
+            Issue.record("refused")
+            return
+        }
+        #expect(request.subprotocol.name == "mqttv3.1.1")
+    }
+
     @Test("the decoder returns needMore until the last byte of the request")
     func pieces() {
         let frames: [UInt8] = [0x82, 0x80, 1, 2, 3, 4]

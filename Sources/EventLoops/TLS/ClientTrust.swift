@@ -128,10 +128,27 @@ final class ClientTrust {
             { verification, argument in
                 guard let verification, let argument else { return 0 }
                 let trust = Unmanaged<ClientTrust>.fromOpaque(argument).takeUnretainedValue()
-                if trust.verify(verification, checksTime: true) { return 1 }
+                if trust.verify(verification, checksTime: true) {
+                    return trust.prepareResumption(verification) ? 1 : 0
+                }
                 RefusedCertificate.record(verification)
                 return 0
             }, Unmanaged.passUnretained(self).toOpaque())
+    }
+
+    /// Saves in the session of a verified handshake what `mayResume` needs. Returns false if memory
+    /// runs out.
+    private func prepareResumption(_ verification: OpaquePointer) -> Bool {
+        let chain = IntermediateChain.certificates(in: X509_STORE_CTX_get0_chain(verification))
+        let unlisted = chain.dropFirst().dropLast().filter { certificate in
+            !authorities.contains { X509_cmp($0, certificate) == 0 }
+        }
+        let index = SSL_get_ex_data_X509_STORE_CTX_idx()
+        guard let connection = OpaquePointer(X509_STORE_CTX_get_ex_data(verification, index)),
+            let chainBytes = IntermediateChain.store(unlisted, in: connection)
+        else { return false }
+        TicketSize.limit(connection, certificateBytes: Int(i2d_X509(chain.first, nil)) + chainBytes)
+        return true
     }
 
     /// Lists all CAs or none. Without a list, a client may send any certificate. With a part of
@@ -143,6 +160,12 @@ final class ClientTrust {
     }
 
     // MARK: Verifying
+
+    /// Whether a saved session's certificate is still valid. OpenSSL does not check that.
+    func mayResume(_ session: OpaquePointer?) -> Bool {
+        guard let peer = SSL_SESSION_get0_peer(session) else { return true }
+        return refusal(of: peer, IntermediateChain(session: session), checksTime: true) == nil
+    }
 
     /// Verifies a certificate from an earlier handshake again. Returns the reason if it is now
     /// rejected, or nil if it is accepted.

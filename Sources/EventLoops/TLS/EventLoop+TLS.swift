@@ -56,12 +56,7 @@ extension EventLoop {
             // The trust settings may have been reloaded during the handshake.
             if case .refused = recheckCertificate(index) { return bytes.count }
             enterSealed(index)
-        case .failed(let reason):
-            // Send the alert and give the peer time to read it.
-            record.pointee.flags.insert(.lingers)
-            let label = tls.refusedCertificate.takeLabel().map { " (\($0))" } ?? ""
-            beginClose(index, .handshakeFailed("TLS: " + reason + label), flush: true)
-            return bytes.count
+        case .failed(let reason): return endFailedSession(index, bytes, reason)
         }
         let ready = tls.plainCount(slot)
         var consumed = 0
@@ -72,6 +67,30 @@ extension EventLoop {
             beginClose(index, .peerClosed, flush: true)
         }
         return tls.settle(slot, bytes, consumed: consumed)
+    }
+
+    /// Closes the connection, after the handler has seen the valid records before the failure. They
+    /// may hold a last message and a DISCONNECT.
+    @inline(never)
+    private func endFailedSession(
+        _ index: Int32, _ bytes: UnsafeMutableRawBufferPointer, _ reason: String
+    ) -> Int {
+        let record = table[index]
+        let slot = record.pointee.stageSlot
+        // Send the alert and give the peer time to read it.
+        record.pointee.flags.insert(.lingers)
+        let label = tls.refusedCertificate.takeLabel().map { " (\($0))" } ?? ""
+        let ready = tls.plainCount(slot)
+        var consumed = 0
+        if ready > 0, record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
+            consumed = present(index, UnsafeMutableRawBufferPointer(rebasing: bytes[..<ready]))
+        }
+        if consumed < ready, record.pointee.flags.intersection([.closing, .paused]) == .paused {
+            // `ingestSealed` presents the rest and closes the connection when reading resumes.
+            return tls.settle(slot, bytes, consumed: consumed)
+        }
+        beginClose(index, .handshakeFailed("TLS: " + reason + label), flush: true)
+        return bytes.count
     }
 
     private func enterSealed(_ index: Int32) {
@@ -131,6 +150,7 @@ extension EventLoop {
             }
         }
         isSealed = tls.finish(record.pointee.stageSlot) && isSealed
+        tls.recordSealed(record.pointee.stageSlot, sealedCount, now: now)
         _ = takeSealed(record)
         guard next >= 0 else { return isSealed }
         segments[pointer: record.pointee.outputTail].pointee.next = next

@@ -4,8 +4,8 @@ import COpenSSL
 ///
 /// A session ticket holds only the client's own certificate, and a resuming client sends no
 /// certificates. The chain is therefore stored in the ticket's application data, as concatenated
-/// DER certificates. Bounded by `TLSServerOptions.chainDepthMax`. An instance is used within one
-/// call on one loop.
+/// DER certificates, without those that the listener's CA file has. Bounded by
+/// `TLSServerOptions.chainDepthMax`. An instance is used within one call on one loop.
 final class IntermediateChain {
     /// OpenSSL's stack of the certificates; it holds one reference to each.
     let stack: OpaquePointer?
@@ -49,17 +49,16 @@ final class IntermediateChain {
         if OPENSSL_sk_push(stack, UnsafeRawPointer(certificate)) <= 0 { X509_free(certificate) }
     }
 
-    /// Saves the chain that the handshake verified in the connection's session. A resumed session
-    /// keeps its existing chain. Returns false if memory runs out.
-    static func store(of connection: OpaquePointer) -> Bool {
-        let chain = certificates(in: SSL_get0_verified_chain(connection)).dropFirst().dropLast()
-        if chain.isEmpty { return true }
+    /// Saves certificates in the connection's session. Returns their size, or nil if memory runs
+    /// out.
+    static func store(_ chain: [OpaquePointer], in connection: OpaquePointer) -> Int? {
         var bytes: [UInt8] = []
         for certificate in chain {
-            guard let der = PeerCertificate.der(of: certificate) else { return false }
+            guard let der = PeerCertificate.der(of: certificate) else { return nil }
             bytes += der
         }
-        return SSL_SESSION_set1_ticket_appdata(SSL_get_session(connection), bytes, bytes.count) == 1
+        let session = SSL_get_session(connection)
+        return SSL_SESSION_set1_ticket_appdata(session, bytes, bytes.count) == 1 ? bytes.count : nil
     }
 
     /// Returns the elements of an OpenSSL stack without retaining them.

@@ -11,6 +11,10 @@ enum TLSCallbacks {
         argument.map { Unmanaged<TLSContext>.fromOpaque($0).takeUnretainedValue() }
     }
 
+    private static func context(of connection: OpaquePointer?) -> TLSContext? {
+        context(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), contextIndex))
+    }
+
     /// Selects the certificate by the server name that the client requested (SNI).
     static let serverName:
         @convention(c) (OpaquePointer?, UnsafeMutablePointer<Int32>?, UnsafeMutableRawPointer?)
@@ -69,14 +73,33 @@ enum TLSCallbacks {
         return nil
     }
 
-    /// Adds the client's intermediate certificates to a new session ticket.
-    static let issueTicket: @convention(c) (OpaquePointer?, UnsafeMutableRawPointer?) -> Int32 = {
-        connection, _ in
-        connection.map(IntermediateChain.store) == true ? 1 : 0
+    /// Saves a session that has an ID instead of a ticket. TLS 1.3 resumes only with tickets.
+    static let storeSession: @convention(c) (OpaquePointer?, OpaquePointer?) -> Int32 = {
+        connection, session in
+        if SSL_version(connection) < TLS1_3_VERSION {
+            context(of: connection)?.ticketKeys?.store(session)
+        }
+        // No reference to the session is kept.
+        return 0
     }
 
-    /// Decides whether a decrypted ticket may resume its session. OpenSSL itself does not verify
-    /// certificates on resumption. Ignoring a ticket results in a full handshake.
+    /// Looks up a session ID. Returning nil results in a full handshake.
+    static let findSession:
+        @convention(c) (OpaquePointer?, UnsafePointer<UInt8>?, Int32, UnsafeMutablePointer<Int32>?)
+            -> OpaquePointer? = { connection, id, count, copies in
+                // OpenSSL takes over the reference.
+                copies?.pointee = 0
+                guard let context = context(of: connection),
+                    let session = context.ticketKeys?.session(
+                        id: UnsafeBufferPointer(start: id, count: Int(count)))
+                else { return nil }
+                if context.trust?.mayResume(session) ?? true { return session }
+                SSL_SESSION_free(session)
+                return nil
+            }
+
+    /// Decides whether a decrypted ticket may resume its session. Ignoring a ticket results in a
+    /// full handshake.
     static let acceptTicket:
         @convention(c) (
             OpaquePointer?, OpaquePointer?, UnsafePointer<UInt8>?, Int, Int32,
@@ -85,10 +108,7 @@ enum TLSCallbacks {
             guard status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW else {
                 return SSL_TICKET_RETURN_IGNORE_RENEW
             }
-            if let trust = context(argument)?.trust, let peer = SSL_SESSION_get0_peer(session),
-                trust.refusal(of: peer, IntermediateChain(session: session), checksTime: true)
-                    != nil
-            {
+            guard context(argument)?.trust?.mayResume(session) ?? true else {
                 return SSL_TICKET_RETURN_IGNORE_RENEW
             }
             // A TLS 1.3 client may use each ticket only once (RFC 8446, C.4).
@@ -103,8 +123,8 @@ enum TLSCallbacks {
             OpaquePointer?, UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<UInt8>?,
             OpaquePointer?, OpaquePointer?, Int32
         ) -> Int32 = { session, name, vector, cipher, mac, seals in
-            let argument = SSL_CTX_get_ex_data(SSL_get_SSL_CTX(session), contextIndex)
-            guard let keys = context(argument)?.ticketKeys, let name, let vector, let cipher,
+            if seals == 1, TicketSize.isWithheld(session) { return 0 }
+            guard let keys = context(of: session)?.ticketKeys, let name, let vector, let cipher,
                 let mac
             else { return -1 }
             return keys.prepare(

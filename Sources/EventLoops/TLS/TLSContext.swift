@@ -24,6 +24,8 @@ package final class TLSContext: @unchecked Sendable {
     /// See `TLSServerOptions.handshakesMax`.
     let handshakesMax: Int?
     let isCompact: Bool
+    /// The size with which each connection starts.
+    let recordSize: RecordSize
     let refusesUnknownNames: Bool
     let isServer: Bool
     /// Non-fatal problems to report to the operator, such as expired certificates.
@@ -45,7 +47,8 @@ package final class TLSContext: @unchecked Sendable {
         contexts: [OpaquePointer], names: TLSNameTable, protocols: [String],
         ticketKeys: TLSTicketKeys?, refusesUnknownNames: Bool, isServer: Bool,
         warnings: [String], expiries: [Expiry], sharedKeys: TLSSharedKeys? = nil,
-        trust: ClientTrust? = nil, handshakesMax: Int? = nil, isCompact: Bool = false
+        trust: ClientTrust? = nil, handshakesMax: Int? = nil, isCompact: Bool = false,
+        recordSize: RecordSize = .full
     ) {
         self.contexts = contexts
         self.names = names
@@ -59,6 +62,7 @@ package final class TLSContext: @unchecked Sendable {
         self.trust = trust
         self.handshakesMax = handshakesMax
         self.isCompact = isCompact
+        self.recordSize = recordSize
     }
 
     deinit {
@@ -84,7 +88,7 @@ package final class TLSContext: @unchecked Sendable {
                 ticketKeys: ticketKeys, refusesUnknownNames: options.refusesUnknownNames,
                 isServer: true, warnings: loader.warnings, expiries: loader.expiries,
                 trust: loader.trust, handshakesMax: options.handshakesMax,
-                isCompact: options.isCompact)
+                isCompact: options.isCompact, recordSize: options.recordSize)
             result.installCallbacks()
             return result
         } catch {
@@ -154,8 +158,8 @@ package final class TLSContext: @unchecked Sendable {
         for context in contexts {
             apus_tls_on_server_name(context, TLSCallbacks.serverName, me)
             apus_tls_on_ticket_key(context, TLSCallbacks.ticketKey)
-            SSL_CTX_set_session_ticket_cb(
-                context, TLSCallbacks.issueTicket, TLSCallbacks.acceptTicket, me)
+            SSL_CTX_set_session_ticket_cb(context, nil, TLSCallbacks.acceptTicket, me)
+            TLSSessionCache.install(in: context)
             SSL_CTX_set_ex_data(context, TLSCallbacks.contextIndex, me)
             if isCompact { SSL_CTX_set_keylog_callback(context, TakeoverProof.recordSecret) }
             if !protocols.isEmpty {

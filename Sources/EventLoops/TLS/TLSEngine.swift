@@ -34,6 +34,7 @@ package final class TLSEngine {
         /// Retained for as long as the session exists.
         let context: Unmanaged<TLSContext>
         var window = PlainWindow()
+        var recordSize: RecordSize
         var phase = Phase.silent
         /// The number of handshake bytes received, saturating.
         var handshakeBytes: UInt32 = 0
@@ -64,7 +65,7 @@ package final class TLSEngine {
     private let pipe: UnsafeMutablePointer<apus_tls_pipe>
     private let workspace: CompactSession.Workspace
     private var sessions = Slab<Session>()
-    /// The buffer in which small writes are coalesced into one record.
+    /// The buffer in which small writes are coalesced.
     private let gathered: UnsafeMutableRawPointer
     private var gatheredCount = 0
     private let limits: TLSLimits
@@ -97,7 +98,8 @@ package final class TLSEngine {
     package func open(
         _ context: TLSContext, serverName: String? = nil, resuming ticket: TLSTicket? = nil
     ) -> Int32? {
-        let slot = sessions.insert(Session(context: Unmanaged.passRetained(context)))
+        let slot = sessions.insert(
+            Session(context: Unmanaged.passRetained(context), recordSize: context.recordSize))
         counters.sessions += 1
         guard !context.isServer else { return slot }
         guard start(slot) else {
@@ -448,8 +450,9 @@ package final class TLSEngine {
         pipe.pointee.out_capacity = 0
     }
 
-    /// Encrypts bytes for the peer. Small writes are coalesced into one record until `finish` ends
-    /// the batch. Returns false if the session can no longer send.
+    /// Encrypts bytes for the peer. Small writes are coalesced until `finish` ends the batch, and
+    /// share records up to the session's `RecordSize`. Returns false if the session can no longer
+    /// send.
     package func seal(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Bool {
         if gatheredCount + bytes.count > Self.plainBytesMax {
             guard finish(slot) else { return false }
@@ -469,10 +472,16 @@ package final class TLSEngine {
         return write(slot, UnsafeRawBufferPointer(start: gathered, count: gatheredCount))
     }
 
+    /// Tells the session's `RecordSize` that a batch of `count` bytes has been encrypted.
+    package func recordSealed(_ slot: Int32, _ count: Int, now: Instant) {
+        sessions[pointer: slot].pointee.recordSize.record(count, now: now)
+    }
+
     private func write(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Bool {
         let session = sessions[pointer: slot]
+        let recordBytes = session.pointee.recordSize.bytes
         if let compact = session.pointee.compact?.takeUnretainedValue() {
-            if compact.write(bytes, workspace) { return true }
+            if compact.write(bytes, recordBytes: recordBytes, workspace) { return true }
             session.pointee.phase = .ended
             return false
         }
@@ -481,7 +490,7 @@ package final class TLSEngine {
         ERR_clear_error()
         var rest = bytes[...]
         while !rest.isEmpty {
-            let part = UnsafeRawBufferPointer(rebasing: rest)
+            let part = UnsafeRawBufferPointer(rebasing: rest.prefix(recordBytes))
             var written = 0
             guard SSL_write_ex(ssl, part.baseAddress, part.count, &written) == 1 else {
                 session.pointee.phase = .ended

@@ -24,7 +24,7 @@ package struct TLSNegotiatedParameters: Equatable, Sendable {
     package let applicationProtocol: String?
     /// The server name that the client requested (SNI).
     package let serverName: String?
-    /// True if the session was resumed with a ticket.
+    /// True if the session was resumed.
     package let isResumed: Bool
 }
 

@@ -62,6 +62,7 @@ package struct TLSServerOptions: Hashable, Sendable {
     package var handshakesMax: Int?
     /// Whether established connections become `CompactSession`s.
     package var isCompact = false
+    package var recordSize = RecordSize.full
 
     package init(certificates: [TLSCertificateFiles], protocols: [String] = ["mqtt"]) {
         self.certificates = certificates

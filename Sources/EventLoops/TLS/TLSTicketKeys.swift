@@ -5,7 +5,8 @@ import COpenSSL
 /// client can resume on any loop, and they carry over to the new context on a reload.
 ///
 /// The keys are derived from the node's secrets and the listener's name. A ticket is therefore
-/// valid only on listeners of the same name, on every node that has the secret.
+/// valid only on listeners of the same name, on every node that has the secret. A session ID
+/// is valid on the same listener of this node.
 package final class TLSTicketKeys: Sendable {
     private let secrets: TLSTicketSecrets
     private let listener: [UInt8]
@@ -41,6 +42,30 @@ package final class TLSTicketKeys: Sendable {
         else { return -1 }
         return isCurrent ? 1 : 2
     }
+
+    /// Saves a session under its ID.
+    func store(_ session: OpaquePointer?) {
+        var count: UInt32 = 0
+        let id = SSL_SESSION_get_id(session, &count)
+        var bytes = [UInt8](repeating: 0, count: max(Int(i2d_SSL_SESSION(session, nil)), 0))
+        let written = bytes.withUnsafeMutableBufferPointer { buffer in
+            var cursor = buffer.baseAddress
+            return buffer.isEmpty ? 0 : i2d_SSL_SESSION(session, &cursor)
+        }
+        guard written > 0 else { return }
+        secrets.store(session: bytes, as: key(UnsafeBufferPointer(start: id, count: Int(count))))
+    }
+
+    /// Returns a copy of a saved session, which the caller must free.
+    func session(id: UnsafeBufferPointer<UInt8>) -> OpaquePointer? {
+        guard let bytes = secrets.session(key(id)) else { return nil }
+        return bytes.withUnsafeBufferPointer { buffer in
+            var cursor = buffer.baseAddress
+            return d2i_SSL_SESSION(nil, &cursor, buffer.count)
+        }
+    }
+
+    private func key(_ id: UnsafeBufferPointer<UInt8>) -> [UInt8] { listener + [0] + Array(id) }
 
     private func derive(_ purpose: String, from secret: TLSTicketSecrets.Secret) -> [UInt8] {
         KeyedDigest.hmacSHA256(key: secret.bytes, Array(purpose.utf8) + [0] + listener)

@@ -38,6 +38,8 @@ package final class TLSTicketSecrets: Sendable {
         var isNew = false
         /// Keyed by name.
         var others: [[UInt8]: Secret] = [:]
+        /// Ages at each rotation, so that a saved session is not kept for longer than a secret.
+        var sessions = TLSSessionCache()
     }
 
     private let state = Guarded(State())
@@ -56,6 +58,7 @@ package final class TLSTicketSecrets: Sendable {
         state.own = Array(([Secret(expiry: now + lifetime)] + state.own).prefix(Self.ownMax))
         state.rotatesAt = now + period
         state.isNew = true
+        state.sessions.age()
     }
 
     /// Rotates if that is due, and discards expired secrets. Returns true if the current secret has
@@ -90,6 +93,14 @@ package final class TLSTicketSecrets: Sendable {
             return (secret, name == state.own[0].name)
         }
     }
+
+    // MARK: Sessions without tickets
+
+    func store(session: [UInt8], as key: [UInt8]) {
+        state.withLock { $0.sessions.store(session, as: key) }
+    }
+
+    func session(_ key: [UInt8]) -> [UInt8]? { state.withLock { $0.sessions.find(key) } }
 
     // MARK: Exchange between nodes
 

@@ -30,6 +30,9 @@ extension TLSServerOptions {
         groups = listener.groups.isEmpty ? nil : listener.groups.joined(separator: ":")
         handshakesMax = listener.handshakes
         isCompact = listener.isCompact
+        if listener.kind.isForClients {
+            recordSize = listener.recordBytes.count.map { RecordSize(fixed: $0) } ?? .adaptive
+        }
     }
 
     /// The first line of the file; nil without a file.

@@ -147,14 +147,15 @@ final class CompactSession {
     // MARK: Output
 
     /// Returns false if the session can no longer send.
-    func write(_ bytes: UnsafeRawBufferPointer, _ space: Workspace) -> Bool {
+    func write(_ bytes: UnsafeRawBufferPointer, recordBytes: Int, _ space: Workspace) -> Bool {
         if owesKeyUpdate {
             owesKeyUpdate = false
             (Self.keyUpdateHead + [0]).withUnsafeBytes { send($0, type: SSL3_RT_HANDSHAKE, space) }
             mayWrite = mayWrite && writing.update(suite)
         }
-        for start in stride(from: 0, to: bytes.count, by: contentBytesMax) {
-            let part = UnsafeRawBufferPointer(rebasing: bytes[start...].prefix(contentBytesMax))
+        let partBytes = min(recordBytes, contentBytesMax)
+        for start in stride(from: 0, to: bytes.count, by: partBytes) {
+            let part = UnsafeRawBufferPointer(rebasing: bytes[start...].prefix(partBytes))
             send(part, type: SSL3_RT_APPLICATION_DATA, space)
         }
         return mayWrite

@@ -24,6 +24,12 @@ package struct RecordSuite {
     /// The most content that TLS allows in one record.
     static var plaintextBytesMax: Int { 16_384 }
 
+    /// The most content in one record of a connection, whose client may have asked for less.
+    static func contentBytesMax(of ssl: OpaquePointer) -> Int {
+        let code = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl))
+        return (1...4).contains(code) ? 256 << Int(code) : plaintextBytesMax
+    }
+
     let cipher: Cipher
     let isTLS13: Bool
 

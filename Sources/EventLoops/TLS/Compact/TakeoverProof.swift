@@ -74,13 +74,10 @@ package final class TakeoverProof {
             guard Self.holdsData(last, &server, suite, cipher) else { continue }
             let nonce = last.loadUnaligned(fromByteOffset: RecordSuite.headerBytes, as: UInt64.self)
             server.nonceOffset = UInt64(bigEndian: nonce) &- sequence
-            let fragmentCode = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl))
             return CompactSession(
                 suite, reading: exchange(&client, with: TrafficKeys()),
                 writing: exchange(&server, with: TrafficKeys()),
-                contentBytesMax: (1...4).contains(fragmentCode)
-                    ? 256 << Int(fragmentCode) : RecordSuite.plaintextBytesMax,
-                certificates)
+                contentBytesMax: RecordSuite.contentBytesMax(of: ssl), certificates)
         }
         return nil
     }

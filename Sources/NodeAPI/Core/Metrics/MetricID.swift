@@ -401,7 +401,7 @@ package enum MetricTable {
             "Completed TLS handshakes of MQTT listeners and worker links."),
         MetricDescriptor(
             .tlsResumptions, "tls_resumptions", .counter,
-            "TLS handshakes in which a client resumed a session with a ticket."),
+            "TLS handshakes in which a client resumed a session."),
         MetricDescriptor(
             .tlsHandshakesWaiting, "tls_handshakes_waiting", .gauge,
             "Clients that wait for their TLS handshake to start."),

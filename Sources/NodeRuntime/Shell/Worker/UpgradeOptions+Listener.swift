@@ -6,9 +6,10 @@ extension UpgradeOptions {
     init(_ listener: ListenerConfiguration) {
         self.init(
             path: listener.path.isEmpty ? nil : listener.path, headerBytesMax: listener.headerBytes,
-            origins: listener.origins)
-        // With the PROXY protocol, the peer address is already the client's, and a client is not a
-        // trusted proxy.
-        trustedProxies = listener.proxyProtocol ? [] : listener.trustedNetworks
+            requiresSubprotocol: listener.requiresSubprotocol, origins: listener.origins)
+        // With the PROXY protocol, `trustedNetworks` lists the load balancers. The peer that they
+        // name may be a client from the same network.
+        trustedProxies =
+            (listener.proxyProtocol ? [] : listener.trustedNetworks) + listener.trustedForwarders
     }
 }

@@ -29,10 +29,10 @@ extension WorkerShell {
         _ stage: UnsafeMutablePointer<WebSocketStage>, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
         webSocketOutput.control.removeAll()
-        defer { if !webSocketOutput.control.isEmpty { appendControl(connection, slot) } }
         guard stage.pointee.isUpgraded else {
             return upgrade(connection, slot, stage, bytes)
         }
+        defer { if !webSocketOutput.control.isEmpty { appendControl(connection, slot) } }
         if let code = stage.pointee.pendingClose {
             return closeFrames(connection, slot, stage, code, bytes)
         }
@@ -128,7 +128,11 @@ extension WorkerShell {
             UpgradeEncoder.appendAccept(request, to: &webSocketOutput.control)
             stage.pointee.isUpgraded = true
             stage.pointee.isOpen = true
+            appendControl(connection, slot)
+            // Some clients send their CONNECT without waiting for the response.
+            let frames = UnsafeMutableRawBufferPointer(rebasing: bytes[request.consumed...])
             return request.consumed
+                + (frames.isEmpty ? 0 : receiveFrames(connection, slot, stage, frames))
         case .refused(let refusal):
             stage.pointee.end = .refused(Self.cause(of: refusal, stage))
             UpgradeEncoder.appendRefusal(refusal, to: &webSocketOutput.control)

@@ -43,6 +43,19 @@ package struct ListenerConfiguration: Equatable, Sendable {
         case tls13 = "1.3"
     }
 
+    /// The most data in a TLS record. `auto` chooses by each connection's traffic.
+    package enum RecordBytes: String, CaseIterable, Sendable {
+        case auto
+        case bytes512 = "512"
+        case bytes1024 = "1024"
+        case bytes1400 = "1400"
+        case bytes4096 = "4096"
+        case bytes16384 = "16384"
+
+        /// Nil for `auto`.
+        package var count: Int? { Int(rawValue) }
+    }
+
     /// The listener's unique name. A name such as `tcp` or `tls` also implies the kind.
     package var name: String
     package var kind: Kind
@@ -63,10 +76,13 @@ package struct ListenerConfiguration: Equatable, Sendable {
     /// Whether the PROXY header may, or must, name a client certificate.
     package var proxyCertificate = ClientCertificate.none
     package var trustedNetworks: [IPNetwork] = []
+    /// HTTP proxies that may name a client in `X-Forwarded-For`, but not with the PROXY protocol.
+    package var trustedForwarders: [IPNetwork] = []
     /// The WebSocket URL path. If empty, `/mqtt` and `/` are served.
     package var path = ""
     package var headerBytes = 32_768
     package var origins: [String] = []
+    package var requiresSubprotocol = true
     package var certificates: [String] = []
     package var keys: [String] = []
     /// The file with the password of the private keys, or empty for none.
@@ -82,6 +98,7 @@ package struct ListenerConfiguration: Equatable, Sendable {
     /// 0 derives the limit from the node's memory.
     package var handshakes = 0
     package var isCompact = false
+    package var recordBytes = RecordBytes.auto
     /// The application protocols. If empty, the kind's standard name is used.
     package var alpn: [String] = []
     package var watchesCertificates = true

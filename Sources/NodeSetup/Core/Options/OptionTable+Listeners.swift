@@ -55,6 +55,15 @@ extension OptionTable {
             "trustedNetworks", \.trustedNetworks, "networks such as 10.0.0.0/8", .restart,
             "Proxies whose PROXY header or `X-Forwarded-For` is trusted.", print: \.description,
             parse: { IPNetwork($0) }),
+        .list(
+            "trustedForwarders", \.trustedForwarders, "networks such as 10.0.0.0/8", .restart,
+            "Further proxies whose `X-Forwarded-For` is trusted in a WebSocket upgrade, such as a "
+                + "CDN in front of a load balancer that uses the PROXY protocol.",
+            print: \.description, parse: { IPNetwork($0) }),
+        .flag(
+            "requireSubprotocol", \.requiresSubprotocol, .restart,
+            "Refuse a WebSocket upgrade that offers none of the subprotocols `mqtt`, `mqttv3.1` "
+                + "and `mqttv3.1.1`."),
         .text(
             "path", \.path, "a path that begins with /", .restart,
             "The WebSocket URL path. If unset, `/mqtt` and `/` are served."
@@ -118,6 +127,10 @@ extension OptionTable {
             "handshakes", \.handshakes, 0...1_000_000, zero: "auto", .restart,
             "Maximum number of concurrent TLS handshakes per loop. Further clients wait in a "
                 + "queue. `auto` gives them an eighth of `limits.memory`."),
+        .choice(
+            "recordBytes", \.recordBytes, .reload,
+            "The most data in a TLS record for an MQTT client. `auto` is 1,400 bytes, and 16 KiB "
+                + "once a connection has proved to be fast."),
         .flag(
             "compact", \.isCompact, .restart,
             "Free OpenSSL's state after CONNACK, which saves about 14 kB per connection. "
