@@ -430,7 +430,7 @@ package enum MetricTable {
         ),
         MetricDescriptor(
             .memoryColdStates, "session_extras", .memory,
-            "Optional session state: wills, aliases, persistent and shared state."),
+            "Optional session state: aliases, persistent and shared state."),
         MetricDescriptor(
             .memoryConnections, "connections", .memory, "Connection records, in use or not."),
         MetricDescriptor(.memoryTimers, "timers", .memory, "Timers of sessions and connections."),
