@@ -8,10 +8,12 @@ final class TLSIdentity {
     private static let remedy = "specify a PEM file with the certificate first, then its chain"
     /// How many days before a certificate expires its expiry is first reported.
     private static let noticeDays = 30
+    /// Ends the search for issuers among CAs that have signed each other.
+    private static let chainLengthMax = 8
 
     private let files: TLSCertificateFiles
     /// Never empty. The leaf certificate comes first.
-    private let certificates: [OpaquePointer]
+    private var certificates: [OpaquePointer]
     private var key: OpaquePointer?
 
     private init(_ files: TLSCertificateFiles, _ certificates: [OpaquePointer]) {
@@ -33,7 +35,28 @@ final class TLSIdentity {
                 files.key, "the key does not match the first certificate in \(files.chain)",
                 "specify the key that matches the certificate")
         }
+        if let path = files.intermediates, identity.certificates.count == 1 {
+            try identity.addIssuers(from: path)
+        }
         return identity
+    }
+
+    /// Follows the issuers up to the root, which a client has already.
+    private func addIssuers(from path: String) throws(TLSError) {
+        var unused = try TLSFile(path, remedy: "specify a PEM file with CA certificates")
+            .certificates()
+        defer { for certificate in unused { X509_free(certificate) } }
+        while certificates.count < Self.chainLengthMax, let last = certificates.last {
+            let issuers = unused.indices.filter {
+                X509_check_issued(unused[$0], last) == X509_V_OK
+                    && X509_check_issued(unused[$0], unused[$0]) != X509_V_OK
+            }
+            let current = issuers.first {
+                X509_cmp_current_time(X509_get0_notAfter(unused[$0])) > 0
+            }
+            guard let index = current ?? issuers.first else { return }
+            certificates.append(unused.remove(at: index))
+        }
     }
 
     /// RSA, EC and so on. A context holds one certificate of each type.

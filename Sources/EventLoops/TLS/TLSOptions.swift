@@ -20,6 +20,8 @@ package struct TLSCertificateFiles: Hashable, Sendable {
     package var key: String
     /// The password of an encrypted key.
     package var keyPassword: String?
+    /// The path of a PEM file with CAs, which supply the chain if `chain` has only the certificate.
+    package var intermediates: String?
 
     package init(chain: String, key: String, keyPassword: String? = nil) {
         self.chain = chain

@@ -84,6 +84,7 @@ package final class CertificateStore {
                 $0.name == changed[index].listener.name && $0.usesTLS
             }) {
                 changed[index].listener.certificates = said.certificates
+                changed[index].listener.intermediates = said.intermediates
                 changed[index].listener.keys = said.keys
                 changed[index].listener.authorities = said.authorities
                 changed[index].listener.revocationLists = said.revocationLists

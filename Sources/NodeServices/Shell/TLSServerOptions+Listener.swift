@@ -15,6 +15,9 @@ extension TLSServerOptions {
                 TLSCertificateFiles(chain: $0, key: $1, keyPassword: password)
             },
             protocols: listener.kind == .tls ? ["mqtt"] : ["http/1.1"])
+        for index in certificates.indices where !listener.intermediates.isEmpty {
+            certificates[index].intermediates = listener.intermediates
+        }
         if !listener.alpn.isEmpty { protocols = listener.alpn }
         minimumVersion =
             switch listener.minimumTLS {

@@ -85,6 +85,7 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var requiresSubprotocol = true
     package var certificates: [String] = []
     package var keys: [String] = []
+    package var intermediates = ""
     /// The file with the password of the private keys, or empty for none.
     package var keyPasswordFile = ""
     // If empty, OpenSSL's defaults apply.
@@ -122,9 +123,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
 
     /// The paths of all files that the listener's TLS context is built from.
     package var tlsFiles: [String] {
-        (certificates + keys + revocationLists + [authorities, keyPasswordFile]).filter {
-            !$0.isEmpty
-        }
+        (certificates + keys + revocationLists + [intermediates, authorities, keyPasswordFile])
+            .filter { !$0.isEmpty }
     }
 
     /// The address to bind. A name counts as a wildcard until `NodeLocator` has resolved it.

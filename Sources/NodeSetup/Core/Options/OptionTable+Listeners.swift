@@ -89,6 +89,10 @@ extension OptionTable {
             "Private keys in PEM format, in the same order as the certificates.",
             print: { $0 }, parse: { $0.isEmpty ? nil : $0 }),
         .text(
+            "intermediates", \.intermediates, "a path", .reload,
+            "CA certificates in PEM format that complete the chain of a certificate whose file has "
+                + "none."),
+        .text(
             "keyPasswordFile", \.keyPasswordFile, "a path", .reload,
             "A file whose first line is the password of encrypted private keys."),
         .list(
