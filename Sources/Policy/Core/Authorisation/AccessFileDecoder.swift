@@ -8,6 +8,7 @@ import Base
 ///  allow publish,subscribe  devices/%c/#
 ///  allow publish            "plant one/alarms"  user=alice,bob  qos=0,1  retain=no
 ///  deny  connect            client=test-*       tenant=acme
+///  default allow            listener=local
 /// ```
 /// A rule is `allow` or `deny`, actions, topic filters and conditions (`RuleCondition`). Almost any
 /// word is a valid topic filter, so a mistyped condition could pass for one and leave the rule
@@ -49,6 +50,13 @@ package struct AccessFileDecoder {
             warnings: decoder.warnings)
     }
 
+    /// Parses one line, and returns its rule if it has one.
+    static func rule(_ line: TextLine) throws(PolicyFileError) -> AccessRule? {
+        var decoder = AccessFileDecoder()
+        try decoder.read(line)
+        return decoder.rules.first
+    }
+
     /// An `allow` with `$share/` only makes an exception to a later `deny`.
     private mutating func warnOfGrantedGroup(path: String) {
         guard let last = rules.last(where: { $0.filters.contains(where: \.namesGroup) }),
@@ -76,8 +84,18 @@ package struct AccessFileDecoder {
     private mutating func readDefault(
         _ words: [TextLine.Word], _ line: TextLine
     ) throws(PolicyFileError) {
+        if words.count == 3, words[1].text == "allow", RuleCondition.isCondition(words[2]),
+            words[2].text.hasPrefix("listener=")
+        {
+            var rule = AccessRule(isAllowing: true, actions: [], line: line.number)
+            try RuleCondition.apply(words[2], to: &rule, line)
+            try check(rule, line)
+            return rules.append(rule)
+        }
         guard words.count == 2, ["allow", "deny"].contains(words[1].text) else {
-            throw line.error("is not a valid default", "write 'default deny' or 'default allow'")
+            throw line.error(
+                "is not a valid default",
+                "write 'default deny' or 'default allow'; only the latter can have listener=NAME")
         }
         guard isDefaultAllow == nil else {
             throw line.error("sets the default a second time", "remove one of the two lines")
@@ -203,8 +221,15 @@ package struct AccessFileDecoder {
         if rule.actions == .connect, !rule.filters.isEmpty {
             throw line.error("has a topic filter in a connect rule", "remove the filter")
         }
-        if rule.actions != .connect, rule.filters.isEmpty {
+        if rule.actions != .connect, !rule.allowsByDefault, rule.filters.isEmpty {
             throw line.error("has no topic filter", "add one; # matches all topics")
+        }
+        if rule.isLiteral, rule.isAllowing || rule.actions != .subscribe {
+            throw line.error("literal= applies only to 'deny subscribe'", "remove the condition")
+        }
+        if rule.isLiteral, rule.filters.contains(where: { $0.hasMark || $0.namesPrefix }) {
+            throw line.error(
+                "has literal= with a placeholder or a prefix", "write a plain filter, such as #")
         }
         guard rules.count < AccessTable.rulesMax else {
             throw line.error(

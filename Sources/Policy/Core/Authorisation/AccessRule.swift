@@ -49,8 +49,9 @@ package struct AccessRule: Equatable, Sendable {
     static let everyQoS: UInt8 = 0b111
 
     package var isAllowing: Bool
+    /// Empty in `default allow listener=NAME`, which matches nothing and changes the default.
     package var actions: Actions
-    /// The rule matches if any of these filters does. Empty only in `connect` rules.
+    /// The rule matches if any of these filters does. Empty if it is about no topic.
     package var filters: [FilterPattern] = []
     // The clients that the rule applies to. An empty list matches every client.
     package var users: [NamePattern] = []
@@ -62,6 +63,8 @@ package struct AccessRule: Equatable, Sendable {
     package var qosMask = AccessRule.everyQoS
     /// The retain flag that the rule applies to, or nil if it applies to both values.
     package var retain: Bool?
+    /// True if the rule denies only subscriptions to exactly its filters, and no message.
+    package var isLiteral = false
     /// True if the rule is a `pattern` line of a mosquitto file.
     var isMosquittoPattern = false
     /// The rule's line number in the file, used to explain a decision.
@@ -73,13 +76,13 @@ package struct AccessRule: Equatable, Sendable {
         self.line = line
     }
 
+    /// Whether its clients may do whatever no other rule decides.
+    package var allowsByDefault: Bool { actions.isEmpty }
+
     var gap: FilterPattern.Gap { isAllowing ? .nothing : .everythingBelow }
 
     /// Whether the rule applies to this client.
     func applies(to client: ClientIdentity, user: RuleUser) -> Bool {
-        if isMosquittoPattern {
-            return patternApplies(clientID: client.clientID, user: user.name.text)
-        }
         func holds(_ patterns: [NamePattern], _ name: String) -> Bool {
             patterns.isEmpty || patterns.contains { $0.matches(ExactName(name)) }
         }
@@ -89,6 +92,9 @@ package struct AccessRule: Equatable, Sendable {
         // An unknown listener may be any, so it gets every denial and no permission.
         let isAtListener =
             listeners.isEmpty || client.listener.map { holds(listeners, $0) } ?? !isAllowing
+        if isMosquittoPattern {
+            return isAtListener && patternApplies(clientID: client.clientID, user: user.name.text)
+        }
         return user.isNamed(by: self) && isInNetwork && isAtListener
             && holds(clients, client.clientID)
             && holds(tenants, client.tenant.text)
@@ -132,6 +138,7 @@ package struct AccessRule: Equatable, Sendable {
         // `retain=` restricts only publishes.
         rule.retain = nil
         if isAllowing { rule.qosMask |= qosMask >> 1 | qosMask >> 2 }
+        if isLiteral { rule.qosMask = 0 }
         return rule
     }
 

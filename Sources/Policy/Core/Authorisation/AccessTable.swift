@@ -50,6 +50,8 @@ package struct AccessTable: Equatable, Sendable {
         }
     }
 
+    package var hasLiteralFilters: Bool { rules.contains(where: \.isLiteral) }
+
     package var namesListeners: Bool { rules.contains { !$0.listeners.isEmpty } }
 
     /// Finds the `listener=` conditions that may be misspelt, because none of a node's listeners

@@ -89,7 +89,7 @@ public final class CompiledPermissions: Sendable {
     }
 
     private init(
-        _ source: Rules, _ isDefaultAllow: Bool, _ format: AccessFormat,
+        _ source: Rules, _ tableAllows: Bool, _ format: AccessFormat,
         _ disconnectCause: EventCause, outer: CompiledPermissions?, safeMask: UInt8,
         needsCallback: Bool, defersToAuthoriser: Bool = false
     ) {
@@ -100,6 +100,9 @@ public final class CompiledPermissions: Sendable {
         case .indexed(let groups): (rules, indexed) = ([], groups)
         }
         let denied = indexed?.denied ?? []
+        let isDefaultAllow =
+            tableAllows || indexed?.allowsByDefault == true
+            || rules.contains(where: \.allowsByDefault)
         self.indexed = indexed
         prefixRules = PrefixRules(indexed?.prefixRules ?? rules)
         deniesPrefixes = !prefixRules.isEmpty || outer?.deniesPrefixes == true
@@ -233,6 +236,7 @@ public final class CompiledPermissions: Sendable {
         for rule in subscribeRules where rule.concerns(qos: qos) {
             for pattern in rule.filters {
                 guard let outer = pattern.filter(client, gap: rule.gap) else { continue }
+                if rule.isLiteral, !pattern.isSpelled(as: filter) { continue }
                 if outer.withRawSpan({ FilterSubset.isSubset(filter, of: $0) }) {
                     return rule.isAllowing
                         ? .allowed(needsDeliveryCheck: isPartlyDenied)

@@ -68,6 +68,11 @@ package struct FilterPattern: Equatable, Sendable {
         TopicPrefix(of: bytes) == .stream && bytes.count { $0 == UInt8(ascii: "/") } == 1
     }
 
+    /// Whether a client has written exactly this filter. Only for a pattern without placeholders.
+    func isSpelled(as filter: RawSpan) -> Bool {
+        filter.withUnsafeBytes { $0.elementsEqual(bytes) }
+    }
+
     /// Whether the text begins like a shared subscription.
     static func isShared(_ text: String) -> Bool {
         ["$share", "$oshare"].contains { text == $0 || text.utf8.starts(with: ($0 + "/").utf8) }

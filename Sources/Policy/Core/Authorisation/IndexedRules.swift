@@ -15,12 +15,15 @@ final class IndexedRules: Sendable {
     /// The actions for which there is a deny rule.
     let denied: AccessRule.Actions
     let allowsConnect: Bool
+    /// See `AccessRule.allowsByDefault`.
+    let allowsByDefault: Bool
 
     init(_ index: RuleIndex, groups: [Int]) {
         self.index = index
         self.groups = groups
         cost = groups.reduce(0) { $0 + index.groups[$1].cost }
         denied = groups.reduce([]) { $0.union(index.groups[$1].denied) }
+        allowsByDefault = groups.contains { index.groups[$0].allowsByDefault }
         let firstConnect = groups.compactMap { index.groups[$0].firstConnect }.min()
         allowsConnect = firstConnect.map { index.rules[$0].isAllowing } ?? true
     }
@@ -114,6 +117,7 @@ final class IndexedRules: Sendable {
         _ row: Row, to filter: RawSpan, isOverlap: Bool, _ client: borrowing AccessIdentity
     ) -> Bool {
         let pattern = index.rules[Int(row.rule)].filters[Int(row.filter)]
+        if index.rules[Int(row.rule)].isLiteral { return pattern.isSpelled(as: filter) }
         guard let own = pattern.filter(client, gap: row.isAllowing ? .nothing : .everythingBelow)
         else { return false }
         return own.withRawSpan {

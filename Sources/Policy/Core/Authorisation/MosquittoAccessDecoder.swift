@@ -5,11 +5,21 @@ import Base
 /// mosquitto checks a user's denials, the user's permissions, the pattern denials and then the
 /// pattern permissions, and denies everything else. The decoder puts the rules in that order.
 /// `topic` lines before the first `user` line apply to clients without a user name.
+///
+/// mosquitto can have a file for each listener. Apus has one, and adds these lines to the format:
+/// ```
+///  default allow listener=local         as in Apus's own format
+///  deny connect user=ann listener=ws    as in Apus's own format
+///  listener tcp,ws                      begins the file of these listeners
+/// ```
 package struct MosquittoAccessDecoder {
     private static let accessWords = ["read", "write", "readwrite", "deny"]
 
     /// The user whose `topic` lines follow.
     private var user = ""
+    /// The latest `listener` line, and its names.
+    private var section: (line: TextLine, listeners: [AccessRule.NamePattern])?
+    /// The rules in Apus's own format, and those of `topic` lines.
     private var topics: [AccessRule] = []
     private var patterns: [AccessRule] = []
     private var warnings = FileWarnings()
@@ -26,6 +36,10 @@ package struct MosquittoAccessDecoder {
         try checkWrappedLines(TextFile.lines(text, path: path))
         let rules = [decoder.topics, decoder.patterns].flatMap { rules in
             rules.filter { !$0.isAllowing } + rules.filter(\.isAllowing)
+        }
+        // Only a rule shows the upgrade gate that earlier releases cannot read the text.
+        if let line = decoder.section?.line, rules.allSatisfy(\.listeners.isEmpty) {
+            throw line.error("is followed by no rule", "add one, or remove the line")
         }
         if rules.isEmpty { decoder.warnings.add(AccessTable.emptyFileWarning(path)) }
         return AccessTable(
@@ -49,13 +63,37 @@ package struct MosquittoAccessDecoder {
         switch keyword {
         case "user": try readUser(rest, line)
         case "topic", "pattern": try readRule(rest, isPattern: keyword == "pattern", line)
-        case "allow", "default":
-            throw line.error("is a line in Apus's own format", "set authorisation.format to apus")
+        case "listener": try readListener(rest, line)
+        case "allow", "default", "deny": try readOwnRule(keyword, line)
         default: throw line.unknown("keyword", keyword, known: ["user", "topic", "pattern"])
         }
         guard topics.count + patterns.count <= AccessTable.rulesMax else {
             throw line.error("exceeds the limit of \(AccessTable.rulesMax) rules", "use patterns")
         }
+    }
+
+    private mutating func readListener(_ names: String, _ line: TextLine) throws(PolicyFileError) {
+        guard !names.isEmpty, Self.firstWord(of: names).rest.isEmpty else {
+            throw line.error("is not a list of listeners", "write: listener NAME,NAME")
+        }
+        var rule = AccessRule(isAllowing: true, actions: [], line: line.number)
+        let word = TextLine.Word(text: "listener=" + names, quotedCount: 0, emptyQuotedCount: 0)
+        try RuleCondition.apply(word, to: &rule, line)
+        section = (line, rule.listeners)
+        user = ""
+    }
+
+    private mutating func readOwnRule(_ keyword: String, _ line: TextLine) throws(PolicyFileError) {
+        let isAboutListener = line.text.contains("listener=")
+        if keyword == "deny", !isAboutListener {
+            throw line.unknown("keyword", keyword, known: ["user", "topic", "pattern"])
+        }
+        guard isAboutListener, let rule = try AccessFileDecoder.rule(line), !rule.listeners.isEmpty,
+            rule.allowsByDefault || rule.actions == .connect && !rule.isAllowing
+        else {
+            throw line.error("is a line in Apus's own format", "set authorisation.format to apus")
+        }
+        topics.append(rule)
     }
 
     private mutating func readUser(_ name: String, _ line: TextLine) throws(PolicyFileError) {
@@ -90,6 +128,7 @@ package struct MosquittoAccessDecoder {
             access == "read" ? .subscribe : access == "write" ? .publish : [.publish, .subscribe]
         var rule = AccessRule(isAllowing: access != "deny", actions: actions, line: line.number)
         rule.filters = [filter]
+        rule.listeners = section?.listeners ?? []
         if isPattern {
             rule.isMosquittoPattern = true
             patterns.append(rule)

@@ -9,6 +9,7 @@ package enum RuleCondition: String, CaseIterable {
     case listener
     case qos
     case retain
+    case literal
 
     /// Condition names that other brokers use, each with the Apus condition to suggest instead.
     static let aliases = [
@@ -51,7 +52,7 @@ package enum RuleCondition: String, CaseIterable {
         let hasWildcard = levels.dropFirst().contains { ["+", "#", "%c", "%u", "%t"].contains($0) }
         if isPlural || hasWildcard { return nil }
         // Earlier releases have stored rules with filters such as `listeners/status`.
-        return allCases.filter { $0 != .listener }.first { condition in
+        return allCases.filter { $0 != .listener && $0 != .literal }.first { condition in
             let count = condition.rawValue.count
             guard String(filter.unicodeScalars.prefix(count)).lowercased() == condition.rawValue
             else { return false }
@@ -92,6 +93,12 @@ package enum RuleCondition: String, CaseIterable {
                     "retain= has the value \(value.text.excerpt)", "write retain=yes or retain=no")
             }
             rule.retain = flag
+        case .literal:
+            guard Units.flag(value.text) == true else {
+                throw line.error(
+                    "literal= has the value \(value.text.excerpt)", "write literal=yes, or omit it")
+            }
+            rule.isLiteral = true
         }
     }
 

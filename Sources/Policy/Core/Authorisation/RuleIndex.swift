@@ -14,6 +14,7 @@ final class RuleIndex: Sendable {
         /// mosquitto's format all.
         var overlap = PatternTrie.Tree()
         var firstConnect: Int?
+        var allowsByDefault = false
         var denied: AccessRule.Actions = []
         /// The sum of `AccessRule.size`.
         var size = 0
@@ -117,6 +118,7 @@ final class RuleIndex: Sendable {
         group.firstConnect = numbers.first { rules[$0].actions.contains(.connect) }
         for number in numbers {
             group.size += rules[number].size
+            if rules[number].allowsByDefault { group.allowsByDefault = true }
             if !rules[number].isAllowing { group.denied.formUnion(rules[number].actions) }
         }
         group.cost =

@@ -88,6 +88,7 @@ package struct RuleTrial: Sendable {
         let open = outer.map { CompiledPermissions([], isDefaultAllow: true, format: $0.format) }
         for number in table.numbers(for: client) {
             let rule = table.rules[number]
+            if rule.allowsByDefault { continue }
             if action == .connect {
                 if rule.actions.contains(.connect) { return rule.line }
                 continue
