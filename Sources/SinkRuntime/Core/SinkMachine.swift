@@ -44,6 +44,7 @@ package struct SinkMachine {
     private var sentOffset = 0
     private var sentAt = Instant.zero
     private var nextExpiryScan = WallTime.distantFuture
+    private var cutoff: OutageCutoff?
     private var counts = SinkCounts()
     package private(set) var backoff: Backoff
 
@@ -55,6 +56,7 @@ package struct SinkMachine {
         condition = sink.condition
         self.loopGuard = loopGuard
         hasProgressMark = sink.hasProgressMark
+        cutoff = sink.outageMaxAge.map { OutageCutoff(age: $0) }
         size = BatchSize(most: sink.batch.messages)
         backoff = Backoff(seed: seed)
     }
@@ -92,6 +94,10 @@ package struct SinkMachine {
             counts.looped += 1
             return finished.append(receipt)
         }
+        guard cutoff?.drops(message) != true else {
+            counts.expired += 1
+            return finished.append(receipt)
+        }
         loopGuard?.mark(&message)
         refusals.recordSender(of: message)
         var end = WallTime.distantFuture
@@ -123,6 +129,9 @@ package struct SinkMachine {
 
     /// `isFull` says that no message will be added until some are finished.
     package mutating func next(now: Instant, wallTime: WallTime, isFull: Bool = false) -> Action {
+        if backoff.failure != nil, cutoff?.advance(failingAt: wallTime) == true {
+            nextExpiryScan = .zero
+        }
         if wallTime >= nextExpiryScan { expire(at: wallTime) }
         guard !isEmpty else { return .wait(until: .distantFuture) }
         if letters.isEmpty, refusals.probes != nil { return probe(now: now, isFull: isFull) }
@@ -286,7 +295,7 @@ package struct SinkMachine {
         var expired: [Int] = []
         for offset in 0..<waiting.count {
             let note = waiting[note: offset]
-            if note.expiresAt <= now {
+            if note.expiresAt <= now || cutoff?.drops(waiting[offset]) == true {
                 counts.expired += 1
                 finished.append(note.receipt)
                 expired.append(offset)

@@ -61,6 +61,8 @@ struct StoredFeatureTests {
                 $0.acknowledgementTimeout = .seconds(1)
             },
             "RuleCondition listener": try rules("allow publish a listener=tcp"),
+            "RuleCondition literal": try rules("deny subscribe # literal=yes"),
+            "sink outageMaxAge": try sink(#""outageMaxAge": "5s", "http": {"url": "http://a"}"#),
             "sink http.syntax": try sink(#""http": {"url": "http://a", "syntax": null}"#),
             "sink postgres.address=list": try sink(
                 #""postgres": {"address": "a,b", \#(database)}"#),

@@ -67,6 +67,36 @@ struct SinkMachineTests {
         #expect(machine.takeCounts().expired == 1)
     }
 
+    @Test("outageMaxAge drops what an outage has made old, and nothing at other times")
+    func outageMaxAge() throws {
+        let json = #"{"topics": ["a"], "custom": {"name": "c"}, "outageMaxAge": "2s"}"#
+        var machine = SinkMachine(try SinkDefinition(name: "s", json: Array(json.utf8)), seed: 1)
+        func add(_ sequence: UInt64, at seconds: UInt64, retain: Bool = false) {
+            var message = SinkMessage(topic: [97], payload: [])
+            message.id.sequence = sequence
+            message.time = WallTime(milliseconds: seconds * 1_000)
+            message.retain = retain
+            machine.add(message, QueueReceipt(sequence: sequence, byteCount: 1), now: .zero)
+        }
+        func dropped(at seconds: UInt64) -> [UInt64] {
+            _ = machine.next(now: .zero, wallTime: WallTime(milliseconds: seconds * 1_000))
+            return machine.takeFinished().map(\.sequence)
+        }
+        add(1, at: 10)
+        add(2, at: 10, retain: true)
+        add(3, at: 59)
+        #expect(dropped(at: 60) == [])
+        machine.sent(3, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        #expect(dropped(at: 60) == [1])
+        machine.sent(2, SendResult(handled: 2), now: .zero)
+        #expect(machine.takeFinished().count == 2)
+        // Both were still in the stored queue when the outage ended.
+        add(4, at: 57)
+        add(5, at: 59)
+        #expect(dropped(at: 600) == [4])
+        #expect(machine.takeCounts().expired == 2)
+    }
+
     @Test("a node replaces an owner only if it is the better one")
     func election() {
         let nodes = OwnerElection(queue: [1], node: NodeID(1)).rank((1...3).map { NodeID($0) })

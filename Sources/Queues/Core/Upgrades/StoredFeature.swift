@@ -23,6 +23,7 @@ package struct StoredFeature: Hashable, Sendable {
         "mqtt.stateTopic": .budgets, "mqtt.remoteStateTopic": .budgets,
         "mqtt.resendRetained": .budgets,
         "http.syntax": .definitions, "postgres.address=list": .definitions,
+        "outageMaxAge": .definitions,
     ]
 
     /// The text of the refusal while the cluster has an earlier version.
@@ -52,6 +53,7 @@ package struct StoredFeature: Hashable, Sendable {
         return [
             rules.isLocked ? Self("locked rules", .isolation) : nil,
             table?.namesListeners == true ? Self("rules with listener=", .definitions) : nil,
+            table?.hasLiteralFilters == true ? Self("rules with literal=", .definitions) : nil,
             table?.namesGroups == true ? Self("rules with $share/ or $oshare/", .definitions) : nil,
             table?.deniesBehindPrefix == true
                 ? Self("deny rules that name a prefix, such as $delayed/,", .definitions) : nil,

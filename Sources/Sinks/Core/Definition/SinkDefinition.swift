@@ -38,7 +38,7 @@ package struct SinkDefinition: Sendable {
 
         init?(_ definition: DefinitionReader) throws(DefinitionError) {
             guard definition["from"] != nil else { return nil }
-            try definition.refuse(["retained"], with: "from")
+            try definition.refuse(["retained", "outageMaxAge"], with: "from")
             let reader = try definition.object("from", ["stream", "start"])
             stream = try reader.required("stream", example: "telemetry", DefinitionReader.name).text
             start = try reader.text("start") ?? "earliest"
@@ -65,6 +65,8 @@ package struct SinkDefinition: Sendable {
     /// The refusals in a row that become dead letters before the sink blocks. 0 means all.
     package let blockAfter: Int
     package let batch: Batch
+    /// While the sink cannot deliver, it drops older messages, unless they are retained.
+    package let outageMaxAge: Duration?
     /// Whether a new filter also queues the retained messages that it matches.
     package let replaysRetained: Bool
     package let condition: Condition?
@@ -76,6 +78,7 @@ package struct SinkDefinition: Sendable {
     package init(name: String, json: [UInt8]) throws(DefinitionError) {
         let fields = [
             "tenant", "topics", "where", "partitions", "deadLetters", "batch", "retained", "from",
+            "outageMaxAge",
         ]
         let reader = try DefinitionReader(
             name: name, json: json, fields: fields + QueueLimit.fields + SinkDestination.kinds)
@@ -94,6 +97,7 @@ package struct SinkDefinition: Sendable {
         blockAfter =
             try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Self.blockAfterDefault
         replaysRetained = try reader.flag("retained") ?? false
+        outageMaxAge = try reader.duration("outageMaxAge", in: DefinitionReader.messageAges)
         condition = try reader.value("where", Condition.init)
         destination = try SinkDestination(reader, topics: topics)
         let limits = try reader.object("batch", ["messages", "bytes", "delay"])

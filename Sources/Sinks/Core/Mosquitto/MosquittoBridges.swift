@@ -13,7 +13,8 @@ package struct MosquittoBridges: Sendable {
     package private(set) var secrets: [Secret] = []
     package private(set) var definitions: [Definition] = []
     /// What was not carried over, and what the operator still has to do.
-    package private(set) var notes: [String] = []
+    package private(set) var remarks: [PolicyFileError] = []
+    package var notes: [String] { remarks.map(\.description) }
 
     /// Whether a file is a mosquitto.conf, and not YAML or JSON.
     package static func recognizes(_ bytes: [UInt8]) -> Bool {
@@ -29,9 +30,13 @@ package struct MosquittoBridges: Sendable {
     package init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
         var connections: [MosquittoConnection] = []
         var remarks: [PolicyFileError] = []
+        var queuesQoS0 = false
         for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
             switch MosquittoConnection.split(line.text).name {
             case "connection": connections.append(try MosquittoConnection(line))
+            case "queue_qos0_messages":
+                let value = MosquittoConnection.split(line.text).value
+                queuesQoS0 = MosquittoConnection.split(value).name != "false" && value != "0"
             case "include_dir":
                 remarks.append(line.error("include_dir is not followed", "import its files too"))
             default: if let last = connections.indices.last { try connections[last].read(line) }
@@ -42,7 +47,7 @@ package struct MosquittoBridges: Sendable {
                 path: path, problem: "has no connection section",
                 remedy: "import the file that defines the bridge, which may be in an include_dir")
         }
-        remarks += try translate(connections)
+        remarks += try translate(connections, queuesQoS0: queuesQoS0)
         remarks += secrets.map { file, line, isPath in
             let option = isPath ? MosquittoConnection.split(line.text).name : "remote_password"
             return line.error(
@@ -50,12 +55,14 @@ package struct MosquittoBridges: Sendable {
                 "\(isPath ? "copy the file to" : "write it to the file") \(file) in "
                     + "sinks.secretsDirectory on every node")
         }
-        notes = Self.texts(remarks)
+        self.remarks = Self.sorted(remarks)
     }
 
     /// For a caller that provides the `secrets` itself. Each section begins with its `connection`
     /// line, and `clientID` is used if it has no `remote_clientid`.
-    package init(sections: [(lines: [TextLine], clientID: String?)]) throws(PolicyFileError) {
+    package init(sections: [(lines: [TextLine], clientID: String?)], queuesQoS0: Bool)
+        throws(PolicyFileError)
+    {
         var connections: [MosquittoConnection] = []
         for (lines, clientID) in sections {
             var connection = try MosquittoConnection(lines[0])
@@ -63,16 +70,17 @@ package struct MosquittoBridges: Sendable {
             for line in lines.dropFirst() { try connection.read(line) }
             connections.append(connection)
         }
-        notes = Self.texts(try translate(connections))
+        remarks = Self.sorted(try translate(connections, queuesQoS0: queuesQoS0))
     }
 
     /// Returns the notes.
-    private mutating func translate(_ connections: [MosquittoConnection])
+    private mutating func translate(_ connections: [MosquittoConnection], queuesQoS0: Bool)
         throws(PolicyFileError) -> [PolicyFileError]
     {
         var remarks: [PolicyFileError] = []
         var names: Set<String> = []
         for var connection in connections {
+            connection.queuesQoS0 = queuesQoS0
             let definition = try connection.translate()
             guard names.insert(definition.name).inserted else {
                 throw connection.header.error(
@@ -91,7 +99,7 @@ package struct MosquittoBridges: Sendable {
         return remarks
     }
 
-    private static func texts(_ remarks: [PolicyFileError]) -> [String] {
-        remarks.sorted { $0.line ?? 0 < $1.line ?? 0 }.map(\.description)
+    private static func sorted(_ remarks: [PolicyFileError]) -> [PolicyFileError] {
+        remarks.sorted { $0.line ?? 0 < $1.line ?? 0 }
     }
 }

@@ -4,13 +4,14 @@ import Policy
 /// over, and every option that is left gets a note.
 struct MosquittoConnection {
     private static let topicsMax = DefinitionReader.itemsMax
+    /// mosquitto drops at once. This age lets a message survive one quick reconnect.
+    private static let outageMaxAge = "2s"
     private static let aliases = [
         "addresses": "address", "clientid": "remote_clientid", "username": "remote_username",
         "password": "remote_password",
     ]
     /// What Apus does instead, by the start of an option's name.
     private static let replacements: KeyValuePairs<[String], String> = [
-        ["local_cleansession"]: "the bridge always keeps what it has yet to send",
         ["local_"]: "a bridge needs no local login; set its tenant instead",
         ["start_type", "idle_timeout", "threshold"]: "the bridge stays connected unless paused",
         ["restart_timeout"]: "retries back off from 250 ms to 30 s",
@@ -27,6 +28,8 @@ struct MosquittoConnection {
     private(set) var notes: [PolicyFileError] = []
     private(set) var secrets: [MosquittoBridges.Secret] = []
     var defaultClientID: String?
+    /// The broker's `queue_qos0_messages`.
+    var queuesQoS0 = false
 
     init(_ header: TextLine) throws(PolicyFileError) {
         self.header = header
@@ -64,7 +67,9 @@ struct MosquittoConnection {
 
     mutating func translate() throws(PolicyFileError) -> MosquittoBridges.Definition {
         guard !topics.isEmpty else { throw header.error("has no topic", "add: topic PATTERN out") }
-        let remote = try takeRemote() + takeSession()
+        let isClean = try takeFlag("cleansession") ?? false
+        let remote = try takeRemote() + takeSession(isClean: isClean)
+        let age = outageMaxAge(isClean: try takeFlag("local_cleansession") ?? isClean)
         let limits: [JSONText.Member] = [
             ("retain", try takeFlag("bridge_outgoing_retain") == false ? "false" : nil),
             (
@@ -79,21 +84,34 @@ struct MosquittoConnection {
                 entry.line.error(
                     "\(option) is not carried over", known?.value ?? "a bridge has no such option"))
         }
-        return try definition(remote, sending: limits + [("resendRetained", "true")])
+        return try definition(remote, sending: limits + [("resendRetained", "true")], age: age)
     }
 
-    private mutating func takeSession() throws(PolicyFileError) -> [JSONText.Member] {
+    /// While the remote broker is away, mosquitto queues nothing for a clean local session, and
+    /// nothing with QoS 0.
+    private mutating func outageMaxAge(isClean: Bool) -> String? {
+        let dropping = topics.filter { $0.goesOut && (isClean || $0.qos == "0" && !queuesQoS0) }
+        if dropping.isEmpty { return nil }
+        if dropping.count == topics.count(where: \.goesOut) { return Self.outageMaxAge }
+        notes.append(
+            header.error(
+                "messages of the topics with QoS 0 are now kept during an outage, and sent late",
+                "to drop them, give those topics a bridge of their own"))
+        return nil
+    }
+
+    private mutating func takeSession(isClean: Bool) throws(PolicyFileError) -> [JSONText.Member] {
         let given = take("notification_topic") ?? StateTopic.standard
         let state = try takeFlag("notifications") == false ? nil : given.quotedForJSON
         let isLocal = try takeFlag("notifications_local_only") == true
         return [
             ("clientID", (take("remote_clientid") ?? defaultClientID)?.quotedForJSON),
-            ("cleanSession", "\(try takeFlag("cleansession") ?? false)"),
+            ("cleanSession", "\(isClean)"),
             ("stateTopic", state), ("remoteStateTopic", isLocal ? nil : state),
         ]
     }
 
-    private func definition(_ remote: [JSONText.Member], sending: [JSONText.Member])
+    private func definition(_ remote: [JSONText.Member], sending: [JSONText.Member], age: String?)
         throws(PolicyFileError) -> MosquittoBridges.Definition
     {
         let isSource = !topics.contains(where: \.goesOut)
@@ -104,7 +122,7 @@ struct MosquittoConnection {
         let mappings: JSONText.Member = ("mappings", JSONText.array(ordered.map(\.mapping)))
         let members: [JSONText.Member] = [
             ("topics", JSONText.array(filters.map(\.quotedForJSON))),
-            ("retained", isSource ? nil : "true"),
+            ("retained", isSource ? nil : "true"), ("outageMaxAge", age?.quotedForJSON),
             ("mqtt", JSONText.object(remote + (isSource ? [] : sending) + [mappings])),
         ]
         let json = Array(JSONText.object(members).utf8)
