@@ -14,6 +14,7 @@ import Testing
         {allow, all, pubsub, ["d/%c"]}. => u publish d/pump => u publish d/%c
         {allow, all, all, ["d/x%c"]}. => u publish d/x%c => u publish d/xpump
         {allow, all, all, [{eq, "${username}"}]}. => u publish ${username} => u publish u
+        {deny, all, subscribe, [{eq, "a/+"}]}. {allow, all}. => u receive a/b => u receive $a
         {allow, {username, "u"}, all, ["a"]}. => u publish a => u2 publish a
         {allow, {user, {re, "^u"}}, all, ["a"]}. => u2 publish a => vu publish a
         {allow, {user, {re, "^(u|v)$"}}, all, ["a"]}. => v publish a => v2 publish a

@@ -20,6 +20,7 @@ import Testing
         max_queued_bytes 9000000 => tenantDefaults.SessionQueueBytes: 9000000
         queue_qos0_messages true => tenantDefaults.QueueQoS0Offline: true
         max_inflight_messages 1 => tenantDefaults.MaxSendWindow: 1
+        max_keepalive 0 => tenantDefaults.MaxSendWindow: 20
         max_packet_size 900; message_size_limit 800 => tenantDefaults.MaxUserPayloadBytes: 800
         max_keepalive 90 => tenantDefaults.MaxKeepAliveSeconds: 90
         max_qos 1 => tenantDefaults.MaximumQoS: 1
@@ -38,6 +39,9 @@ import Testing
         max_queued_messages many => mosquitto.conf:2
         persistent_client_expiration 14 => such as 14d
         plugin /lib/other.so => may restrict access
+        plugin_load p /lib/other.so; plugin_use p => may restrict access
+        plugin_load p /lib/mosquitto_acl_file.so => no listener uses
+        plugin_use p => exactly one plugin_load
         clientid_prefixes a => may restrict access
         acl_file /absent => give --root
         certfile /pem => without keyfile
@@ -62,16 +66,17 @@ import Testing
           {"username": "ann", "encoded_password": "\(hash)", "roles": [{"rolename": "writer"}]}]}
         """
 
-    private func migrate(_ options: String, files: [String: String] = ["pem": ""]) throws
-        -> MosquittoMigration
-    {
+    private func migrate(
+        _ options: String, files: [String: String] = ["pem": ""],
+        header: String = "listener 1883 10.0.0.1", version: MosquittoVersion? = .v2
+    ) throws -> MosquittoMigration {
         let root = try TemporaryDirectory("migration")
         defer { withExtendedLifetime(root) {} }
         for (name, text) in files { try root.write(text, to: name) }
-        let path = try root.write("listener 1883 10.0.0.1\n\(options)\n", to: "mosquitto.conf")
+        let path = try root.write("\(header)\n\(options)\n", to: "mosquitto.conf")
         return try MosquittoMigration(
             MosquittoFiles(configuration: path, root: root.path), database: .configured,
-            to: root.file("out"), now: WallTime(milliseconds: 1_700_000_000_000))
+            version: version, to: root.file("out"), now: WallTime(milliseconds: 1_700_000_000_000))
     }
 
     @Test("an option becomes its documented equivalent", arguments: conversions)
@@ -99,6 +104,80 @@ import Testing
         for (name, text) in files { #expect(output.files[name] == Array(text.utf8)) }
         try Table.expect("authorisation.format: mosquitto", in: output.yaml)
         #expect(!output.yaml.contains("anonymous"))
+    }
+
+    @Test("the version decides who may connect, and is demanded only where it does")
+    func versions() throws {
+        let files = ["passwd": "ann:\(Self.hash)\n"]
+        for (header, options) in [("port 1883", ""), ("", "password_file /passwd")] {
+            Table.expectError("--mosquitto-version") {
+                try migrate(options, files: files, header: header, version: nil)
+            }
+            let old = try migrate(options, files: files, header: header, version: .v1).output
+            let new = try migrate(options, files: files, header: header, version: .v2).output
+            #expect(old.yaml.contains("anonymous") == options.isEmpty)
+            #expect(new.yaml.contains("anonymous") == header.isEmpty)
+            #expect(new.yaml.contains("127.0.0.1:1883") == header.isEmpty)
+            #expect(!old.yaml.contains("127.0.0.1:1883"))
+            #expect(new.shutOut.lines.contains { $0.contains("admits nobody") } == options.isEmpty)
+        }
+        for options in ["allow_anonymous true", "password_file /passwd"] {
+            #expect(try migrate(options, files: files, version: nil).output.shutOut.lines == [])
+        }
+    }
+
+    @Test("a plugin of mosquitto 2.1 applies only to the listeners that use it")
+    func loadedPlugin() throws {
+        let options = """
+            plugin_use users
+            listener 1884 127.0.0.1
+            listener_allow_anonymous true
+            plugin_load users /lib/mosquitto_password_file.so
+            plugin_opt_password_file /passwd
+            """
+        let output = try migrate(options, files: ["passwd": "ann:\(Self.hash)\n"]).output
+        #expect(output.yaml.contains(#"order: ["store", "password"]"#))
+        #expect(output.yaml.contains(#"authentication: ["anonymous"]"#))
+    }
+
+    @Test("a repeated omission is reported once")
+    func repetition() throws {
+        let notes = try migrate("log_type error\nlog_type notice").output.notes
+        #expect(notes.count { $0.contains("log_type") } == 1)
+    }
+
+    @Test("devices whose roles differ only in their names share their rules")
+    func roleForEachDevice() throws {
+        let names = (0..<100).map { "d\($0)" }
+        let roles = names.map {
+            #"{"rolename": "\#($0)", "acls": [{"acltype": "publishClientSend", "#
+                + #""topic": "up/\#($0)/#", "allow": true}]}"#
+        }
+        let clients = names.map { #"{"username": "\#($0)", "roles": [{"rolename": "\#($0)"}]}"# }
+        let json = """
+            {"defaultACLAccess": {}, "roles": [\(roles.joined(separator: ","))],
+            "clients": [\(clients.joined(separator: ","))]}
+            """
+        let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"
+        let output = try migrate(options, files: ["roles": json]).output
+        let rules = try AccessFileDecoder.decode(output.files["rules"] ?? [], path: "rules")
+        #expect(rules.rules.count == 3)
+        let requests = ["d7 publish up/d7/a", "d7 publish up/d8/a", "x publish up/x/a"]
+        #expect(requests.filter { rules.allows($0) } == [requests[0]])
+    }
+
+    @Test(
+        "a bridge drops in an outage if mosquitto queued nothing for it",
+        arguments: [
+            ("topic a out 1", false), ("topic a out 1\ncleansession true", true),
+            ("topic a out 1\ncleansession true\nlocal_cleansession false", false),
+            ("topic a out 0\ntopic b in 1", true), ("topic a out 0\ntopic b out 1", false),
+            ("topic a out 0\nqueue_qos0_messages true", false),
+        ])
+    func outage(options: String, drops: Bool) throws {
+        let result = try migrate("connection c\naddress broker.example:1883\n" + options)
+        let definition = try #require(result.data.connectors.first).definition
+        #expect(String(decoding: definition, as: UTF8.self).contains("outageMaxAge") == drops)
     }
 
     @Test("dynamic security keeps its users, groups and priorities")

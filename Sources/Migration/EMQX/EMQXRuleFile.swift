@@ -1,3 +1,4 @@
+import MQTT
 import NodeSetup
 import Policy
 
@@ -12,8 +13,6 @@ package struct EMQXRuleFile {
     /// The first levels with `$` that some rule allows.
     private var dollarRoots: [String] = []
     private let ignoresEq: Bool
-    /// An earlier rule that denies the subscription to `#` itself.
-    private var denialOfEverything: TextLine?
 
     package var text: String { lines.joined(separator: "\n") + "\n" }
 
@@ -58,14 +57,21 @@ package struct EMQXRuleFile {
     private mutating func add(_ rule: EMQXRule) throws(PolicyFileError) {
         let published = rule.publishes ? rule.topics.filter { !$0.isLiteral }.map(\.filter) : []
         var subscribed: [String] = []
+        var literals: [String] = []
         for topic in rule.topics where rule.subscribes {
-            subscribed += try subscriptions(topic, rule)
+            let isPlain = TopicPrefix(of: Array(topic.filter.utf8)) == nil
+            if !topic.isLiteral || rule.isAllowing || !isPlain {
+                subscribed += subscriptions(topic, rule)
+            } else if !ignoresEq || !Self.everything.contains(topic.filter) {
+                literals.append(topic.filter)
+            }
         }
         let parts =
             published == subscribed
-            ? [("publish,subscribe", published)]
-            : [("publish", published), ("subscribe", subscribed)]
-        for (action, filters) in parts where !filters.isEmpty {
+            ? [("publish,subscribe", published, false)]
+            : [("publish", published, false), ("subscribe", subscribed, false)]
+        for (action, filters, isLiteral) in parts + [("subscribe", literals, true)]
+        where !filters.isEmpty {
             for conditions in rule.alternatives {
                 var words =
                     [rule.isAllowing ? "allow" : "deny", action] + filters.map(\.quotedForJSON)
@@ -74,6 +80,7 @@ package struct EMQXRuleFile {
                 if let retain = rule.retain, action != "subscribe" {
                     words.append("retain=\(retain ? "yes" : "no")")
                 }
+                if isLiteral { words.append("literal=yes") }
                 lines.append(words.joined(separator: " "))
             }
         }
@@ -84,24 +91,12 @@ package struct EMQXRuleFile {
     }
 
     /// The filters that stand for a topic in a rule about subscriptions.
-    private mutating func subscriptions(_ topic: EMQXRule.Topic, _ rule: EMQXRule)
-        throws(PolicyFileError) -> [String]
-    {
+    private mutating func subscriptions(_ topic: EMQXRule.Topic, _ rule: EMQXRule) -> [String] {
         let filter = topic.filter
-        let isEverything = Self.everything.contains(topic.filter)
-        if isEverything, topic.isLiteral, !rule.isAllowing {
-            denialOfEverything = rule.line
-            return []
-        }
-        if isEverything, rule.isAllowing, !ignoresEq, let denialOfEverything {
-            throw denialOfEverything.error(
-                "Apus cannot deny the filter # while line \(rule.line.number) allows all topics",
-                "allow only the topics that clients need, or permit # with --ignore-eq")
-        }
         if topic.isLiteral {
             warnings.add(
                 rule.line.error(
-                    "Apus has no eq, so \(filter.excerpt) applies to all topics that it matches",
+                    "despite eq, \(filter.excerpt) applies to all topics that it matches",
                     "check the result"))
         }
         if rule.isAllowing { return [filter] }

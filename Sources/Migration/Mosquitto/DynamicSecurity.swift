@@ -37,11 +37,12 @@ struct DynamicSecurity {
     private(set) var clients: [Client] = []
     private(set) var anonymousRoles: [ExactName] = []
     private(set) var defaults = (send: false, receive: false, subscribe: false, unsubscribe: false)
-    /// Whether mosquitto 2.1 wrote the file. Before that, `%c` and `%u` were ordinary levels.
+    /// Whether mosquitto 2.1 uses the file. Before that, `%c` and `%u` were ordinary levels.
     private(set) var hasPlaceholders = false
 
-    init(_ bytes: [UInt8], path: String) throws {
+    init(_ bytes: [UInt8], path: String, version: MosquittoVersion?) throws {
         self.path = path
+        hasPlaceholders = version == .v2Point1
         let root: JSONValue
         do { root = try JSONReader.decode(SecretFile.utf8(bytes)) } catch {
             throw failure(error.description)

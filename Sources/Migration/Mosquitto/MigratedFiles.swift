@@ -7,7 +7,10 @@ package struct MigratedFiles {
     /// By their paths within the directory.
     package private(set) var files: [String: [UInt8]] = [:]
     /// What was not carried over, or behaves differently.
-    package private(set) var notes: [String] = []
+    package var notes: [String] { findings.lines }
+    /// The clients that lose access, and why.
+    package internal(set) var shutOut = Findings()
+    private var findings = Findings()
     private var options: [(path: ArraySlice<Substring>, yaml: String)] = []
 
     init(directory: String) { self.directory = directory }
@@ -35,7 +38,8 @@ package struct MigratedFiles {
         if let option { set(option, file: file) }
     }
 
-    mutating func note(_ note: some CustomStringConvertible) { notes.append(note.description) }
+    mutating func note(_ note: String) { findings.add(note) }
+    mutating func note(_ note: PolicyFileError) { findings.add(note) }
 
     /// The last value of an option counts.
     private static func text(

@@ -7,16 +7,20 @@ struct MosquittoAccessFiles {
     /// If true, both are the file of the dynamic security plugin.
     private(set) var isDynamic = false
 
-    init(_ section: MosquittoSection) throws(PolicyFileError) {
+    /// `plugins` are the sections of the `plugin_load` lines that the listener uses.
+    init(_ section: MosquittoSection, plugins: [MosquittoSection]) throws(PolicyFileError) {
         var passwords = section.all("password_file")
         var rules = section.all("acl_file")
-        for plugin in section.all("plugin") + section.all("global_plugin") {
+        let own = (section.all("plugin") + section.all("global_plugin")).map { ($0, section) }
+        let loaded = plugins.flatMap { options in options.all("plugin_load").map { ($0, options) } }
+        for (plugin, options) in own + loaded {
             func file(_ name: String) throws(PolicyFileError) -> [MosquittoOption] {
-                let found = section.all("plugin_opt_" + name)
+                let found = options.all("plugin_opt_" + name)
                 if !found.isEmpty { return found }
                 throw plugin.line.error("the plugin has no file", "add: plugin_opt_\(name) PATH")
             }
-            let library = plugin.value.split { $0 == "/" || $0 == "\\" }.last?.prefix { $0 != "." }
+            let name = plugin.value.split { $0 == "/" || $0 == "\\" || $0 == " " }.last
+            let library = name?.prefix { $0 != "." }
             switch library {
             case "mosquitto_password_file": passwords += try file("password_file")
             case "mosquitto_acl_file": rules += try file("acl_file")

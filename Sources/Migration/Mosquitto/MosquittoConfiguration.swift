@@ -13,6 +13,8 @@ struct MosquittoConfiguration {
     private(set) var listeners: [MosquittoSection] = []
     private(set) var bridges: [MosquittoSection] = []
     private(set) var hasAccessPerListener = false
+    /// Each begins with `plugin_load NAME PATH`, and has the options that follow.
+    private(set) var loadedPlugins: [MosquittoSection] = []
     private var count = 0
 
     init(_ files: MosquittoFiles) throws {
@@ -21,12 +23,27 @@ struct MosquittoConfiguration {
         {
             listeners.insert(defaultListener, at: 0)
         }
+        let used = try listeners.flatMap { try plugins(of: $0) }
+        for plugin in loadedPlugins where !used.contains(where: { $0 === plugin }) {
+            throw plugin.options[0].line.error(
+                "no listener uses the plugin", "add plugin_use to its listeners, or remove it")
+        }
+    }
+
+    /// The plugins that a listener names with `plugin_use`.
+    func plugins(of listener: MosquittoSection) throws(PolicyFileError) -> [MosquittoSection] {
+        try listener.all("plugin_use").map { use throws(PolicyFileError) in
+            let found = loadedPlugins.filter { Array($0.options[0].words.prefix(1)) == use.words }
+            guard found.count == 1 else { throw use.invalid("name exactly one plugin_load line") }
+            return found[0]
+        }
     }
 
     /// Only the main file can include others.
     private mutating func read(_ path: String, including files: MosquittoFiles?) throws {
         var listener = defaultListener
         var bridge: MosquittoSection?
+        var plugin: MosquittoSection?
         let bytes = try FileBytes.read(path)
         try ForeignFile.refuse(bytes, path: path, except: .mosquittoConfiguration)
         for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
@@ -35,7 +52,13 @@ struct MosquittoConfiguration {
             guard count <= Self.optionsMax else {
                 throw line.error("exceeds the limit of \(Self.optionsMax) options", "remove some")
             }
+            if ["plugin", "global_plugin"].contains(option.name) { plugin = nil }
             switch option.name {
+            case "plugin_load":
+                loadedPlugins.append(MosquittoSection())
+                plugin = loadedPlugins.last
+                plugin?.add(option)
+            case let name where name.hasPrefix("plugin_opt_") && plugin != nil: plugin?.add(option)
             case "include_dir":
                 for path in try files?.list(option) ?? [] where path.hasSuffix(".conf") {
                     try read(path, including: nil)

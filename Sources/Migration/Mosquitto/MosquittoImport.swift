@@ -16,12 +16,19 @@ struct MosquittoImport {
     private(set) var bridgedMessages = 0
     /// The numbers of the shared bodies, by the indexes of their messages.
     private var bodies: [Int: Int] = [:]
-    /// For each kind of omission, its number and the first client ID or topic.
-    private var omissions: [String: (count: Int, example: [UInt8])] = [:]
+    private var rights: MosquittoRights
+    /// What is left out, but mosquitto would not have delivered either.
+    private(set) var notes = Findings()
+    private(set) var losses = Findings()
 
-    init(_ database: MosquittoDatabase, now: WallTime) {
+    init(_ database: MosquittoDatabase, _ rights: MosquittoRights, now: WallTime) {
         self.database = database
+        self.rights = rights
         data = ImportedData(at: now)
+        if database.orphans > 0 {
+            notes.add(
+                "records left out because their message or client is missing: \(database.orphans)")
+        }
         for message in database.messages
         where message.references == 0 && !ReservedTopics.contains(message.topic) {
             count(
@@ -30,42 +37,26 @@ struct MosquittoImport {
         }
     }
 
-    var notes: [String] {
-        let orphans = "records left out because their message or client is missing: "
-        return omissions.map { what, found in
-            let example = String(decoding: found.example, as: UTF8.self).excerpt.escapedForLog
-            return "\(what): \(found.count), such as \(example)"
-        }.sorted() + (database.orphans > 0 ? [orphans + "\(database.orphans)"] : [])
-    }
-
-    /// mosquitto withholds a retained message whose publisher has lost the permission for it.
-    /// `rules` is nil if it does not check that, and `bridges` are the client IDs of its bridges.
-    mutating func addRetained(checking rules: AccessTable?, bridges: Set<[UInt8]>) {
-        var compiled: [[Int]: CompiledPermissions] = [:]
-        func isAllowed(_ message: MosquittoMessage) -> Bool {
-            guard let rules, !message.clientID.isEmpty, !bridges.contains(message.clientID) else {
-                return true
-            }
-            let client = ClientIdentity(
-                plainUser: String(decoding: message.user, as: UTF8.self),
-                clientID: String(decoding: message.clientID, as: UTF8.self))
-            let selection = rules.selection(for: client)
-            let permissions = compiled[selection] ?? rules.permissions(selection: selection)
-            compiled[selection] = permissions
-            let topic = String(decoding: message.topic, as: UTF8.self)
-            return permissions.judge(.publish(topic: topic, qos: 0, retain: true), of: client)
-                == .allowed(needsDeliveryCheck: false)
-        }
+    /// With `checksSource`, mosquitto withholds a retained message whose publisher has lost the
+    /// permission for it. `bridges` are the client IDs of its bridges.
+    mutating func addRetained(checksSource: Bool, bridges: Set<[UInt8]>) {
+        let remedy = " (check_retain_source false keeps them)"
         for index in database.retained {
             let message = database.messages[index]
+            let isChecked =
+                checksSource && !message.clientID.isEmpty && !bridges.contains(message.clientID)
+            let isAllowed = isChecked ? rights.mayPublish(message) : true
             if hasPassed(message.expiresAt) {
                 count("expired retained messages left out", message.topic)
             } else if ReservedTopics.contains(message.topic) || !message.hasPayload {
                 count("empty or reserved retained topics left out", message.topic)
-            } else if !isAllowed(message) {
+            } else if isAllowed == nil {
+                lose(
+                    "retained messages whose publisher's rules are unknown" + remedy, message.topic)
+            } else if isAllowed == false {
                 count(
-                    "retained messages left out because the rules deny their publisher "
-                        + "(check_retain_source false keeps them)", message.topic)
+                    "retained messages left out because the rules deny their publisher" + remedy,
+                    message.topic)
             } else {
                 data.retained.append((message.topic, message.record, message.expiresAt))
                 contents.retainedMessages += 1
@@ -78,7 +69,7 @@ struct MosquittoImport {
             return count("expired sessions left out", client.id)
         }
         guard client.id.count <= Self.nameBytesMax else {
-            return count("sessions left out because their client IDs are too long", client.id)
+            return lose("sessions whose client IDs are too long", client.id)
         }
         var session = ImportedSession(Self.name(client.id), limits: limits.queue)
         session.user = client.user
@@ -86,10 +77,11 @@ struct MosquittoImport {
         if session.expirySeconds != .max { session.expiresAt = client.expiresAt }
         session.subscriptions = client.subscriptions.filter {
             let isValid = $0.filter.count <= Self.nameBytesMax && TopicFilter.isValid($0.filter)
-            if !isValid { count("subscriptions with invalid filters left out", $0.filter) }
+            if !isValid { lose("subscriptions with invalid filters", $0.filter) }
             return isValid
         }
         session.entries = client.outbound.compactMap { entry(for: $0) }
+        checkRights(of: client, session.subscriptions)
         addUnreleased(of: client, to: &session)
         for _ in 0..<session.renumberedCount {
             count("QoS 2 messages in flight that may arrive twice", client.id)
@@ -98,6 +90,21 @@ struct MosquittoImport {
         contents.sessions += 1
         contents.subscriptions += session.subscriptions.count
         contents.queuedMessages += session.entries.count { $0.record != nil }
+    }
+
+    /// What the new rules deny is imported all the same, so that the operator can still add rules.
+    private mutating func checkRights(
+        of client: MosquittoDatabase.Client, _ subscriptions: [StoredSubscription]
+    ) {
+        for filter in subscriptions.map(\.filter) where rights.loses(filter: filter, of: client) {
+            lose("subscriptions that the new rules deny", client.id + ": ".utf8 + filter)
+        }
+        for delivery in client.outbound where !delivery.wasReceived {
+            let message = database.messages[delivery.message]
+            guard !hasPassed(message.expiresAt), rights.loses(topic: message.topic, of: client)
+            else { continue }
+            lose("queued messages that the new rules deny", client.id + ": ".utf8 + message.topic)
+        }
     }
 
     /// `client` is the bridge's local session, which has the messages that it has yet to send.
@@ -118,7 +125,7 @@ struct MosquittoImport {
                     filter.withUnsafeBytes { TopicMatch.matches(filter: $0, topic: topic) }
                 }
             }
-            if !isBridged { count("messages left out because their bridge lacks the topic", topic) }
+            if !isBridged { lose("messages whose bridge lacks their topic", topic) }
             guard isBridged, var entry = entry(for: delivery) else { continue }
             entry.qos = 1
             entry.packetID = nil
@@ -126,8 +133,8 @@ struct MosquittoImport {
             bridgedMessages += 1
         }
         for delivery in client?.inbound ?? [] {
-            count(
-                "unfinished QoS 2 messages from remote brokers left out",
+            lose(
+                "unfinished QoS 2 messages from remote brokers",
                 database.messages[delivery.message].topic)
         }
         data.connectors.append(record)
@@ -144,7 +151,7 @@ struct MosquittoImport {
             guard session.unreleased.count < InboxLimits.outboxEntriesMax, delivery.qos == 2,
                 delivery.packetID != 0, !ReservedTopics.contains(message.topic)
             else {
-                count("unfinished QoS 2 publishes left out", message.topic)
+                lose("unfinished QoS 2 publishes", message.topic)
                 continue
             }
             session.unreleased.append((delivery.packetID, message.record))
@@ -178,7 +185,11 @@ struct MosquittoImport {
     private func hasPassed(_ time: WallTime?) -> Bool { time.map { $0 <= data.time } ?? false }
 
     private mutating func count(_ what: String, _ example: [UInt8]) {
-        omissions[what, default: (0, example)].count += 1
+        notes.count(what, String(decoding: example, as: UTF8.self))
+    }
+
+    private mutating func lose(_ what: String, _ example: [UInt8]) {
+        losses.count(what, String(decoding: example, as: UTF8.self))
     }
 
     private static func name(_ clientID: [UInt8]) -> SessionName {

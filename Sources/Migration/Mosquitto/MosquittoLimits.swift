@@ -8,6 +8,8 @@ struct MosquittoLimits {
     private static let topicBytesMax = 65_535
     /// MQTT's own limit for a packet.
     private static let packetBytesMax = 1 << 28
+    /// The default of `max_inflight_messages`. Small devices rely on it when they return.
+    private static let standardWindow = 20
 
     /// mosquitto's option, the setting, and its range. 0 becomes the highest value.
     private static let numbers: [(String, String, ClosedRange<Int>)] = [
@@ -34,6 +36,7 @@ struct MosquittoLimits {
             let most = settings[name] ?? range.upperBound
             settings[name] = number == 0 ? most : min(max(number, range.lowerBound), most)
         }
+        settings["MaxSendWindow"] = settings["MaxSendWindow"] ?? Self.standardWindow
         // Apus refuses a smallest send window above the largest.
         if let window = settings["MaxSendWindow"], window < standard.sendWindowMin {
             settings["MinSendPerSec"] = window

@@ -18,30 +18,85 @@ struct MosquittoListener {
     let header: MosquittoOption?
     /// Nil for a host name.
     let address: ListenAddress?
+    /// How the database refers to the listener. 0 for a Unix socket.
+    let port: UInt16
     let sources: MosquittoAccessFiles
+    /// The files that its users and rules come from.
+    let passwordPath: String?
+    let rulePath: String?
     let allowsAnonymous: Bool
     let requiresCertificate: Bool
     /// Whether the certificate names the user, and no password is checked.
     let usesIdentity: Bool
+    /// With `use_username_as_clientid`, mosquitto refuses clients without a user name.
+    let usesNameAsID: Bool
+    /// Whether it is the loopback listener that mosquitto 2 opens if none is configured.
+    let isLocalOnlyMode: Bool
+    /// Its name in Apus.
+    var name = ""
     private let hasTLS: Bool
+    private let configuration: String
 
-    init(_ section: MosquittoSection, access: MosquittoSection, _ files: MosquittoFiles) throws {
-        self.section = section
-        header = section["listener"] ?? section["port"] ?? section["bind_address"]
-        address = try Self.address(section, header: header, files)
-        sources = try MosquittoAccessFiles(access)
+    /// Throws if `version` is nil and decides who may connect.
+    init(
+        _ section: MosquittoSection, access: MosquittoSection, _ sources: MosquittoAccessFiles,
+        _ files: MosquittoFiles, version: MosquittoVersion?
+    ) throws {
+        let header = section["listener"] ?? section["port"] ?? section["bind_address"]
+        let usesIdentity = try section["use_identity_as_username"]?.flag() ?? false
         let anonymous = access["allow_anonymous"]
-        allowsAnonymous =
-            try (section["listener_allow_anonymous"] ?? anonymous)?.flag() ?? (header == nil)
+        let given = try (section["listener_allow_anonymous"] ?? anonymous)?.flag()
+        let isOpenInVersion1 = sources.passwords == nil && access.lacks("psk_file")
+        if version == nil, header == nil || given == nil && isOpenInVersion1 && !usesIdentity {
+            throw PolicyFileError(
+                path: header?.line.path ?? files.configuration, line: header?.line.number,
+                problem: header == nil
+                    ? "has no listener, so mosquitto 1 serves all hosts, and 2 only this one"
+                    : "has no allow_anonymous, so mosquitto 1 admits everybody, and 2 nobody",
+                remedy: "give --mosquitto-version with the number that 'mosquitto -h' prints")
+        }
+        let isLocalOnlyMode = header == nil && version != .v1
+        self.section = section
+        self.header = header
+        self.sources = sources
+        self.usesIdentity = usesIdentity
+        self.isLocalOnlyMode = isLocalOnlyMode
+        address =
+            try isLocalOnlyMode
+            ? .ip(.v4Loopback, port: 1883) : Self.address(section, header: header, files)
+        port = (section["listener"] ?? section["port"])?.words.first.flatMap { UInt16($0) } ?? 1883
+        passwordPath = usesIdentity ? nil : sources.passwords.map { files.locate($0.value) }
+        rulePath = sources.rules.map { files.locate($0.value) }
+        allowsAnonymous = given ?? (version == .v1 ? isOpenInVersion1 : isLocalOnlyMode)
         requiresCertificate = try section["require_certificate"]?.flag() ?? false
-        usesIdentity = try section["use_identity_as_username"]?.flag() ?? false
+        usesNameAsID = try section["use_username_as_clientid"]?.flag() ?? false
         hasTLS = (section["certfile"] ?? section["keyfile"]) != nil
+        configuration = files.configuration
+    }
+
+    /// Its login methods in Apus.
+    var methods: [String] {
+        if usesIdentity { return ["certificate"] }
+        // `store` would refuse the user names that an open listener accepts without a check.
+        if passwordPath == nil { return [allowsAnonymous ? "anonymous" : "store"] }
+        return ["store", "password"] + (allowsAnonymous && !usesNameAsID ? ["anonymous"] : [])
+    }
+
+    /// Whether it checks no login.
+    var isOpen: Bool { !usesIdentity && passwordPath == nil && allowsAnonymous }
+    var isLocal: Bool { address?.isLocal == true }
+
+    /// `problem` continues the words "the listener on port N".
+    func finding(_ problem: String, _ remedy: String) -> PolicyFileError {
+        PolicyFileError(
+            path: header?.line.path ?? configuration, line: header?.line.number,
+            problem: "the listener on port \(port) \(problem)", remedy: remedy)
     }
 
     private static func address(
         _ section: MosquittoSection, header: MosquittoOption?, _ files: MosquittoFiles
     ) throws -> ListenAddress? {
-        guard let header else { return .ip(.v4Loopback, port: 1883) }
+        guard let header else { return ListenAddress(":1883") }
         let words =
             section["listener"]?.words
             ?? (section["port"]?.words ?? ["1883"]) + (section["bind_address"]?.words ?? [])
@@ -57,14 +112,12 @@ struct MosquittoListener {
     /// Why Apus cannot have this listener, whatever the others are.
     func obstacle() throws -> PolicyFileError? {
         func because(_ name: String, _ remedy: String) -> PolicyFileError? {
-            section[name]?.line.error("the listener is left out because of \(name)", remedy)
+            section[name].map { _ in finding("is left out because of \(name)", remedy) }
         }
         for (name, remedy) in Self.obstacles {
             if let found = because(name, remedy) { return found }
         }
-        if address == nil {
-            return header?.line.error("the listener is left out", "give it an IP address")
-        }
+        if address == nil { return finding("is left out", "give it an IP address") }
         if address?.isWildcard == true, section["socket_domain"]?.words == ["ipv6"] {
             return because("socket_domain", "the address [::] would accept IPv4 too")
         }
@@ -86,7 +139,7 @@ struct MosquittoListener {
         return isWeb ? (hasTLS ? "wss" : "ws") : (hasTLS ? "tls" : "tcp")
     }
 
-    func write(as name: String, _ files: MosquittoFiles, to output: inout MigratedFiles) throws {
+    func write(_ files: MosquittoFiles, to output: inout MigratedFiles) throws {
         let prefix = "listeners.\(name)."
         output.set(prefix + "kind", try kind())
         output.set(prefix + "address", (address?.description ?? "").quotedForJSON)
@@ -99,13 +152,11 @@ struct MosquittoListener {
                 line.error(
                     "WebSockets are served only at / and /mqtt", "for another, set \(prefix)path"))
         }
-        if hasTLS { try writeTLS(as: name, files, to: &output) }
+        if hasTLS { try writeTLS(files, to: &output) }
     }
 
     /// Certificates stay where they are, so that their renewal keeps working.
-    private func writeTLS(as name: String, _ files: MosquittoFiles, to output: inout MigratedFiles)
-        throws
-    {
+    private func writeTLS(_ files: MosquittoFiles, to output: inout MigratedFiles) throws {
         let prefix = "listeners.\(name)."
         func paths(_ name: String) throws -> [String] {
             try section[name].map { [try files.read($0).path] } ?? []
@@ -123,16 +174,14 @@ struct MosquittoListener {
         if let option = section["tls_version"] {
             let minor = try option.choice(["tlsv1.3": 3, "tlsv1.2": 2, "tlsv1.1": 1, "tlsv1": 0])
             if minor == 3 { output.set(prefix + "minimumTLS", "1.3") }
-            if minor < 2 { output.note(option.omission("Apus needs TLS 1.2 or 1.3")) }
+            if minor < 2 { output.shutOut.add(option.omission("Apus needs TLS 1.2 or 1.3")) }
         }
-        guard requiresCertificate else {
-            for option in section.all("cafile") + section.all("capath") + section.all("crlfile") {
-                output.note(option.omission("certfile must hold any intermediate certificates"))
-            }
-            return
+        if requiresCertificate {
+            output.set(prefix + "clientCertificate", "required")
+            output.set(prefix + "revocationLists", list: try paths("crlfile"))
         }
-        output.set(prefix + "clientCertificate", "required")
-        output.set(prefix + "revocationLists", list: try paths("crlfile"))
+        // mosquitto uses the CAs both to verify clients and to complete its own chain.
+        let option = prefix + (requiresCertificate ? "authorities" : "intermediates")
         if let folder = section["capath"] {
             // OpenSSL trusts only the files that are named after a hash.
             let hashed = try files.list(folder).filter {
@@ -144,9 +193,9 @@ struct MosquittoListener {
             for path in try paths("cafile") + hashed {
                 bundle += try FileBytes.read(path) + "\n".utf8
             }
-            output.add(name + "-authorities.pem", bundle, option: prefix + "authorities")
+            if !bundle.isEmpty { output.add(name + "-authorities.pem", bundle, option: option) }
         } else if let path = try paths("cafile").first {
-            output.set(prefix + "authorities", path.quotedForJSON)
+            output.set(option, path.quotedForJSON)
         }
     }
 }

@@ -21,25 +21,26 @@ package struct MosquittoMigration {
     private let configuration: MosquittoConfiguration
     package private(set) var output: MigratedFiles
     package private(set) var data: ImportedData
+    /// The stored messages and subscriptions that mosquitto would have served, and Apus will not.
+    package private(set) var losses: [String] = []
     /// What was carried over.
     package private(set) var counts: KeyValuePairs<String, Int> = [:]
 
     package init(
-        _ files: MosquittoFiles, database choice: Database, to directory: String, now: WallTime
-    )
-        throws
-    {
+        _ files: MosquittoFiles, database choice: Database, version: MosquittoVersion?,
+        to directory: String, now: WallTime
+    ) throws {
         self.files = files
         configuration = try MosquittoConfiguration(files)
         output = MigratedFiles(directory: MosquittoFiles.absolute(directory))
         data = ImportedData(at: now)
         output.set("dataDirectory", file: "data")
         let broker = configuration.broker
-        let access = try MosquittoAccess(configuration, files, to: &output)
+        let access = try MosquittoAccess(configuration, files, version: version, to: &output)
         addAPI(besides: access.listeners)
         let database = try read(choice)
         let limits = try MosquittoLimits(broker, access.listeners, database, to: &output)
-        var imported = MosquittoImport(database, now: now)
+        var imported = MosquittoImport(database, MosquittoRights(access), now: now)
         let bridges = try addBridges(database, to: &imported)
         let clients = database.clients.filter { !bridges.contains($0.id) }
         for client in clients { imported.addSession(of: client, limits) }
@@ -50,9 +51,10 @@ package struct MosquittoMigration {
             output.set("tenantDefaults.ClientIdBoundToPrincipal", false)
         }
         let checksSource = try broker["check_retain_source"]?.flag() ?? true
-        imported.addRetained(checking: checksSource ? access.rules : nil, bridges: bridges)
+        imported.addRetained(checksSource: checksSource, bridges: bridges)
         noteOmissions(access.listeners)
-        for note in imported.notes { output.note(note) }
+        for note in imported.notes.lines { output.note(note) }
+        losses += imported.losses.lines
         data = imported.data
         counts = [
             "listeners": access.listeners.count, "users": access.userCount,
@@ -101,11 +103,10 @@ package struct MosquittoMigration {
         }
         let database = try MosquittoDatabase(
             FileBytes.read(path, limit: MosquittoDatabase.bytesMax), path: path, now: data.time)
-        guard !database.lacksEnd else {
-            throw PolicyFileError(
-                path: path,
-                problem: "seems incomplete: it has messages without their sessions or topics",
-                remedy: "copy it again; if it is whole, start and stop mosquitto without clients")
+        if database.lacksEnd {
+            losses.append(
+                "\(path): seems incomplete, because it has retained messages without their topics; "
+                    + "copy it again, or start and stop mosquitto without clients")
         }
         let isRunning = pidFile.map { FileBytes.exists(files.locate($0.value)) } ?? false
         if isRunning || !database.wasSavedAtShutdown {
@@ -123,8 +124,9 @@ package struct MosquittoMigration {
         guard !configuration.bridges.isEmpty else { return [] }
         let ids = configuration.bridges.map { clientIDs(of: $0, database) }
         let bridges = try MosquittoBridges(
-            sections: zip(configuration.bridges, ids).map { ($0.options.map(\.line), $1.remote) })
-        for note in bridges.notes { output.note(note) }
+            sections: zip(configuration.bridges, ids).map { ($0.options.map(\.line), $1.remote) },
+            queuesQoS0: try configuration.broker["queue_qos0_messages"]?.flag() ?? false)
+        for note in bridges.remarks { output.note(note) }
         output.set("sinks.secretsDirectory", file: "secrets")
         for secret in bridges.secrets {
             let option = try MosquittoOption(secret.line)
@@ -169,7 +171,9 @@ package struct MosquittoMigration {
     }
 
     private mutating func noteOmissions(_ listeners: [MosquittoListener]) {
-        for section in [configuration.broker] + listeners.map(\.section) {
+        for section in [configuration.broker] + configuration.loadedPlugins
+            + listeners.map(\.section)
+        {
             for omission in section.omissions { output.note(omission) }
         }
         guard configuration.listeners.first !== configuration.defaultListener else { return }

@@ -20,16 +20,16 @@ struct MosquittoOption {
         max_inflight_bytes max_inflight_messages max_keepalive max_packet_size max_queued_bytes \
         max_queued_messages memory_limit message_size_limit per_listener_settings persistence \
         persistence_file persistence_location persistent_client_expiration pid_file plugin_load \
-        plugin_use queue_qos0_messages retain_available sys_interval upgrade_outgoing_qos \
+        queue_qos0_messages retain_available sys_interval upgrade_outgoing_qos \
         websockets_headers_size
         """,
         .listener: """
         accept_protocol_versions bind_address bind_interface cafile capath certfile ciphers \
         ciphers_tls1.3 crlfile dhparamfile disable_client_cert_date_checks enable_proxy_protocol \
         http_dir keyfile listener listener_allow_anonymous listener_auto_id_prefix \
-        max_connections max_qos max_topic_alias max_topic_alias_broker mount_point port protocol \
-        proxy_protocol_v2_require_tls psk_hint require_certificate socket_domain tls_engine \
-        tls_engine_kpass_sha1 tls_keyform tls_version use_identity_as_username \
+        max_connections max_qos max_topic_alias max_topic_alias_broker mount_point plugin_use \
+        port protocol proxy_protocol_v2_require_tls psk_hint require_certificate socket_domain \
+        tls_engine tls_engine_kpass_sha1 tls_keyform tls_version use_identity_as_username \
         use_subject_as_username use_username_as_clientid websockets_origin
         """,
         .bridge: """

@@ -24,6 +24,9 @@ final class MosquittoSection {
         return options.filter { $0.name == name }
     }
 
+    /// Unlike the other look-ups, this leaves the option to be reported.
+    func lacks(_ name: String) -> Bool { !options.contains { $0.name == name } }
+
     var omissions: [PolicyFileError] {
         options.filter { !readNames.contains($0.name) }.map {
             $0.omission(Self.remedies[$0.name] ?? "Apus has no such option")

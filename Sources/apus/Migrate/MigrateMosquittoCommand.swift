@@ -17,7 +17,8 @@ struct MigrateMosquittoCommand: ParsableCommand {
         abstract: "Make a node's configuration and data from a mosquitto installation.",
         discussion: """
             Stop mosquitto first, so that it saves its sessions and messages. Its files are only \
-            read. The command lists everything that it could not carry over.
+            read. The report begins with the clients that lose access. If stored messages or \
+            subscriptions would be lost, the command writes nothing.
             """)
 
     @Argument(help: "The mosquitto.conf.", completion: .file()) var file: String
@@ -30,9 +31,16 @@ struct MigrateMosquittoCommand: ParsableCommand {
     @Option(help: "The mosquitto.db, instead of the configured one.", completion: .file())
     var database: String?
     @Flag(help: "Leave out sessions and messages.") var noDatabase = false
+    @Option(help: "The version of mosquitto, such as 1.6 or 2.0, whose defaults apply.")
+    var mosquittoVersion: String?
+    @Flag(help: "Migrate even if stored messages or subscriptions would be lost.")
+    var acceptLoss = false
 
     func validate() throws {
         if output.isEmpty { throw ValidationError("--output needs a directory") }
+        if let mosquittoVersion, MosquittoVersion(mosquittoVersion) == nil {
+            throw ValidationError("--mosquitto-version must be 1.5, 1.6, 2.0 or 2.1")
+        }
         if noDatabase, database != nil {
             throw ValidationError("give either --database or --no-database, not both")
         }
@@ -47,7 +55,15 @@ struct MigrateMosquittoCommand: ParsableCommand {
             let migration = try MosquittoMigration(
                 MosquittoFiles(configuration: file, root: root),
                 database: noDatabase ? .skipped : database.map { .file($0) } ?? .configured,
-                to: output, now: Clocks.wall)
+                version: mosquittoVersion.flatMap { MosquittoVersion($0) }, to: output,
+                now: Clocks.wall)
+            guard migration.losses.isEmpty || acceptLoss else {
+                reportHarm(migration)
+                throw FileError(
+                    path: file,
+                    problem: "was not migrated, because stored data would be lost; remove the "
+                        + "causes, or give --accept-loss")
+            }
             try write(migration)
             report(migration)
         } catch {
@@ -86,12 +102,24 @@ struct MigrateMosquittoCommand: ParsableCommand {
         throw FileError(path: file, problem: "gives a configuration that Apus refuses: " + first)
     }
 
+    private func section(_ title: String, _ lines: [String]) {
+        guard !lines.isEmpty else { return }
+        print(title + ":\n" + lines.map { "  \($0.printable)\n" }.joined())
+    }
+
+    private func reportHarm(_ migration: MosquittoMigration) {
+        section("Shut out, wholly or in part", migration.output.shutOut.lines)
+        section("Stored data that is lost", migration.losses)
+    }
+
     private func report(_ migration: MosquittoMigration) {
-        print("Carried over:")
-        for (name, count) in migration.counts { print("  \(name): \(count)") }
-        if !migration.output.notes.isEmpty { print("\nNot carried over, or different:") }
-        for note in migration.output.notes { print("  " + note.printable) }
-        print("\nStart the node: apus serve --config \(output.printable)/apus.yaml")
+        reportHarm(migration)
+        section("Carried over", migration.counts.map { "\($0.key): \($0.value)" })
+        section("Not carried over, or different", migration.output.notes)
+        if !migration.output.shutOut.lines.isEmpty {
+            print("Some clients lose access. Read the first section before you go on.")
+        }
+        print("Start the node: apus serve --config \(output.printable)/apus.yaml")
         print(
             "Key for the console and apus ctl: \(output.printable)/\(MosquittoMigration.keyFile)"
         )

@@ -39,6 +39,8 @@ package struct MosquittoDatabase {
     package struct Client {
         package let id: [UInt8]
         package let user: [UInt8]
+        /// The port of its last listener, or 0.
+        package let port: UInt16
         package let expirySeconds: UInt32
         package let expiresAt: WallTime?
         package fileprivate(set) var subscriptions: [StoredSubscription] = []
@@ -99,13 +101,13 @@ package struct MosquittoDatabase {
     }
 
     /// Whether the file seems to be cut between two chunks. Messages come first and retained topics
-    /// last, so a cut leaves messages to which nothing refers. Clean sessions can leave some too.
+    /// last, so a cut leaves retained messages without topics. Other messages to which nothing
+    /// refers prove nothing, because clean sessions leave them too.
     package var lacksEnd: Bool {
         let loose = messages.filter { $0.references == 0 && !$0.topic.starts(with: "$SYS".utf8) }
         if loose.isEmpty { return false }
         let topics = Set(retained.lazy.map { messages[$0].topic })
-        return clients.isEmpty && topics.isEmpty
-            || loose.contains { $0.asksToRetain && $0.hasPayload && !topics.contains($0.topic) }
+        return loose.contains { $0.asksToRetain && $0.hasPayload && !topics.contains($0.topic) }
     }
 
     private mutating func readState(_ chunk: inout MosquittoChunk) throws(PolicyFileError) {
@@ -132,7 +134,7 @@ package struct MosquittoDatabase {
         let seconds = try chunk.number(UInt32.self)
         try chunk.take(2)
         let idCount = try chunk.length()
-        if hasUser { try chunk.take(2) }
+        let port = hasUser ? try chunk.number(UInt16.self) : 0
         let userCount = hasUser ? try chunk.length() : 0
         // 32-bit x86 has no padding.
         if hasUser, chunk.rest.count > idCount + userCount { try chunk.take(4) }
@@ -143,7 +145,8 @@ package struct MosquittoDatabase {
         guard !id.isEmpty, clientIndexes.updateValue(clients.count, forKey: id) == nil else {
             throw chunk.damage("a client ID is empty or repeated")
         }
-        clients.append(Client(id: id, user: user, expirySeconds: seconds, expiresAt: expiresAt))
+        clients.append(
+            Client(id: id, user: user, port: port, expirySeconds: seconds, expiresAt: expiresAt))
     }
 
     private mutating func readDelivery(_ chunk: inout MosquittoChunk) throws(PolicyFileError) {

@@ -8,6 +8,8 @@ package struct MosquittoMessage {
     /// The publisher's client ID, which is empty for the broker, and its user name.
     package let clientID: [UInt8]
     package let user: [UInt8]
+    /// The port of the publisher's listener, or 0.
+    package let port: UInt16
     package let expiresAt: WallTime?
     /// A `MessageRecord` of the default tenant.
     package let record: [UInt8]
@@ -23,7 +25,7 @@ package struct MosquittoMessage {
         let payloadCount = Int(try chunk.number(UInt32.self))
         try chunk.take(2)
         let counts = try (clientID: chunk.length(), user: chunk.length(), topic: chunk.length())
-        try chunk.take(2)
+        port = try chunk.number(UInt16.self)
         let qos = try chunk.qos()
         let retain = try chunk.number(UInt8.self) != 0
         let clientID = try chunk.text(counts.clientID)

@@ -1,0 +1,51 @@
+import Policy
+
+/// Merges the users of all listeners into the one password file of Apus.
+///
+/// A user must not gain a listener that way, so `strangers` says whom each listener has to refuse.
+struct MosquittoUsers {
+    /// The users of one password file, or of one file of dynamic security.
+    struct Source {
+        let path: String
+        let bytes: [UInt8]
+    }
+
+    private(set) var file: [UInt8] = []
+    private(set) var count = 0
+    /// By the path of a source, the users of `file` that it lacks or has another password for.
+    private(set) var strangers: [String: [String]] = [:]
+
+    /// A user keeps the password of the first source that has one.
+    init(_ sources: [Source], shutOut: inout Findings) throws {
+        let tables = try sources.map { try PasswordTable($0.bytes, path: $0.path).entries }
+        guard sources.count > 1 else {
+            file = sources.first?.bytes ?? []
+            count = tables.first?.count ?? 0
+            return
+        }
+        var seen: Set<ExactName> = []
+        for source in sources {
+            for line in try TextFile.entries(source.bytes, path: source.path) {
+                let bytes = Array((line.text + "\n").utf8)
+                guard let (name, entry) = try PasswordTable(bytes, path: source.path).entries.first,
+                    seen.insert(name).inserted
+                else { continue }
+                let others = sources.indices.filter { tables[$0][name] != entry }
+                guard others.isEmpty || RuleText.isExact(user: name.text) else {
+                    shutOut.count("users whose names a rule cannot limit to a listener", name.text)
+                    continue
+                }
+                file += bytes
+                count += 1
+                for index in others {
+                    let path = sources[index].path
+                    strangers[path, default: []].append(name.text)
+                    guard tables[index][name] != nil else { continue }
+                    shutOut.count(
+                        "users of \(path) who have another hash in \(source.path), and can log in "
+                            + "only at the listeners of that file", name.text)
+                }
+            }
+        }
+    }
+}
