@@ -8,7 +8,7 @@ enum TypeRules {
 
     /// The larger types, each with its exact number of stored properties. A number may only fall.
     static let fieldCeilings = [
-        "RangeReplica": 38, "WorkerShell": 29, "ConsensusMachine": 29, "LoopState": 28,
+        "RangeReplica": 37, "WorkerShell": 29, "ConsensusMachine": 29, "LoopState": 28,
         "MembershipMachine": 26, "LinkMachine": 26,
     ]
 

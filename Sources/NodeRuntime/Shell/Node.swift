@@ -134,6 +134,7 @@ package struct NodeOptions: Sendable {
     package var routePatches = BroadcastLog(members: 1)
     /// Set by the node.
     var beats: LoopHeartbeats?
+    var clusterLoopMeter = ThreadMeter()
     var gate: DrainGate?
     /// Set this to accept admin requests before the node exists. If nil, the node creates its own.
     package var adminGateway: AdminGateway?
@@ -187,9 +188,9 @@ package final class Node {
         let beats = LoopHeartbeats(workers: options.loops.workers)
         let gate = DrainGate(workers: options.loops.workers)
         options.routePatches = BroadcastLog(members: options.loops.workers)
-        if let meter = options.store?.clusterLoopMeter {
-            options.balancer?.measureClusterLoop = { meter.thousandths }
-        }
+        let meter = ThreadMeter()
+        options.clusterLoopMeter = meter
+        options.balancer?.measureClusterLoop = { meter.thousandths }
         options.beats = beats
         options.gate = gate
         let adminGateway = options.adminGateway ?? AdminGateway()
@@ -294,8 +295,8 @@ extension NodeOptions {
     ) -> any LoopHandler {
         if let store, Int(loop.worker.rawValue) == loops.workers {
             return ConsensusShell(
-                loop: loop, node: node, store: store, options: consensus, cluster: cluster,
-                gossip: gossipPart)
+                loop: loop, node: node, store: store, options: consensus, meter: clusterLoopMeter,
+                cluster: cluster, gossip: gossipPart)
         }
         return WorkerShell(loop: loop, listeners: listeners, access: access, options: self)
     }

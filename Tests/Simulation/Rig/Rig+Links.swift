@@ -1,3 +1,4 @@
+import Base
 import Broker
 
 /// Names for the connections of clients, and for the links between nodes.
@@ -16,5 +17,9 @@ extension Rig {
         package init(from: Int, to: Int) { (self.from, self.to) = (from, to) }
 
         package var reversed: Direction { Direction(from: to, to: from) }
+    }
+
+    static func address(of id: NodeID) -> ListenAddress {
+        .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: id.rawValue))
     }
 }

@@ -160,10 +160,6 @@ package final class Rig {
         }
     }
 
-    private static func address(of id: NodeID) -> ListenAddress {
-        .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: id.rawValue))
-    }
-
     private func beginCluster() {
         let ids = (1...(roles?.storing.count ?? options.nodes)).map { NodeID(UInt64($0)) }
         for id in ids { settings.initialMembers[id] = Self.address(of: id) }

@@ -27,16 +27,18 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// The newest addresses that arrived while gossip could not listen.
     private var earlyAddresses: [MemberAddress] = []
     private var nextMetrics = Instant.zero
+    private let meter: ThreadMeter
 
     package init(
         loop: EventLoop, node: NodeID, store: NodeStore, options: ConsensusOptions,
-        cluster: ClusterLinks? = nil, gossip: GossipPart? = nil
+        meter: ThreadMeter, cluster: ClusterLinks? = nil, gossip: GossipPart? = nil
     ) {
         self.cluster = cluster
         gossipPart = gossip
         self.loop = loop
         self.node = node
         self.store = store
+        self.meter = meter
         logPort = LogSubmitter(store, loop: loop)
         stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
@@ -160,6 +162,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     private func publishMetrics() {
         nextMetrics = loop.now + .seconds(1)
+        meter.update()
         store.memory.review(machine.health.copies.witness, isClustered: cluster != nil)
         store.record(machine.health.copies)
         store.updateMetrics(

@@ -85,7 +85,6 @@ package final class NodeStore: RangeSource, Sendable {
     private static let fullSegmentCallsMax: UInt64 = 30
     /// 1 while the node considers its disk full, and otherwise 0.
     private let diskFull = AtomicCells(count: 1)
-    package let clusterLoopMeter = ThreadMeter()
     private let sharedMetrics = Guarded(StoreMetrics())
 
     /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
@@ -381,7 +380,6 @@ package final class NodeStore: RangeSource, Sendable {
         _ consensus: ConsensusMetrics, health: MachineHealth.Status, lag: [RangeID: UInt64],
         links: LinkCounters?
     ) {
-        clusterLoopMeter.update()
         sharedMetrics.withLock { metrics in
             metrics.consensus = consensus
             metrics.health = health

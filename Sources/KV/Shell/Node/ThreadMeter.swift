@@ -9,6 +9,8 @@ package final class ThreadMeter: @unchecked Sendable {
     private var meter = UtilizationMeter()
     private let published = AtomicCells(count: 1)
 
+    package init() {}
+
     /// The share between the last two calls of `update`, from 0 to 1,000.
     package var thousandths: Int { Int(published.load(0)) }
 
