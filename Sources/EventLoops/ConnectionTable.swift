@@ -215,24 +215,28 @@ struct ConnectionTable: ~Copyable {
 
 /// A growable list of connections to handle in a turn. A flag in each record prevents duplicates,
 /// so the number of connections bounds the list.
-struct ConnectionList: ~Copyable {
+package struct ConnectionList: ~Copyable {
+    /// The first entry. Its allocation begins `skipped` entries earlier, and has room for
+    /// `capacity` entries from here.
     private var base: UnsafeMutablePointer<ConnectionID>
     private var capacity = 64
-    private(set) var count = 0
+    private var skipped = 0
+    package private(set) var count = 0
 
-    init() { base = .allocate(capacity: capacity) }
+    package init() { base = .allocate(capacity: capacity) }
 
-    deinit { base.deallocate() }
+    deinit { (base - skipped).deallocate() }
 
     var isEmpty: Bool { count == 0 }
 
-    subscript(position: Int) -> ConnectionID { base[position] }
+    package subscript(position: Int) -> ConnectionID { base[position] }
 
-    mutating func append(_ id: ConnectionID) {
+    package mutating func append(_ id: ConnectionID) {
         if count == capacity {
             let larger = UnsafeMutablePointer<ConnectionID>.allocate(capacity: capacity * 2)
             larger.moveInitialize(from: base, count: count)
-            base.deallocate()
+            (base - skipped).deallocate()
+            skipped = 0
             base = larger
             capacity *= 2
         }
@@ -241,8 +245,22 @@ struct ConnectionList: ~Copyable {
     }
 
     /// Removes the first `done` entries, which were handled in this turn.
-    mutating func removeFirst(_ done: Int) {
-        if done < count { base.update(from: base + done, count: count - done) }
+    package mutating func removeFirst(_ done: Int) {
         count -= done
+        if count > 0 { skip(done) }
+    }
+
+    /// Moves the entries only when as many have been removed. A list of a million that is served
+    /// in small slices would otherwise be copied in every turn.
+    @inline(never)
+    private mutating func skip(_ done: Int) {
+        base += done
+        capacity -= done
+        skipped += done
+        guard skipped >= count else { return }
+        (base - skipped).update(from: base, count: count)
+        base -= skipped
+        capacity += skipped
+        skipped = 0
     }
 }
