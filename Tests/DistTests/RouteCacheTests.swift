@@ -467,6 +467,27 @@ struct RouteCacheTests {
         #expect(bench.cache.metrics.queryRestarts == 0)
     }
 
+    @Test("one pass over the log patches a limited number of plans, and then drops them")
+    func patchesPerPass() {
+        var limits = RouteCacheLimits()
+        limits.patchedPlansPerPassMax = 3
+        let bench = CacheBench(seed: 1, limits: limits)
+        let (tenant, topic) = (Array("t1".utf8), Array("a".utf8))
+        #expect(bench.lookup(tenant, topic) == nil)
+        settle(bench)
+        let route = Route(
+            tenant: tenant, filter: topic,
+            receiver: .transient(address: bench.own, epoch: LivenessEpoch(1), token: 1))
+        let log = BroadcastLog(members: 1).member(0)
+        for number in 0..<10 { bench.change(route, isAddition: number % 2 == 0) }
+        for case .patch(let body, _) in bench.mail[0] {
+            _ = body.withUnsafeBytes { log.append($0) }
+        }
+        bench.cache.applyPatches(from: log)
+        #expect(bench.cache.metrics.patchedPlans == 3 && bench.cache.metrics.patches == 10)
+        #expect(bench.lookup(tenant, topic) == nil)
+    }
+
     @Test("plans sort group members by locality and keep an ordered publisher on one member")
     func groups() {
         let bench = CacheBench(seed: 1)

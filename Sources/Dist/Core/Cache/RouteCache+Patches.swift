@@ -37,8 +37,16 @@ struct CachedTenants {
 }
 
 extension RouteCache {
+    /// Applies all patches that this worker has not read.
+    package mutating func applyPatches(from log: BroadcastLog.Member) {
+        let limit = metrics.patchedPlans + limits.patchedPlansPerPassMax
+        while let patch = log.next() {
+            applyPatch(RawSpan(_unsafeBytes: patch), dropsPlans: metrics.patchedPlans >= limit)
+        }
+    }
+
     /// Applies a `RoutePatch` of a state machine on this node.
-    package mutating func applyPatch(_ body: RawSpan) {
+    package mutating func applyPatch(_ body: RawSpan, dropsPlans: Bool = false) {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
             let stamp = try DistRangeStamp(body, reader: &reader)
@@ -51,7 +59,7 @@ extension RouteCache {
             note(stamp.range, first: first, count: count)
             guard appliesPatches else { return }
             for number in first..<first + count {
-                try applyItem(body, &reader, stamp.range, number)
+                try applyItem(body, &reader, stamp.range, number, dropsPlans: dropsPlans)
             }
             metrics.patches += count
         } catch {
@@ -68,7 +76,7 @@ extension RouteCache {
         guard !appliesPatches else { return }
         var reader = ByteReader(changes)
         do throws(ByteShortage) {
-            while !reader.isAtEnd { try applyItem(changes, &reader, range, 0) }
+            while !reader.isAtEnd { try applyItem(changes, &reader, range, 0, dropsPlans: true) }
         } catch {
             metrics.unreadableMessages += 1
             invalidateAll()
@@ -94,7 +102,8 @@ extension RouteCache {
     }
 
     private mutating func applyItem(
-        _ body: RawSpan, _ reader: inout ByteReader, _ range: RangeID, _ number: UInt64
+        _ body: RawSpan, _ reader: inout ByteReader, _ range: RangeID, _ number: UInt64,
+        dropsPlans: Bool
     ) throws(ByteShortage) {
         let start = reader.offset
         let item = try body.withUnsafeBytes { base throws(ByteShortage) in
@@ -131,7 +140,7 @@ extension RouteCache {
             queries.keep(
                 CachedPatch(range: range, number: number, tenant: tenant, item: body.array(bytes)),
                 with: QueryID(value(entry)), max: limits.queryPatchesMax)
-        } else if appliesPatches, catchUp(entry),
+        } else if !dropsPlans, catchUp(entry),
             plan(entry).byteCount <= limits.patchedPlanBytesMax
         {
             patchPlan(entry) { $0.apply(item) }

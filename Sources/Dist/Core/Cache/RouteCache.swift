@@ -16,6 +16,9 @@ package struct RouteCacheLimits: Sendable {
     /// When a topic's routes change, a plan up to this size in bytes is patched and a larger plan
     /// is dropped.
     package var patchedPlanBytesMax = 4 << 10
+    /// After this many patched plans, one pass over the log drops plans instead. Nothing slows the
+    /// writers of the log, so its reader must be faster than they are.
+    package var patchedPlansPerPassMax: UInt64 = 256
     /// The maximum number of patches buffered for one open query, or the number of persistent
     /// receivers in its response so far if that is greater. A query that exceeds the limit
     /// restarts.

@@ -67,9 +67,7 @@ struct RouteResolver: ~Copyable {
     }
 
     @inline(never)
-    private mutating func applyPatches() {
-        while let patch = patches.next() { cache.applyPatch(RawSpan(_unsafeBytes: patch)) }
-    }
+    private mutating func applyPatches() { cache.applyPatches(from: patches) }
 
     mutating func clearCache() { cache.invalidateAll() }
 
