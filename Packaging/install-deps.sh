@@ -99,6 +99,7 @@ if [ "${1:-}" = "--examples" ] || [ "${1:-}" = "--slow-examples" ]; then
     need_command openssl openssl
     need_command ip iproute2
     need_command mosquitto_passwd mosquitto
+    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need_command initdb postgresql
 fi
 
 if [ "${1:-}" = "--slow-examples" ]; then

@@ -18,14 +18,16 @@ A page is one procedure, unless a comment begins another. The other comments sta
 Every `yaml` block must be a valid configuration of a node, unless it defines a sink or source.
 
 The temporary directory has the repository's Makefile and the programs in StandIns, so `make run` starts the given
-binary and builds nothing. Exits with 1 if an example fails. Without the privilege to create a network
-namespace, it checks only the YAML, prints "skipped" and exits with 0.
+binary and builds nothing, and `sudo apt install postgresql` starts a private server. Exits with 1 if an example fails.
+Without the privilege to create a network namespace, it checks only the YAML, prints "skipped" and exits with 0.
 """
 
 import argparse
 import contextlib
 import ctypes
 import functools
+import io
+import multiprocessing
 import os
 import re
 import shlex
@@ -49,6 +51,10 @@ SLOW_PAGES = {
     "BENCHMARKING.md", "CLIENTS.md", "CLUSTER-KEY.md", "LOAD-BALANCERS.md", "MONITORING.md", "RECOVERY.md",
     "SCALING.md", "SHARDS.md", "UPGRADING.md",
 }
+# These run only when `--page` names them, as `.ci/release` does.
+RELEASE_PAGES = {"TUTORIAL.md"}
+# The examples mostly wait for nodes, so pages run side by side. The slow ones include benchmarks, and run alone.
+PAGES_AT_ONCE = 2
 EXAMPLE_SECONDS = 120
 # How long a command in the background may take to finish the output of an example that has returned.
 OUTPUT_SECONDS = 5
@@ -220,6 +226,26 @@ def run_procedure(page: Path, procedure: list[Example], binary: Path, is_verbose
     return f"passed in {time.monotonic() - start:.0f} s: {len(procedure)} run, {compared} with output compared"
 
 
+def run_page(page: Path, binary: Path, is_verbose: bool) -> tuple[bool, str]:
+    """Returns whether the page has passed, and its report, which must not mix with that of another page."""
+    with contextlib.redirect_stdout(io.StringIO()) as report:
+        try:
+            check_configurations(page, binary)
+            for procedure in procedures(page):
+                print(f"{page.relative_to(REPOSITORY)}: {run_procedure(page, procedure, binary, is_verbose)}")
+        except Failure as failure:
+            print(f"FAILED: {failure}")
+            return False, report.getvalue()
+    return True, report.getvalue()
+
+
+def prepare_process() -> None:
+    # These signals must end the examples' processes too.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: sys.exit(1))
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1), 0, 0, 0)
+
+
 def main() -> int:
     pages = {str(page.relative_to(REPOSITORY)): page for page in manual.user_pages()}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -230,19 +256,20 @@ def main() -> int:
     arguments = parser.parse_args()
     if not arguments.binary.is_file() or not os.access(arguments.binary, os.X_OK):
         raise Failure(f"{arguments.binary} is not an executable file; build it with `make build`")
-    # These signals must end the examples' processes too.
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit(1))
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1), 0, 0, 0)
-    binary, status = arguments.binary.resolve(), 0
-    for name in arguments.page or [name for name, page in pages.items() if (page.name in SLOW_PAGES) == arguments.slow]:
-        try:
-            check_configurations(pages[name], binary)
-            for procedure in procedures(pages[name]):
-                print(f"{name}: {run_procedure(pages[name], procedure, binary, arguments.verbose)}", flush=True)
-        except Failure as failure:
-            print(f"FAILED: {failure}", flush=True)
-            status = 1
+    usual = [page for page in pages.values() if page.name not in RELEASE_PAGES]
+    chosen = [pages[name] for name in arguments.page or []]
+    chosen = chosen or [page for page in usual if (page.name in SLOW_PAGES) == arguments.slow]
+    run = functools.partial(run_page, binary=arguments.binary.resolve(), is_verbose=arguments.verbose)
+    prepare_process()
+    status = 0
+    with multiprocessing.Pool(1 if arguments.slow else PAGES_AT_ONCE, prepare_process) as pool:
+        for has_passed, report in pool.imap_unordered(run, chosen):
+            print(report, end="", flush=True)
+            if not has_passed:
+                status = 1
+        # Leaving the block sends SIGTERM to the workers, which is meant only for an interrupted run.
+        pool.close()
+        pool.join()
     return status
 
 

@@ -1,4 +1,4 @@
-"""Checks the links, the size and the markup of the manual. It needs no build."""
+"""Checks the links and the markup of the manual. It needs no build."""
 
 import functools
 import re
@@ -11,7 +11,6 @@ import examples
 import manual
 from manual import REPOSITORY
 
-# For the README and all pages outside Reference and Internals, counted as by `wc -w`.
 MANUAL_PATH = re.compile(r"\bDocs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
