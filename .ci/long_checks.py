@@ -100,6 +100,7 @@ RELEASE = [
     Check("packaging-test", limit=120),
     Check("install-test SUITE=trixie", limit=90),
     Check("embedding", limit=90),
+    Check("examples ARGS='--page Docs/Start/TUTORIAL.md'", limit=15, part="tutorial"),
     Check("endurance", limit=90),
     Check("sanitize", limit=360),
 ]

@@ -1,4 +1,4 @@
-"""Sinks and sources against real destinations, including every definition in Docs/Build/SINKS.md."""
+"""Sinks and sources against real destinations, including the definitions in the manual."""
 
 import contextlib
 import re
@@ -12,7 +12,7 @@ import harness
 from destinations import Kafka, Mosquitto, Port, Postgres, Web, running
 from harness import wait_until
 
-MANUAL = (harness.ROOT / "Docs/Build/SINKS.md").read_text()
+MANUAL = "".join(page.read_text() for page in sorted((harness.ROOT / "Docs/Build").glob("*.md")))
 MORE = (harness.ROOT / "Docs/Reference/SINK-RECIPES.md").read_text()
 RECIPES = {name: text for text, name in re.findall(r"```yaml\n(name: (\w+)\n.*?)```", MANUAL + MORE, re.S)}
 NUMBERS = [str(number) for number in range(30)]
@@ -397,7 +397,7 @@ class PostgresTests(ConnectorTest):
         super().setUpClass()
         cls.database = cls.enterClassContext(contextlib.closing(Postgres(cls.cluster.certificate())))
         cls.database.start()
-        cls.database.run(re.search(r"```sql\n(.*?)```", MANUAL, re.S)[1])
+        cls.database.run("".join(re.findall(r"^CREATE TABLE .*;$", MANUAL, re.M)))
         cls.cluster.write("postgres.secret", Postgres.password)
         cls.node.environment |= {"PGPASSWORD": Postgres.password, "PGOPTIONS": "-c default_transaction_read_only=on"}
         cls.node.restart()
