@@ -69,6 +69,11 @@ compatibility: deps ## check the data directories, backups, interfaces and sinks
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
 	APUS_BINARY=$(PROGRAMS)/apus python3 -B -m unittest discover --start-directory Tests/System/Compatibility
 
+.PHONY: migration-test
+migration-test: ## compare generated installations of mosquitto with their migrations [SEED=1]
+	Packaging/install-deps.sh --mosquitto
+	SEED=$(or $(SEED),1) SEEDS=200 $(MAKE) end-to-end FILTER=test_migrate_differential.py
+
 end-to-end: deps .build-python/installed ## test the binary with Tests/System/EndToEnd [FILTER=test_name.py]
 	$(call build,apus)
 	.build-python/bin/python -B -m unittest discover --verbose --start-directory Tests/System/EndToEnd \

@@ -1,8 +1,5 @@
 """`apus migrate mosquitto`, on the files of a real mosquitto. RETAINED and SESSIONS set the size of the fleet."""
 
-import base64
-import glob
-import hashlib
 import itertools
 import json
 import os
@@ -14,69 +11,14 @@ import unittest
 import certificates
 import destinations
 import harness
-from mqtt_client import PUBCOMP, PUBLISH, PUBREC, PUBREL, Client, prefixed
+from migration import HASH, PLUGINS, SALT, MigrationTest, passwords
+from mqtt_client import PUBCOMP, PUBLISH, PUBREC, PUBREL, prefixed
 
 RETAINED, SESSIONS = int(os.environ.get("RETAINED", 3000)), int(os.environ.get("SESSIONS", 30))
-PLUGINS = glob.glob("/usr/lib/*/mosquitto_dynamic_security.so")
-SALT = base64.b64encode(b"twelve bytes").decode()
-HASH = base64.b64encode(hashlib.pbkdf2_hmac("sha512", b"secret", b"twelve bytes", 101)).decode()
-
-
-def passwords(*users):
-    return "".join(f"{user}:$7$101${SALT}${HASH}\n" for user in users)
 
 
 def payloads(client, count):
     return [client.receive().payload for _ in range(count)]
-
-
-@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
-class MigrationTest(unittest.TestCase):
-    def setUp(self):
-        self.cluster, self.old = self.closing(harness.Cluster()), self.closing(destinations.Mosquitto())
-        self.output = self.cluster.directory / "new"
-
-    def closing(self, resource):
-        self.addCleanup(resource.close)
-        return resource
-
-    def write(self, name, text):
-        path = self.old.directory / name
-        path.parent.mkdir(exist_ok=True)
-        path.write_text(text)
-
-    def configure(self, *lines):
-        head = ["user root", "persistence true", "set_tcp_nodelay true", f"listener {self.old.port} 127.0.0.1"]
-        self.write("conf", "\n".join(head + list(lines)) + "\n")
-
-    def run_command(self, *arguments):
-        def files():
-            return {path: path.read_bytes() for path in self.old.directory.rglob("*") if path.is_file()}
-        before = files()
-        done = harness.apus("migrate", "mosquitto", self.old.directory / "conf", "--output", self.output, *arguments)
-        self.assertTrue(files() == before, "the input has changed")
-        return done
-
-    def migrate(self, *arguments):
-        """Replaces mosquitto with Apus, at the same addresses, and returns the report."""
-        self.old.stop()
-        done = self.run_command(*arguments)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.node = self.cluster.add_node({"listeners.tcp": None})
-        self.node.config, self.node.data = self.output / "apus.yaml", self.output / "data"
-        self.node.key = (self.output / "admin.key").read_text().strip()
-        self.node.start()
-        return done.stdout
-
-    def assert_refused(self, text, *arguments):
-        done = self.run_command(*arguments)
-        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
-        self.assertIn(text, done.stderr)
-        self.assertEqual(list(self.output.glob("*")), [])
-
-    def connect(self, client_id="", user=None, port=None, **options):
-        options = {"password": user and "secret", "timeout": harness.PATIENCE_SECONDS} | options
-        return self.closing(Client((port or self.old).address, client_id, user=user, **options))
 
 
 class DataTests(MigrationTest):
@@ -238,7 +180,7 @@ class DataTests(MigrationTest):
         for content, text in [
                 (b"", "is empty"), (b"SQLite format 3\0", "is not a mosquitto database"), (good[:-3], "cut short"),
                 (good + bytes(512), "unknown kind"), (good.replace(b"topic", b"to#ic"), "a topic is invalid"),
-                (good[:19] + struct.pack("!I", 4) + good[23:], "has format 4"), (good[:-16], "seems incomplete")]:
+                (good[:19] + struct.pack("!I", 4) + good[23:], "has format 4"), (good[:-16], "--accept-loss")]:
             path.write_bytes(content)
             self.assert_refused(text)
         path.write_bytes(good[:39] + b"\0" + good[40:])
@@ -247,28 +189,49 @@ class DataTests(MigrationTest):
 
 
 class AccessTests(MigrationTest):
-    def test_no_listener_admits_more_than_before(self):
+    def test_each_listener_admits_whom_it_admitted(self):
         server, device = self.cluster.certificate(), certificates.issue(self.cluster, "device", "/CN=device/CN=app")
         local, other, mounted, mutual, both, web = (self.closing(destinations.Port()) for _ in range(6))
         tls = f"certfile {server.chain}\nkeyfile {server.key}\ncafile {device.chain}\nrequire_certificate true"
         self.write("passwd", passwords("app")), self.write("other", passwords("guest"))
         self.write("acl", "pattern %u/#\n")
-        sections = {local: "allow_anonymous true", other: "password_file other", mounted: "mount_point a/",
-                    mutual: tls + "\nuse_identity_as_username true\ntls_version tlsv1.3",
+        sections = {local: "allow_anonymous true", other: "password_file other",
+                    mounted: "allow_anonymous true\nmount_point a/",
+                    mutual: tls + "\nuse_identity_as_username true\ntls_version tlsv1.3\nacl_file acl",
                     both: tls + "\npassword_file passwd", web: "protocol websockets\npassword_file passwd"}
         self.configure("per_listener_settings true", "password_file passwd", "acl_file acl", "memory_limit 5",
                        *(f"listener {port.port} localhost\n{text}" for port, text in sections.items()))
-        report = self.migrate("--no-database")
-        for text in ("has other users", "because of mount_point", "a certificate would be enough", "memory_limit",
-                     "anonymous clients are now refused", "the rules now apply"):
-            self.assertIn(text, report)
-        self.assertEqual([port for port in sections if port.is_open()], [local, mutual, web])
-        self.assertNotIn(0, [self.connect().code, self.connect("", "guest").code])
+        self.assertRegex(self.migrate("--no-database"), f"\\AShut out.*\n.*port {mounted.port} .*mount_point.*\n\n"
+                                                        "Carried over(?s:.*)memory_limit")
+        self.assertEqual([port for port in sections if not port.is_open()], [mounted])
+        admitted = [(user, port) for port in (self.old, other) for user in (None, "app", "guest")
+                    if self.connect("", user, port).code == 0]
+        self.assertEqual(admitted, [("app", self.old), ("guest", other)])
+        self.assertEqual(self.connect(port=local).publish("$app/a"), 16)
         context = harness.trusting(server)
         self.assertRaises(OSError, self.connect, "", "app", mutual, tls=context)
         context.load_cert_chain(*device)
         client = self.connect(port=mutual, tls=context)
         self.assertEqual([client.publish("device/a"), client.publish("app/a")], [16, 0x87])
+        self.assertEqual([self.connect("", user, both, tls=context).code == 0 for user in (None, "app")], [False, True])
+
+    def test_the_chain_comes_from_the_cafile_also_after_a_renewal(self):
+        def renew(name):
+            issuer = certificates.issue(self.cluster, name, "/CN=" + name, issuer=root)
+            self.write("chain.pem", root.chain.read_text() + issuer.chain.read_text())
+            return certificates.issue(self.cluster, "server", "/CN=server", "IP:127.0.0.1", issuer)
+
+        def issuer():
+            client = self.connect(tls=harness.trusting(root))
+            return client.socket.getpeercert()["issuer"][0][0][1]
+        root = certificates.issue(self.cluster, "root", "/CN=root")
+        server = renew("first")
+        self.configure("allow_anonymous true", f"certfile {server.chain}", f"keyfile {server.key}", "cafile chain.pem")
+        self.migrate("--no-database")
+        self.assertEqual(issuer(), "first")
+        renew("second")
+        self.assertEqual(self.node.ctl("node", "reload").returncode, 0)
+        harness.wait_until(lambda: issuer() == "second", "the new chain is served")
 
     def test_what_may_restrict_access_is_never_skipped(self):
         self.write("acl", "pattern %c/#\n")
@@ -280,7 +243,9 @@ class AccessTests(MigrationTest):
                 "allow_anonymous no": "invalid value", "acl_file acl\nuse_username_as_clientid true": "replace %c",
                 "certfile acl\nkeyfile acl": "Apus refuses", "certfile acl": "conf:5: certfile comes without"}.items():
             self.configure(lines)
-            self.assert_refused(text, "--no-database")
+            self.assert_refused(text, "--no-database", "--mosquitto-version", "2.0.11")
+        self.configure()
+        self.assert_refused("give --mosquitto-version", "--no-database")
 
     def test_a_container_is_found_below_the_root(self):
         self.write("config/passwd", passwords("app"))
@@ -333,6 +298,29 @@ class DynamicSecurityTests(MigrationTest):
                 found |= {(user, "read", topic) for topic in iter(lambda: client.receive().topic, "$end")}
         logins = itertools.product(["t 1", "other"], ["off", "tied", "unknown"])
         return found | {login for login in logins if self.connect(*login).code == 0}
+
+    def test_a_queue_that_the_new_rules_deny_stops_the_migration(self):
+        entries = {"literal": [("subscribeLiteral", "#", False), ("subscribePattern", "#", True)],
+                   "member": [("subscribePattern", "$share/g/a/#", True)]}
+        self.write("security.json", json.dumps({
+            "defaultACLAccess": {"publishClientSend": True, "publishClientReceive": True},
+            "roles": [{"rolename": name, "acls": [{"acltype": kind, "topic": topic, "allow": allows}
+                                                  for kind, topic, allows in acls]} for name, acls in entries.items()],
+            "clients": [{"username": name, "password": HASH, "salt": SALT, "iterations": 101,
+                         "roles": [{"rolename": name}]} for name in entries]}))
+        self.configure(f"plugin {PLUGINS[0]}", "plugin_opt_config_file security.json")
+        self.old.start()
+        for name, topic in ("literal", "a/#"), ("member", "$share/g/a/#"):
+            with self.connect(name, name, clean=False) as client:
+                self.assertEqual(client.subscribe(topic), 1)
+        self.connect("shop", "literal").publish("a/b", "order")
+        self.old.stop()
+        self.assert_refused("give --accept-loss")
+        report = self.migrate("--accept-loss")
+        self.assertIn("queued messages that the new rules deny: 1, such as 'member: a/b'", report)
+        client = self.connect("literal", "literal", clean=False)
+        self.assertEqual(payloads(client, 1), [b"order"])
+        self.assertEqual([client.subscribe(one) for one in ("#", "+/#", "$share/g/a/#")], [0x87, 1, 1])
 
     def test_random_roles_allow_the_same_topics_and_no_more_through_wildcards(self):
         users = [f"u{number}" for number in range(6)] + ["site/u0", 'a "b"']

@@ -40,15 +40,15 @@ class OtherBrokerTests(harness.ClusterTest):
         return done
 
     def test_converted_rules_decide_as_in_emqx(self):
-        self.assertRegex(self.convert("emqx", ACL, code=1).stderr, "input:8: .*--ignore-eq")
-        rules = self.convert("emqx", ACL, "--ignore-eq").stdout
-        self.assertEqual(self.convert("emqx", ACL.replace("\n", "\r\n").encode("utf-16"), "--ignore-eq").stdout, rules)
+        self.assertNotIn("literal=", self.convert("emqx", ACL, "--ignore-eq").stdout)
+        rules = self.convert("emqx", ACL).stdout
+        self.assertEqual(self.convert("emqx", ACL.replace("\n", "\r\n").encode("utf-16")).stdout, rules)
         self.assertEqual(self.node.ctl("rules", "import", "-", stdin=rules).returncode, 0)
         pump, guest = self.connect(self.node, "pump", user="ops2"), self.connect(self.node, "guest-1")
         self.assertEqual(self.connect(self.node, user="night.shift").subscribe("$SYS/x"), 1)
         self.assertEqual([pump.publish(f"devices/{name}") for name in ("pump/a", "100%", "fan/a")], [16, 16, 0x87])
         self.assertEqual([pump.publish("devices/pump", retain=True), pump.publish("devices/pump", qos=2)], [0x87] * 2)
-        for name, code in {"$SYS/x": 0x87, "a": 1, "a/#": 1, "+/b": 1, "a/b/#": 1, "$news/a": 1}.items():
+        for name, code in {"$SYS/x": 0x87, "#": 0x87, "a": 1, "a/#": 1, "+/b": 1, "a/b/#": 1, "$news/a": 1}.items():
             self.assertEqual(pump.subscribe(name), code, name)
         self.assertEqual([guest.subscribe("a"), guest.subscribe("$news/a"), guest.publish("a")], [0x87] * 3)
 
