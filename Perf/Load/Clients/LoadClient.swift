@@ -29,6 +29,8 @@ struct LoadClient {
     var isPending = false
     var isStalled = false
     var isVisiting = false
+    /// Whether a stage ended its failing attempts to connect. It counts as absent until it returns.
+    var hasGivenUp = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
     /// The index of the client's first publisher, or -1.

@@ -8,12 +8,15 @@ extension LoadWorker {
     static let birthID = UInt16.max
     /// A client tries again if it waits this long for CONNACK or SUBACK.
     private static let handshakeNanoseconds: UInt64 = 30_000_000_000
+    /// After this many failures in a row, or this long in one attempt, a client cannot connect.
+    private static let hopeless = (attempts: UInt8(3), nanoseconds: UInt64(10_000_000_000))
 
     func direct(_ action: ClientAction, _ number: Int, _ indices: Range<Int>, perSecond: Double) {
         let group = groups + number
         for offset in 0..<Int(group.pointee.clientCount) {
             let client = clients + Int(group.pointee.clientBase) + offset
             guard indices.contains(Int(client.pointee.index)) else { continue }
+            noteGivingUp(client, on: action)
             switch action {
             case .connect, .register, .forget:
                 if client.pointee.phase == .silent { close(client, isAbrupt: true) }
@@ -35,6 +38,24 @@ extension LoadWorker {
         (group.pointee.forgets, group.pointee.openNext) = (action == .forget, 0)
         group.pointee.openStep = perSecond > 0 ? 1e9 / perSecond : 0
         group.pointee.openStart = clock
+    }
+
+    /// A final `disconnect` must not hide that the broker has stopped accepting clients.
+    private func noteGivingUp(_ client: UnsafeMutablePointer<LoadClient>, on action: ClientAction) {
+        let hasGivenUp: Bool
+        switch action {
+        case .connect, .register, .forget: hasGivenUp = false
+        case .disconnect, .drop, .silence:
+            guard client.pointee.isPending else { return }
+            let isWaiting = client.pointee.phase != .idle && client.pointee.phase != .closing
+            hasGivenUp =
+                client.pointee.attempts >= Self.hopeless.attempts
+                || isWaiting && clock > client.pointee.since + Self.hopeless.nanoseconds
+        case .reconnect, .stall, .resume, .broadcast: return
+        }
+        guard client.pointee.hasGivenUp != hasGivenUp else { return }
+        client.pointee.hasGivenUp = hasGivenUp
+        ledger?.tallies[Int(client.pointee.group)][.absent] += hasGivenUp ? 1 : -1
     }
 
     /// Leaves the connection for the broker to close. An attempt to connect is abandoned.

@@ -109,6 +109,18 @@ thresholds: [lost.connects == 3, back.connects == 4, disconnects == 0]
         go.touch()
         self.expect(run, 0, "The scenario passed")
 
+    def test_a_final_disconnect_does_not_hide_that_the_broker_is_gone(self) -> None:
+        node = self.enterContext(harness.Cluster()).start(1)[0]
+        run = self.launch("gone", f"""drain: 1s
+groups:
+  devices: {{count: 2}}
+stages:
+  - connect: devices
+  - {{run: kill -9 {node.process.pid}, duration: 8s}}
+  - disconnect: devices
+""", address=node.listeners["tcp"])
+        self.expect(run, 1, "FAILED devices.absent == 0")
+
     def test_the_search_scales_the_rates_and_plots_them(self) -> None:
         text = echo() + "thresholds: [latency.p99 < 1h during steady]\n"
         self.expect(self.launch("search", text, "--capacity", "--maximum", "40"), 0, "The capacity is at least 40 ")
