@@ -116,6 +116,48 @@ struct CapacityTests {
         #expect(try verdict(slowing).perSecond == 400)
     }
 
+    @Test("a rate fails if deliveries queue up, although a threshold limits one kind's latency")
+    func queueing() throws {
+        let kind = Threshold(
+            "devices.alarm.latency.p99 < 50ms", group: Scenario.alarm,
+            .time(.latency, percentile: 99), .below, 50_000)
+        let records = try records(.sample([kind])) { rate, end in
+            end.received = 1_000
+            let late = RunGroup(
+                name: "backend", counts: ["received": rate > 400 ? 51 : 50], latency: nil)
+            end.stages = [
+                RunStage(
+                    name: "drain", startSeconds: 3, seconds: 1, generatorLoad: 0, groups: [late])
+            ]
+        }
+        #expect(try verdict(records).perSecond == 400)
+    }
+
+    @Test("it refuses QoS 0 messages whose drops it could not see")
+    func unseenDrops() throws {
+        var scenario = Scenario.sample()
+        scenario.groups[Scenario.backend].subscriptions = [
+            SubscribePlan(filter: TextPattern("#"), qos: .atMostOnce)
+        ]
+        _ = try CapacitySearch(scenario, rateMax: 1e6, attempts: 1)
+        scenario.groups[Scenario.alarm].publishing?.topic = TextPattern("alarms/%rand_9")
+        #expect(throws: ScenarioError.self) {
+            try CapacitySearch(scenario, rateMax: 1e6, attempts: 1)
+        }
+    }
+
+    @Test("a scenario's rate leaves out the clients that are not connected")
+    func partlyConnected() {
+        var scenario = Scenario.sample()
+        scenario.stages[0].actions = [(.connect, Scenario.devices)]
+        scenario.stages[0].percent = 50
+        #expect(scenario.peakRate == 50)
+        scenario.stages[1].actions = [(.disconnect, Scenario.devices)]
+        scenario.stages[1].percent = 25
+        scenario.stages[1].rates = [Scenario.alarm: 400]
+        #expect(scenario.peakRate == 100)
+    }
+
     @Test("a scenario's rate is the most that its groups offer together")
     func peak() {
         var scenario = Scenario.sample()

@@ -1,3 +1,4 @@
+import MQTT
 import PerfReport
 
 /// Scales the rates of a scenario until a threshold fails. It is pure: `next` returns the scenario
@@ -20,6 +21,11 @@ package struct CapacitySearch {
         let peak = scenario.peakRate
         guard peak > 0 else {
             throw ScenarioError("--capacity scales rates, but no stage has a rate or a ramp")
+        }
+        if let group = scenario.groupWithUnseenDrops {
+            throw ScenarioError(
+                "--capacity cannot see QoS 0 messages of \(group) being dropped: give them %stamp "
+                    + "and a fixed topic, or add a threshold on received")
         }
         self.scenario = scenario
         search = RateSearch(
@@ -73,7 +79,8 @@ package struct CapacitySearch {
             limit: limit, held: search.highestHeld, failed: search.lowestFailed, trials: trials)
     }
 
-    /// A broker must not pass by dropping QoS 0 messages, or by slowing the publishers down.
+    /// A broker must not pass by dropping QoS 0 messages, by slowing the publishers down, or by
+    /// queueing their messages.
     private func impliedFailures(_ end: RunEnd) -> [RunCheck] {
         var checks: [RunCheck] = []
         for (index, group) in (end.groups ?? []).enumerated() {
@@ -83,16 +90,29 @@ package struct CapacitySearch {
             checks.append(
                 RunCheck("\(group.name).dropped == 0", found: "\(dropped) at QoS 0", passed: false))
         }
-        let limitsTime = scenario.thresholds.contains {
-            if case .time(let time, _) = $0.metric { time != .connack } else { false }
+        guard let drain = end.stages?.last else { return checks }
+        func checkBacklog(_ condition: String, _ late: Int, of all: Int, _ subject: String) {
+            guard late * 100 > all * Self.backlogPercentMax else { return }
+            let found = "\(late) of \(all) \(subject) were left for the drain"
+            checks.append(RunCheck(condition, found: found, passed: false))
         }
-        guard !limitsTime, let drain = end.stages?.last else { return checks }
-        let late = max(drain.total("sent"), drain.total("acknowledged"))
-        if late * 100 > end.sent * Self.backlogPercentMax {
-            let found = "\(late) of \(end.sent) publishes were left for the drain"
-            checks.append(RunCheck("the publishers keep their rate", found: found, passed: false))
+        if !limits(.latency), !limits(.ack) {
+            let late = max(drain.total("sent"), drain.total("acknowledged"))
+            checkBacklog("the publishers keep their rate", late, of: end.sent, "publishes")
+        }
+        if !limits(.latency) {
+            let late = drain.total("received")
+            checkBacklog("the subscribers keep up", late, of: end.received, "deliveries")
         }
         return checks
+    }
+
+    /// A threshold on one kind of message says nothing about the others.
+    private func limits(_ time: GroupTally.Time) -> Bool {
+        scenario.thresholds.contains { threshold in
+            guard case .time(time, _) = threshold.metric else { return false }
+            return threshold.group.flatMap { scenario.groups[$0].owner } == nil
+        }
     }
 }
 
@@ -100,11 +120,45 @@ extension Scenario {
     /// Rates change linearly within a stage, so the peak is at the start or the end of one.
     package var peakRate: Double {
         var (rates, peak) = ([Int: Double](), 0.0)
-        for changes in stages.flatMap({ [$0.rates, $0.ramps] }) {
-            rates.merge(changes) { $1 }
-            peak = max(peak, rates.sorted { $0.key < $1.key }.reduce(0) { $0 + $1.value })
+        for (index, stage) in stages.enumerated() {
+            for changes in [stage.rates, stage.ramps] {
+                rates.merge(changes) { $1 }
+                let offered = rates.sorted { $0.key < $1.key }.map { group, rate in
+                    rate * connectedShare(of: groups[group].owner ?? group, in: index)
+                }
+                peak = max(peak, offered.reduce(0, +))
+            }
         }
         return peak
+    }
+
+    /// The share of a group's clients that a stage means to be connected. The others send nothing.
+    private func connectedShare(of group: Int, in stage: Int) -> Double {
+        let own = stages.flatMap(\.actions).filter { $0.group == group }
+        guard own.contains(where: { $0.action == .connect }) else { return 1 }
+        // An action applies to the first clients, so an earlier one still holds only beyond those.
+        var (decided, connected) = (0.0, 0.0)
+        for earlier in stages[...stage].reversed() where earlier.percent > decided {
+            let actions = earlier.actions.filter { $0.group == group }.map(\.action)
+            let leaves = actions.contains { $0.opposite == .connect } && earlier.undoAfter == nil
+            guard leaves || actions.contains(.connect) else { continue }
+            if !leaves { connected += earlier.percent - decided }
+            decided = earlier.percent
+        }
+        return connected / 100
+    }
+
+    /// A group whose messages are only counted, and which a broker may drop without a failure.
+    fileprivate var groupWithUnseenDrops: String? {
+        let filters = groups.flatMap(\.subscriptions)
+        let judgesDeliveries = thresholds.contains {
+            if case .count(.received, _) = $0.metric { true } else { false }
+        }
+        guard !filters.isEmpty, !judgesDeliveries else { return nil }
+        return groups.first { group in
+            guard let publishing = group.publishing, !publishing.isChecked else { return false }
+            return publishing.qos == .atMostOnce || filters.contains { $0.qos == .atMostOnce }
+        }?.name
     }
 
     fileprivate func scaled(by scale: Double) -> Scenario {
