@@ -12,6 +12,8 @@ struct DeliveryAudit {
     private(set) var result = LoopResult()
     /// The shared groups with more differences than their sketches can list.
     private(set) var estimatedGroups: [Int] = []
+    /// Acknowledged messages that a subscriber lacked when its shard ended, but was not owed yet.
+    private(set) var uncheckedCount = 0
     private let rules: RecordedRules
     /// By the receiving shard, then by the sending one.
     private let offsets: [[ClosedRange<Int>]]
@@ -76,6 +78,20 @@ struct DeliveryAudit {
         return owed.subtracting(abandoned)
     }
 
+    private mutating func countUnchecked(
+        _ periods: [Period], at position: Int, of account: AccountRecord,
+        besides seen: RangeSet<UInt32>, _ owed: RangeSet<UInt32>
+    ) {
+        let number = account.streams.values[position]
+        guard rules.promises(Int(number), to: account.group) else { return }
+        let tails = periods.compactMap { period, shard in
+            stream(number, seenFrom: shard).map { period.unchecked(at: position, of: $0) }
+        }
+        let open = streams[number]?.stream.unconfirmed ?? []
+        let missing = RangeSet(tails).subtracting(seen).subtracting(owed)
+        uncheckedCount += missing.subtracting(RangeSet(open.map { $0..<$0 + 1 })).size
+    }
+
     private func tracked(
         _ account: AccountRecord, at position: Int, seen: RangeSet<UInt32>, owed: RangeSet<UInt32>
     ) -> TrackedStream {
@@ -96,6 +112,7 @@ struct DeliveryAudit {
         for (position, seen) in account.seen.enumerated() where isTracked(account, at: position) {
             let owed = owed(periods, at: position, of: account)
             result.trackers.append(tracked(account, at: position, seen: seen, owed: owed))
+            countUnchecked(periods, at: position, of: account, besides: seen, owed)
         }
         addCountedStreams(of: account, periods)
     }
@@ -146,6 +163,7 @@ struct DeliveryAudit {
             let (seen, extraCopies) = receipts.received(at: position, owed: confirmed)
             result.trackers.append(tracked(account, at: position, seen: seen, owed: owed))
             result.trackers[result.trackers.count - 1].extraCopies = extraCopies
+            countUnchecked(periods, at: position, of: account, besides: seen, owed)
         }
         addCountedStreams(of: account, periods)
     }

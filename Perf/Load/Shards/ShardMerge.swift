@@ -33,6 +33,11 @@ package struct ShardMerge {
         outcome = LoadOutcome(ledgers.map(\.result) + [audit.result], of: rules, failures: [])
         record = RunRecord(merging: set.members.map(\.record))
         record.end = end(estimatedGroups: audit.estimatedGroups)
+        if audit.uncheckedCount > 0 {
+            let found = "\(audit.uncheckedCount) were missing when a shard ended; raise drain"
+            record.end?.checks?.append(
+                RunCheck("all acknowledged messages are checked", found: found, passed: false))
+        }
     }
 
     private var ends: [RunEnd] { self.set.members.compactMap(\.record.end) }

@@ -47,6 +47,12 @@ package struct SubscriptionPeriod: Sendable, Codable {
         return start..<max(start, settled(at: position, of: stream))
     }
 
+    /// The messages that were answered only after the client's generator had stopped waiting.
+    package func unchecked(at position: Int, of stream: PublishedStream) -> Range<UInt32> {
+        let start = owed(at: position, of: stream).upperBound
+        return start..<(hasLeft ? start : max(start, stream.count))
+    }
+
     /// The messages that a member of a shared group may have taken with it.
     package func abandoned(at position: Int, of stream: PublishedStream) -> Range<UInt32> {
         let start = max(settled(at: position, of: stream), stream.sentAtLeast(at: from))
