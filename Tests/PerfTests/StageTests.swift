@@ -179,4 +179,22 @@ struct StageTests {
         #expect(load.take(at: .zero + .seconds(2), ["1": 5.5, "2": 8.5]) == 0.75)
         #expect(load.take(at: .zero + .milliseconds(2_100), ["1": 5.6, "2": 8.5]) == 0)
     }
+
+    @Test("a generator that publishes late is the limit, even if it is mostly idle")
+    func lateGenerator() {
+        let limit = Threshold(
+            "ack.p99 < 50ms", group: nil, .time(.ack, percentile: 99), .below, 50_000)
+        for (lateness, isLimit) in [(UInt64(20), false), (30, true)] {
+            var tallies = StageTallies(stages: 4, groups: 3)
+            tallies.countSent(1, by: Scenario.alarm)
+            tallies.recordLateness(of: Scenario.alarm, due: 0, now: lateness * Self.millisecond)
+            tallies.recordAcknowledgement(to: Scenario.alarm, due: 0, now: 60 * Self.millisecond)
+            var results = ScenarioResults(.sample())
+            results.stages[0].startSeconds = 0
+            results.add(tallies.tallies)
+            var end = RunEnd()
+            results.write(into: &end, thresholds: [limit])
+            #expect((end.isGeneratorBound == true) == isLimit)
+        }
+    }
 }

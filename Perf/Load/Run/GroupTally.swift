@@ -43,6 +43,8 @@ package struct GroupTally: Sendable, Codable {
     package var latency = LatencyHistogram(.two)
     package var acknowledgement = LatencyHistogram(.two)
     package var connack = LatencyHistogram(.two)
+    /// How late the generator noticed that a publish was due. The broker has no part in that.
+    package var lateness = LatencyHistogram(.two)
     /// They change with every message, and so are not in `counts`.
     var sent = 0
     var acknowledged = 0
@@ -101,6 +103,7 @@ package struct GroupTally: Sendable, Codable {
         latency.add(other.latency)
         acknowledgement.add(other.acknowledgement)
         connack.add(other.connack)
+        lateness.add(other.lateness)
     }
 
     /// Adds what the group's clients have published as one of their kinds of message.
@@ -109,5 +112,6 @@ package struct GroupTally: Sendable, Codable {
             self[count] += kind[count]
         }
         acknowledgement.add(kind.acknowledgement)
+        lateness.add(kind.lateness)
     }
 }

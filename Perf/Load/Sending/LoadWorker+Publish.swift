@@ -183,6 +183,10 @@ extension LoadWorker {
             if isPlain || ledger == nil || clients[Int(publisher.pointee.client)].isWanted {
                 publisher.pointee.due &+= 1
                 activate(index)
+                if ledger != nil {
+                    let number = Int(publisher.pointee.group)
+                    state.pointee.stages.recordLateness(of: number, due: due, now: now)
+                }
             } else {
                 // A device that is switched off skips its turn.
                 publisher.pointee.roundBase &-= 1

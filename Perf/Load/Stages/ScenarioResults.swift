@@ -118,7 +118,9 @@ package struct ScenarioResults: Sendable, Codable {
             end.checks?.append(RunCheck("all stages run", found: endedEarly, passed: false))
         }
         let failed = checks.filter { !$0.check.passed }
-        if failed.contains(where: { isGeneratorBound(during: $0.stage) }) {
+        if failed.contains(where: { isGeneratorBound(during: $0.stage) })
+            || thresholds.contains(where: { $0.failsByLateness(self) })
+        {
             end.isGeneratorBound = true
         }
     }

@@ -48,6 +48,11 @@ package struct StageTallies {
         tallies[stage(at: due)][group].acknowledgement.record(now - min(now, due))
     }
 
+    @inline(__always)
+    package mutating func recordLateness(of group: Int, due: UInt64, now: UInt64) {
+        tallies[stage(at: due)][group].lateness.record(now - min(now, due))
+    }
+
     package mutating func recordConnack(to group: Int, sent: UInt64, now: UInt64) {
         tallies[stage(at: sent)][group].connack.record(now - min(now, sent))
     }

@@ -68,6 +68,15 @@ package struct Threshold: Sendable, Codable {
         return holds(Double(count)) || Double(count) < limit || comparison == .above
     }
 
+    /// Whether it fails, and the generator's own lateness has taken half of its limit.
+    func failsByLateness(_ results: ScenarioResults) -> Bool {
+        guard case .time(let time, let percentile) = metric, time != .connack,
+            !check(results).passed
+        else { return false }
+        let lateness = results.tally(of: nil, during: stage).lateness
+        return lateness.count > 0 && lateness.value(at: percentile) >= limit / 2
+    }
+
     /// The scenario's own thresholds, and the implied ones that have failed.
     static func check(
         _ thresholds: [Threshold], _ results: ScenarioResults
