@@ -95,6 +95,10 @@ struct ShardTests {
         #expect(period.abandoned(at: 0, of: stream) == 151..<200)
         period.releasedAt = 14
         #expect(period.abandoned(at: 0, of: stream) == 151..<170)
+        // What was answered after the shard had stopped waiting fails the verdict if it is missing.
+        #expect(period.unchecked(at: 0, of: stream) == 151..<200)
+        period.hasLeft = true
+        #expect(period.unchecked(at: 0, of: stream).isEmpty)
     }
 
     // MARK: Shared groups
