@@ -400,7 +400,17 @@ class PostgresTests(ConnectorTest):
         cls.database.run("".join(re.findall(r"^CREATE TABLE .*;$", MANUAL, re.M)))
         cls.cluster.write("postgres.secret", Postgres.password)
         cls.node.environment |= {"PGPASSWORD": Postgres.password, "PGOPTIONS": "-c default_transaction_read_only=on"}
+        cls.node.environment |= {"PGTZ": "Pacific/Chatham", "PGDATESTYLE": "German"}
         cls.node.restart()
+
+    def test_the_node_does_not_pass_on_its_time_zone_and_date_style(self):
+        self.database.run("CREATE TABLE settings (topic text, zone text DEFAULT current_setting('TimeZone'), "
+                          "style text DEFAULT current_setting('DateStyle'))")
+        self.create(postgres=self.database.login() | {"table": "settings", "columns": {"topic": "${topic}"}})
+        self.publish("1")
+        self.expect(backlog=0, delivered=1)
+        own = self.database.rows("SELECT current_setting('TimeZone') AS zone, current_setting('DateStyle') AS style")
+        self.assertEqual(self.database.rows("SELECT zone, style FROM settings"), own)
 
     def test_the_recipe_binds_values_and_sets_bad_rows_aside(self):
         machine = "'); DROP TABLE readings; --"

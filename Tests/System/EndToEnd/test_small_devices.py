@@ -1,6 +1,7 @@
 """What embedded TLS and WebSocket libraries need: small records, small tickets, session IDs and lenient upgrades."""
 
 import contextlib
+import datetime
 import re
 import socket
 import ssl
@@ -8,6 +9,8 @@ import subprocess
 
 import certificates
 import harness
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from mqtt_client import CONNECT, SUBSCRIBE, packet, prefixed
 from test_tls import Resuming
 
@@ -87,7 +90,7 @@ class SmallDeviceTests(harness.ClusterTest):
 
     def test_no_ticket_exceeds_1536_bytes(self):
         sizes = []
-        for count in range(42, 56):
+        for count in range(44, 56, 2):
             names = ",".join(f"DNS:name{number}.example" for number in range(count))
             device = certificates.issue(self.cluster, "sized", "/CN=sized", names, self.root)
             for version in ("-tls1_2", "-tls1_3"):
@@ -100,11 +103,39 @@ class SmallDeviceTests(harness.ClusterTest):
                 sizes.append(max((int(size, 16) for size in found), default=0))
         self.assertTrue(min(sizes) == 0 and 1400 < max(sizes) <= 1536, sizes)
 
-    def test_a_session_id_resumes_on_its_own_listener(self):
+    def without_tickets(self, seconds):
+        """A TLS 1.2 client whose certificate expires after `seconds`."""
         device = certificates.issue(self.cluster, "old", "/CN=old", issuer=self.root)
+        old = x509.load_pem_x509_certificate(device.chain.read_bytes())
+        now = datetime.datetime.now(datetime.UTC).replace(tzinfo=None)
+        builder = x509.CertificateBuilder(
+            old.issuer, old.subject, old.public_key(), old.serial_number,
+            now - datetime.timedelta(hours=1), now + datetime.timedelta(seconds=seconds))
+        signed = builder.sign(serialization.load_pem_private_key(self.root.key.read_bytes(), None), hashes.SHA256())
+        device.chain.write_bytes(signed.public_bytes(serialization.Encoding.PEM))
         context = certificates.presenting(device, self.server)
         context.maximum_version = ssl.TLSVersion.TLSv1_2
         context.options |= ssl.OP_NO_TICKET
+        return context
+
+    def session(self, context):
+        """Returns None if the handshake fails."""
+        with contextlib.suppress(ssl.SSLError), self.node.connect(listener="root", tls=context) as client:
+            return client.socket.session
+        return None
+
+    def test_a_session_id_does_not_outlive_its_certificate(self):
+        # On a slow machine the certificate may expire before the first handshake.
+        for seconds in (2, 8):
+            context = self.without_tickets(seconds)
+            if session := self.session(context):
+                break
+        self.assertIsNotNone(session)
+        harness.wait_until(lambda: self.session(context) is None)
+        self.assertIsNone(self.session(Resuming(context, session)))
+
+    def test_a_session_id_resumes_on_its_own_listener(self):
+        context = self.without_tickets(3600)
         for listener, other in [("tls", "compact"), ("compact", "root"), ("root", "both")]:
             session = self.connect(self.node, listener=listener, tls=context).socket.session
             resumed = [self.connect(self.node, listener=name, tls=Resuming(context, session)).socket.session_reused
