@@ -78,7 +78,7 @@ def procedures(page: Path, last_section: str | None = None) -> list[list[Example
                 if not setup:
                     raise Failure(f"{part.location}: the setup names no section with examples")
                 found.append(setup[-1])
-        elif part.language == "text" and previous and previous.section == part.section:
+        elif part.language == "text" and not part.comment and previous and previous.section == part.section:
             previous.expected, previous = part.text, None
         elif previous := example(part):
             found[-1].append(previous)

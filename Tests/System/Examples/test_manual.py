@@ -88,6 +88,10 @@ class ManualTests(unittest.TestCase):
         commands = ["".join(one.commands for one in procedure) for procedure in examples.procedures(page)]
         self.assertEqual(commands, ["a\nb\n", "a\nc\n"])
 
+    def test_a_text_block_that_is_a_file_is_saved_and_is_no_output(self):
+        (procedure,) = examples.procedures(self.page("```sh\na\n```\n<!-- file: b -->\n```text\nc\n```"))
+        self.assertEqual([one.expected for one in procedure], [None, None])
+
     def test_a_block_cannot_escape_being_run(self):
         for start in ["```bash", "```", "<!-- not an example: slow -->\n```sh", "<!-- setup: #none -->\n\n```sh"]:
             with self.subTest(start), self.assertRaises(manual.Failure):
