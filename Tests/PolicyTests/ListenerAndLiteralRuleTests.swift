@@ -81,11 +81,22 @@ struct ListenerAndLiteralRuleTests {
         #expect(Self.allows(table, .receive(topic: "a/b", qos: 1)))
     }
 
+    @Test("a literal permission allows its messages, and no other filter", arguments: [0, 100])
+    func literalPermission(padding: Int) throws {
+        let text = "default deny\nallow subscribe a/# literal=yes"
+        let table = try Self.table(text, .apus, padding: padding)
+        let granted = ["#", "a/#", "a/+", "a/b"].filter {
+            Self.allows(table, .subscribe(filter: $0, qos: 1))
+        }
+        #expect(granted == ["a/#"])
+        #expect(Self.allows(table, .receive(topic: "a/b", qos: 1)))
+    }
+
     @Test(
         "a line that would not do what it seems to is an error",
         arguments: [
             "default deny listener=a", "default allow user=a", "default allow listener=",
-            "allow subscribe # literal=yes", "deny publish # literal=yes",
+            "allow publish,subscribe # literal=yes", "deny publish # literal=yes",
             "deny subscribe %u/# literal=yes", "deny subscribe $share/g/# literal=yes",
         ])
     func mistake(line: String) {

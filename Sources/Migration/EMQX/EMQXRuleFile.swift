@@ -60,9 +60,9 @@ package struct EMQXRuleFile {
         var literals: [String] = []
         for topic in rule.topics where rule.subscribes {
             let isPlain = TopicPrefix(of: Array(topic.filter.utf8)) == nil
-            if !topic.isLiteral || rule.isAllowing || !isPlain {
+            if !topic.isLiteral || !isPlain {
                 subscribed += subscriptions(topic, rule)
-            } else if !ignoresEq || !Self.everything.contains(topic.filter) {
+            } else if rule.isAllowing || !ignoresEq || !Self.everything.contains(topic.filter) {
                 literals.append(topic.filter)
             }
         }

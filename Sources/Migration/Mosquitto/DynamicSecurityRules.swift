@@ -119,6 +119,10 @@ struct DynamicSecurityRules {
         var reading: [Rule] = []
         for rule in subscribing where reading.count <= AccessTable.rulesMax {
             let parts = rule.allows ? receiving.compactMap { Self.cut($0, to: rule) } : [rule]
+            if rule.allows, rule.isLiteral {
+                reading += literal(rule, parts)
+                continue
+            }
             if rule.allows, !Self.needed(parts).contains(rule), parts.contains(where: \.allows) {
                 shutOut.count(
                     "filters that are now refused because the client may receive only a part of "
@@ -127,6 +131,20 @@ struct DynamicSecurityRules {
             reading += parts
         }
         return Self.needed(reading)
+    }
+
+    /// `parts` are the entries for receiving, cut down to the filter. Those that allow only some of
+    /// its topics are left out, because they would allow subscriptions to other filters.
+    private mutating func literal(_ rule: Rule, _ parts: [Rule]) -> [Rule] {
+        let narrower = parts.prefix { $0.levels != rule.levels }
+        let isAllowed = parts.dropFirst(narrower.count).first?.allows == true
+        let denials = narrower.filter { !$0.allows }
+        if denials.count < narrower.count, !isAllowed || !denials.isEmpty {
+            shutOut.count(
+                "literal filters that lose topics because the client may receive only a part of "
+                    + "them", Self.text(rule))
+        }
+        return isAllowed ? denials + [rule] : []
     }
 
     /// The exceptions to the last rule, which denies all groups. A member must also be allowed to
@@ -138,9 +156,11 @@ struct DynamicSecurityRules {
         }
         for rule in rules where rule.allows && rule.levels.count > 2 {
             let inner = Rule(levels: Array(rule.levels.dropFirst(2)), allows: true)
-            if reading.contains(where: { $0.allows && Self.cut($0, to: inner) == inner }) {
-                continue
+            let isReadable = reading.contains {
+                $0.allows
+                    && ($0.isLiteral ? $0.levels == inner.levels : Self.cut($0, to: inner) == inner)
             }
+            if isReadable { continue }
             shutOut.count(
                 "shared subscriptions that are now refused because the client may not subscribe to "
                     + "their topics without the group", Self.text(rule))
@@ -166,7 +186,8 @@ struct DynamicSecurityRules {
             var rule = Rule(
                 levels: Self.levels(topic, hasPlaceholders: hasPlaceholders), allows: allows)
             rule.isLiteral =
-                kind == .subscribeLiteral && !allows && TopicPrefix(of: Array(topic.utf8)) == nil
+                kind == .subscribeLiteral && TopicPrefix(of: Array(topic.utf8)) == nil
+                && (!allows || rule.levels.contains { $0 == "+" || $0 == "#" })
             // Only in mosquitto 2.0 does a pattern certainly cover topics with `$`.
             let coversDollar = kind == .subscribePattern && !(allows && source.hasPlaceholders)
             return coversDollar ? Self.extended(rule, to: roots) : [rule]

@@ -224,8 +224,8 @@ package struct AccessFileDecoder {
         if rule.actions != .connect, !rule.allowsByDefault, rule.filters.isEmpty {
             throw line.error("has no topic filter", "add one; # matches all topics")
         }
-        if rule.isLiteral, rule.isAllowing || rule.actions != .subscribe {
-            throw line.error("literal= applies only to 'deny subscribe'", "remove the condition")
+        if rule.isLiteral, rule.actions != .subscribe {
+            throw line.error("literal= applies only to subscribe", "remove the condition")
         }
         if rule.isLiteral, rule.filters.contains(where: { $0.hasMark || $0.namesPrefix }) {
             throw line.error(

@@ -63,7 +63,8 @@ package struct AccessRule: Equatable, Sendable {
     package var qosMask = AccessRule.everyQoS
     /// The retain flag that the rule applies to, or nil if it applies to both values.
     package var retain: Bool?
-    /// True if the rule denies only subscriptions to exactly its filters, and no message.
+    /// True if the rule matches only subscriptions to exactly its filters. If it allows them, it
+    /// allows their messages. If it denies them, it withholds no message.
     package var isLiteral = false
     /// True if the rule is a `pattern` line of a mosquitto file.
     var isMosquittoPattern = false
@@ -138,7 +139,7 @@ package struct AccessRule: Equatable, Sendable {
         // `retain=` restricts only publishes.
         rule.retain = nil
         if isAllowing { rule.qosMask |= qosMask >> 1 | qosMask >> 2 }
-        if isLiteral { rule.qosMask = 0 }
+        if isLiteral, !isAllowing { rule.qosMask = 0 }
         return rule
     }
 
