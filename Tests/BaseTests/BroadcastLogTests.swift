@@ -29,6 +29,19 @@ struct BroadcastLogTests {
         }
     }
 
+    @Test("a member appends in order whether or not its previous entry has been freed")
+    func appendAfterReading() {
+        let log = BroadcastLog(members: 2)
+        let (first, second) = (log.member(0), log.member(1))
+        for round in UInt8(0)..<3 {
+            for (index, member) in [first, first, second, first, second].enumerated() {
+                _ = Self.append([round, UInt8(index)], by: member)
+            }
+            let expected = (UInt8(0)..<5).map { [round, $0] }
+            #expect(Self.read(first) == expected && Self.read(second) == expected)
+        }
+    }
+
     @Test("a message beyond the limit of unread bytes asks for a wake-up")
     func limit() {
         let member = BroadcastLog(members: 1).member(0)

@@ -33,6 +33,9 @@ package final class BroadcastLog: @unchecked Sendable {
         @usableFromInline var entry: UnsafeMutableRawPointer
         /// A free entry of `smallCapacity` bytes, which saves the next `append` an allocation.
         var spare: UnsafeMutableRawPointer?
+        /// The member's newest entry, until it leaves that. `append` searches for the end from
+        /// here, so that a burst does not walk over its own entries again and again.
+        var appended: UnsafeMutableRawPointer?
     }
 
     /// One thread's access to the log. Copies share their position, and must stay on that thread.
@@ -73,13 +76,14 @@ package final class BroadcastLog: @unchecked Sendable {
             UnsafeMutableRawBufferPointer(start: body, count: message.count).copyMemory(
                 from: message)
             // No entry from this member's position on can be freed.
-            var last = cursor.pointee.entry
+            var last = cursor.pointee.appended ?? cursor.pointee.entry
             while true {
                 while let next = successor(of: last) { last = next }
                 let start = fields(last).pointee.end
                 fields(entry).pointee.end = start + capacity
                 let link = last.assumingMemoryBound(to: UInt64.self)
                 guard apus_atomic_link_u64(link, UInt64(UInt(bitPattern: entry))) else { continue }
+                cursor.pointee.appended = entry
                 let step = BroadcastLog.unreadBytesMax
                 return start / step != (start + capacity) / step
             }
@@ -90,8 +94,8 @@ package final class BroadcastLog: @unchecked Sendable {
     package static var unreadBytesMax: Int { 256 << 10 }
     private static var smallCapacity: Int { 256 }
     private static var headerSize: Int { MemoryLayout<Entry>.stride }
-    /// Keeps the cursors two cache lines apart.
-    private static var cursorSpacing: Int { 128 / MemoryLayout<Cursor>.stride }
+    /// Keeps the cursors at least two cache lines apart.
+    private static var cursorSpacing: Int { 128 / MemoryLayout<Cursor>.stride + 1 }
 
     private let memberCount: Int
     private let cursors: UnsafeMutablePointer<Cursor>
@@ -127,6 +131,7 @@ package final class BroadcastLog: @unchecked Sendable {
         let left = cursor.pointee.entry
         guard let entry = successor(of: left) else { return nil }
         cursor.pointee.entry = entry
+        if cursor.pointee.appended == left { cursor.pointee.appended = nil }
         let readers = (left + MemoryLayout<UInt64>.size).assumingMemoryBound(to: UInt32.self)
         guard apus_atomic_sub_u32(readers, 1) == 1 else { return entry }
         if cursor.pointee.spare == nil, fields(left).pointee.capacity == smallCapacity {
