@@ -26,7 +26,7 @@ CONNECT, CONNACK = frame(0x10, b"\0\4MQTT\4\2\0\0\0\1c"), frame(0x20, b"\0\0")
 class CompactTLSTests(harness.ClusterTest):
     @classmethod
     def options(cls):
-        return certificates.listener("tls", cls.cluster.certificate(), compact=True)
+        return certificates.listener("tls", cls.cluster.certificate(), compact=True, recordBytes=16384)
 
     def await_compact_connections(self, count):
         harness.wait_until(lambda: self.node.metrics()["apus_tls_compact_connections"] == count)
