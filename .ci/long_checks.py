@@ -93,6 +93,7 @@ RELEASE = [
     Check("upgrade-test", limit=90, part="released"),
     Check("upgrade-test PATCHED=1", limit=90, part="patched"),
     Check("rehearsal ARGS='--short --sabotage'", limit=30),
+    Check("migration-test SEED={seed}", limit=30),
     Check("stalling-disk", limit=15),
     Check("shards", limit=30),
     Check("measure-memory", limit=120),

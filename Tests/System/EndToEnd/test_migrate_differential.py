@@ -18,7 +18,7 @@ import harness
 from migration import HASH, PLUGINS, SALT, MigrationTest, passwords
 from mqtt_client import Message
 
-FIRST, COUNT = int(os.environ.get("SEED", 1)), int(os.environ.get("SEEDS", 4))
+FIRST, COUNT = int(os.environ.get("SEED", 3)), int(os.environ.get("SEEDS", 4))
 USERS = ["ann", "bob", "site/dev"]
 # The password of None is not sent, and "eve" is in no file.
 LOGINS = [(None, None), ("eve", "secret"), ("ann", "other"), *((user, "secret") for user in USERS)]
