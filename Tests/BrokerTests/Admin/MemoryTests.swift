@@ -69,9 +69,10 @@ struct MemoryTests {
         #expect(client.connack?.sessionPresent == false)
     }
 
+    /// A clean session has a record in the inbox store only because of its will, and pays for it.
     @Test(
         "a will takes little beyond its topic and payload, and is released with its connection",
-        arguments: [(expiry: 0, ceiling: 300), (expiry: 3_600, ceiling: 100)])
+        arguments: [(expiry: 0, ceiling: 500), (expiry: 3_600, ceiling: 100)])
     func wills(expiry: Int, ceiling: Int) throws {
         let count = 2_000
         let will = WillMessage(
