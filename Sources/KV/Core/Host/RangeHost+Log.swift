@@ -165,7 +165,6 @@ extension RangeHost {
         } catch {
             invariantFailed("an entry of \(replica.descriptor.id) has no header")
         }
-        replica.emptyEntries = 0
         LogEntry.forEachItem(in: bytes, from: reader.offset, replica) { inner in
             applied += apply(
                 inner.kind, bytes.extracting(inner.payload.range), from: inner.from, to: replica)

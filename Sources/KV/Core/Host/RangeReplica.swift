@@ -16,7 +16,8 @@ final class RangeReplica {
     /// Index and term of the last applied entry of the log; 0 without one.
     var logIndex: UInt64 = 0
     var logTerm: UInt64 = 0
-    /// How many entries up to `logIndex` are known to have had no items, like a new leader's first.
+    /// How many entries up to `logIndex` are known to have written no row, like those with which a
+    /// leader begins its term. Every change of a route writes one.
     var emptyEntries: UInt64 = 0
     var history = TermHistory()
     /// The members of the range's Raft group.
