@@ -78,7 +78,7 @@ struct RangeOutageTests {
         let stage = try RigStage(workers: 2) {
             ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [versions])
             // The push must stay in transit for a step, so that the test can copy it.
-            $0.lateMailPercent = 90
+            $0.lateMailPercent = 95
         }
         let workers = stage.rig.rigWorkers.map(\.worker)
         let home = try #require(workers.firstIndex { $0.host.isLeading(.inbox, at: [0, 0]) })
@@ -158,7 +158,9 @@ struct RangeOutageTests {
             stage.settle([leaver]) { leaver.received.count == late.count }
         }
         publisher.publish("c", "2", qos: .exactlyOnce)
-        stage.settle([publisher]) { workers[1 - home].metrics.groupPushes == 3 }
+        stage.settle([publisher]) {
+            workers[1 - home].metrics.groupPushes == 3 && publisher.sending.isEmpty
+        }
         stage.rig.isolated = [home]
         leaver.sendDeferred()
         leaver.leave()
