@@ -33,13 +33,15 @@ package struct WakeUpPolicy {
     package static var crowdMin: Int { 32 }
     /// A client with longer gaps between its publishes loses less than a fifth of its rate, even if
     /// a message waits four times: for its own worker and that of its range, in both directions.
-    package static var quickGapMax: Duration { .milliseconds(20) }
+    /// In nanoseconds.
+    package static var quickGapMax: UInt64 { 20_000_000 }
     /// A device that sends a few messages and falls silent stays below this.
     package static var quickPublishesMin: Int { 16 }
 
     private let options: WakeUpOptions
     private var current = Duration.zero
     private var windowStart = Instant.zero
+    private var windowEnd = Instant.zero
     /// One bit for each session index modulo 64 that has sent in this window.
     private var senders: UInt64 = 0
     /// The reads with a publish in this window.
@@ -64,7 +66,7 @@ package struct WakeUpPolicy {
         publishingReads &+= 1
         if isDirect {
             hasUrgentClient = true
-        } else if now > watched.publishedAt + Self.quickGapMax {
+        } else if now.nanoseconds(since: watched.publishedAt) > Self.quickGapMax {
             watched = (index, now, 1)
         } else if index == watched.index, now > watched.publishedAt {
             watched = (index, now, watched.count &+ 1)
@@ -72,7 +74,7 @@ package struct WakeUpPolicy {
         }
     }
 
-    func isReviewDue(at now: Instant) -> Bool { now >= windowStart + Self.window }
+    func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
 
     /// The interval until the next review.
     package var interval: Duration { current }
@@ -88,6 +90,7 @@ package struct WakeUpPolicy {
             && now >= load.lowLatencyEnd
         current = isCrowd ? max(options.interval, isFleet ? Self.automaticInterval : .zero) : .zero
         windowStart = now
+        windowEnd = now + Self.window
         senders = 0
         publishingReads = 0
         hasUrgentClient = false

@@ -292,9 +292,12 @@ package final class Worker {
             || groupOrder.hasFreedOutboxes
     }
 
-    /// The least time from the last wake-up of the loop to the next. Call it at the end of a turn.
-    package func wakeUpInterval() -> Duration {
-        if input.wakeUps.isReviewDue(at: now) { input.wakeUps.review(at: now, options.load) }
+    /// Whether the loop needs a new interval from `reviewWakeUps`. Ask at the end of each turn.
+    package var isWakeUpReviewDue: Bool { input.wakeUps.isReviewDue(at: now) }
+
+    /// Returns the least time between two wake-ups of the loop.
+    package func reviewWakeUps() -> Duration {
+        input.wakeUps.review(at: now, options.load)
         return input.wakeUps.interval
     }
 

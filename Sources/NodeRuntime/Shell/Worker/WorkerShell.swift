@@ -393,7 +393,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if worker.waitsForMailRoom {
             withLoop { $0.requestTurn(by: $0.now + Self.mailPollInterval) }
         }
-        withLoop { $0.limitWakeUps(to: worker.wakeUpInterval()) }
+        if worker.isWakeUpReviewDue { withLoop { $0.limitWakeUps(to: worker.reviewWakeUps()) } }
         worker.closeTurnMetrics()
         armDeadline(worker)
         if !worker.events.isEmpty { deliverEvents() }
