@@ -20,6 +20,7 @@ struct Apus: ParsableCommand {
 
     private static let redirects = [
         "apus version": "apus --version", "apus ctl nodes": "apus ctl cluster status",
+        "apus ctl status": "apus ctl cluster status",
         "apus ctl cluster nodes": "apus ctl cluster status",
         "apus ctl node list": "apus ctl cluster status",
         "apus ctl node status": "apus ctl cluster status",
