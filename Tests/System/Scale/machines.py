@@ -53,8 +53,8 @@ def choose(connections):
 
 
 def memory_bytes(connections):
-    """Enough for both programs and the sockets of both ends."""
-    return (1 << 30) + connections * 11_000
+    """An idle connection takes 11 kB in the kernel and both programs. The rest is for packets in the sockets."""
+    return (1 << 30) + connections * 16_000
 
 
 def require_memory(connections):
