@@ -210,7 +210,8 @@ package final class EventLoop {
     }
 
     private func wait(_ limit: Duration?) {
-        if state.pointee.wakeUps.interval > .zero, !mailbox.isBlocked { pause() }
+        // Comparing two durations would be a library call in every turn.
+        if state.pointee.wakeUps.interval.attoseconds > 0, !mailbox.isBlocked { pause() }
         handle.prepareToSleep()
         if handle.hasPendingSignals || mailbox.hasArrivals {
             poller.wait(0)
