@@ -51,11 +51,11 @@ def wait_until(condition, what="the condition holds", seconds=PATIENCE_SECONDS):
     return result
 
 
-def apus(*arguments, stdin="", environment=None):
+def apus(*arguments, stdin="", environment=None, timeout=PATIENCE_SECONDS):
     """Runs a command that ends by itself. The result has `returncode`, `stdout` and `stderr`."""
     return subprocess.run(
         [BINARY, *map(str, arguments)], input=stdin, capture_output=True, text=True,
-        env={**ENVIRONMENT, **(environment or {})}, timeout=PATIENCE_SECONDS)
+        env={**ENVIRONMENT, **(environment or {})}, timeout=timeout)
 
 
 class Response(collections.namedtuple("Response", "status headers body")):
@@ -196,9 +196,9 @@ class Node:
             return [self.ctl("range", "transfer", one["id"], own) for one in ranges if one.get("leader") != own]
         wait_until(lambda: not transfer(), f"node {self.name} leads every inbox range")
 
-    def ctl(self, *arguments, stdin="", environment=None):
+    def ctl(self, *arguments, stdin="", environment=None, timeout=PATIENCE_SECONDS):
         defaults = {"APUSCTL_URL": self.url} | ({"APUSCTL_API_KEY": self.key} if self.key else {})
-        return apus("ctl", *arguments, stdin=stdin, environment=defaults | (environment or {}))
+        return apus("ctl", *arguments, stdin=stdin, environment=defaults | (environment or {}), timeout=timeout)
 
 
 class Cluster:

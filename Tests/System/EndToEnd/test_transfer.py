@@ -21,7 +21,8 @@ class TransferTests(harness.ClusterTest):
         cls.old = cls.enterClassContext(harness.Cluster()).start(1, cls.options())[0]
 
     def ctl(self, node, *arguments, code=0, stdin=""):
-        done = node.ctl(*arguments, stdin=stdin)
+        # The import of 40 MB of escaped payloads takes much CPU, and shares the cores with other tests.
+        done = node.ctl(*arguments, stdin=stdin, timeout=4 * harness.PATIENCE_SECONDS)
         self.assertEqual(done.returncode, code, done.stderr)
         return done
 
