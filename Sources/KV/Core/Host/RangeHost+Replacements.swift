@@ -126,6 +126,8 @@ extension RangeHost {
         begin(replica)
         announce([state.descriptor])
         if usesReadLeases(replica) { voidLease(replica) }
+        // The snapshot may hold this node's fence. No lease would then follow to send the registry.
+        machine.notifyLoops(output)
         activate(replica)
         metrics.installs += 1
     }
