@@ -35,12 +35,12 @@ class TarballTest(unittest.TestCase):
     def test_stage_refuses_a_program_above_the_size_ceiling(self):
         programs, target = new_directory(), new_directory() / "stage"
         with open(programs / "padding", "wb") as padding:
-            padding.truncate(45_000_000)
+            padding.truncate(46_000_000)
         run("objcopy", "--add-section", f".padding={programs / 'padding'}", "/bin/true", programs / "apus")
         run("cp", "/bin/true", programs / "apus-perf")
         done = run(REPOSITORY / "Packaging/stage.sh", programs, target, check=False)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("above the ceiling of 45000000", done.stderr)
+        self.assertIn("above the ceiling of 46000000", done.stderr)
         self.assertFalse(target.exists())
 
     def test_uninstall_removes_exactly_what_install_added(self):
