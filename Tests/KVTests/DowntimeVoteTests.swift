@@ -55,4 +55,27 @@ struct DowntimeVoteTests {
         #expect(!DowntimeVote([rebooted(12), rebooted(12)], voterCount: 3).needsMoreBallots)
         #expect(!DowntimeVote([rebooted(12), rebooted(0)], voterCount: 2).needsMoreBallots)
     }
+
+    @Test("a voter whose link opens before its first tick is still awaited")
+    func reportBeforeFirstTick() {
+        let start = WallTime(milliseconds: 1_000_000)
+        let voters = [NodeID(1), NodeID(2), NodeID(3)]
+        var clocks = [99, 12, 12].map { hours in
+            let claim = DowntimeClaim(lead: hours * Self.hour, basis: .unconfirmed)
+            return PeerClocks(NodeClock(start, at: .zero, claim: claim))
+        }
+        func report(from index: Int) {
+            var report = HealthReport()
+            report.claim = clocks[index].claim
+            clocks[0].record(report, of: voters[index])
+        }
+        for index in 0...1 { clocks[index].tick(now: .zero, wallTime: start) }
+        for index in 1...2 { report(from: index) }
+        #expect(clocks[0].delaysLeader(of: .system, voters: voters))
+
+        clocks[2].tick(now: .zero, wallTime: start)
+        report(from: 2)
+        #expect(!clocks[0].delaysLeader(of: .system, voters: voters))
+        #expect(clocks[0].clusterLead(among: voters) == 12 * Self.hour)
+    }
 }

@@ -8,7 +8,7 @@ import Base
 ///   the sender's log, then the receiver's as the sender remembers it: see `LogWitness.Sighting`
 ///   only with a `DowntimeClaim`: the cluster time that it claims u64 | its basis u8
 /// ```
-struct HealthReport: Equatable {
+package struct HealthReport: Equatable {
     var wallTime = WallTime.zero
     /// A time that the cluster time has certainly reached.
     var certainTime = WallTime.zero
@@ -16,15 +16,18 @@ struct HealthReport: Equatable {
     var ownLog = LogWitness.Sighting()
     var peerLog = LogWitness.Sighting()
     /// The sender's `DowntimeClaim`. There is none before `ClusterVersion.definitions`.
-    var claim: Claim?
+    package var claim: Claim?
 
     /// A `DowntimeClaim` that does not depend on the sender's steady time.
-    struct Claim: Equatable {
+    package struct Claim: Equatable {
+        /// The sender has rebooted, but has not read its clocks yet. A link can open before that.
+        static let pending = Claim(time: .zero, basis: .contradicted)
+
         var time: WallTime
         var basis: DowntimeClaim.Basis
     }
 
-    init() {}
+    package init() {}
 
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: wallTime.milliseconds)

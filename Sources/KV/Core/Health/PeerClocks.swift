@@ -9,6 +9,8 @@ package struct PeerClocks {
         var clusterLead: Int64?
         var certainLead: Int64?
         var claim: DowntimeClaim?
+        /// False until the peer has sent a report whose claim is not `pending`.
+        var hasVoted = false
         /// Set once two samples, taken some time apart, agree. A delayed frame does not count then.
         var wallLead: Int64?
         var sample: (lead: Int64, at: WallTime)?
@@ -48,9 +50,9 @@ package struct PeerClocks {
     }
 
     /// What this node tells its peers about the downtime, until it has learned the cluster time.
-    var claim: HealthReport.Claim? {
+    package var claim: HealthReport.Claim? {
         guard let clock, let claim = clock.claim, !clock.isSynchronized else { return nil }
-        guard let steadyTime else { return .init(time: .zero, basis: .contradicted) }
+        guard let steadyTime else { return .pending }
         return .init(time: steadyTime.shifted(byMilliseconds: claim.lead), basis: claim.basis)
     }
 
@@ -59,10 +61,11 @@ package struct PeerClocks {
         peers[node, default: Peer()].clusterLead = clusterTime.lead(over: steadyTime)
     }
 
-    mutating func record(_ report: HealthReport, of node: NodeID) {
+    package mutating func record(_ report: HealthReport, of node: NodeID) {
         guard let steadyTime else { return }
         var peer = peers[node] ?? Peer()
         if peer.certainLead == nil { lastArrival = steadyTime }
+        peer.hasVoted = report.claim != .pending
         peer.claim = report.claim.map {
             DowntimeClaim(lead: $0.time.lead(over: steadyTime), basis: $0.basis)
         }
@@ -103,7 +106,7 @@ package struct PeerClocks {
     /// Whether an elected leader must not begin yet. `system` decides on the downtime, and waits a
     /// while for the clocks that it needs. Every other range waits for that decision, because its
     /// time cannot leap once it has stored something.
-    func delaysLeader(of range: RangeID, voters: [NodeID]) -> Bool {
+    package func delaysLeader(of range: RangeID, voters: [NodeID]) -> Bool {
         guard isDowntimeOpen else { return false }
         guard range == .system, let steadyTime else { return true }
         return vote(among: voters, at: steadyTime).needsMoreBallots
@@ -113,7 +116,7 @@ package struct PeerClocks {
     private func vote(among voters: [NodeID], at steadyTime: WallTime) -> DowntimeVote {
         let own = DowntimeVote.Ballot(
             claim: clock?.claim, clusterLead: 0, certainLead: certainTime.lead(over: steadyTime))
-        let others = voters.compactMap { peers[$0] }.compactMap { peer in
+        let others = voters.compactMap { peers[$0] }.filter(\.hasVoted).compactMap { peer in
             peer.certainLead.map {
                 DowntimeVote.Ballot(
                     claim: peer.claim, clusterLead: peer.clusterLead ?? $0, certainLead: $0)
