@@ -89,6 +89,9 @@ class Pair:
     there is no subscriber, and a retain range acknowledges them.
     """
 
+    # A subclass can put a prefix, such as `$share/NAME/`, before the topic of either client.
+    publish_prefix = subscribe_prefix = ""
+
     def __init__(self, name: str, source: Node, sink: Node, qos: int, window: int, is_retained: bool = False) -> None:
         self.name, self.source, self.sink, self.qos, self.window = name, source, sink, qos, window
         self.is_retained = is_retained
@@ -99,7 +102,8 @@ class Pair:
         self.longest_wait = 0.0
         if not is_retained:
             self.connect_subscriber()
-            self.subscriber.send(packet(SUBSCRIBE, b"\0\1" + self.topic + bytes([qos])))
+            topic_filter = text((self.subscribe_prefix + name).encode())
+            self.subscriber.send(packet(SUBSCRIBE, b"\0\1" + topic_filter + bytes([qos])))
             if self.subscriber.expect(SUBACK)[2] != qos:
                 raise Failure(f"the subscription of {name} was refused")
         self.connect_publisher()
@@ -126,8 +130,9 @@ class Pair:
         if count <= 0:
             return
         first = PUBLISH | self.qos << 1 | self.is_retained
+        topic = text((self.publish_prefix + self.name).encode())
         packets = [
-            packet(first, self.topic + (number % 0xFFFF + 1).to_bytes(2, "big")
+            packet(first, topic + (number % 0xFFFF + 1).to_bytes(2, "big")
                    + NUMBERS.pack(len(self.streams) - 1, number) + PADDING)
             for number in range(stream.sent, stream.sent + count)]
         stream.sent += count

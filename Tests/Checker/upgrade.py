@@ -7,7 +7,8 @@ same cluster version, finalizing must change nothing, and a rollback must still 
 Otherwise they are this checkout without and with Tests/System/Compatibility/next-version.patch, which adds a cluster
 version with one more link field and one more command. `make upgrade-test PATCHED=1` builds those.
 
-The run fails if an acknowledged message is lost or reordered, or if a client of a running node is disconnected.
+The load goes through persistent sessions, a stream, declared groups and delayed messages. The run fails if an
+acknowledged message is lost or reordered, or if a client of a running node is disconnected.
 """
 
 import argparse
@@ -23,8 +24,9 @@ import tempfile
 import time
 
 import nodes
-from elastic import Failure, Pair, Traffic, ctl
+from elastic import NUMBERS, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Failure, Pair, Traffic, ctl
 from nodes import Cluster, await_that
+from wire import packet, text
 
 
 class WatchedPair(Pair):
@@ -39,6 +41,23 @@ class WatchedPair(Pair):
     def connect_subscriber(self):
         self.connections[self.sink.name] += 1
         return super().connect_subscriber()
+
+
+class StreamPair(WatchedPair):
+    subscribe_prefix = "$stream/history/"
+
+
+class GroupPair(WatchedPair):
+    """The subscriber is the only member of a keyed group."""
+
+    def __init__(self, name, source, sink, qos, window):
+        ctl(source, f"groups set {name} --filter {name} --strategy topic --keep-without-members")
+        self.subscribe_prefix = f"$share/{name}/"
+        super().__init__(name, source, sink, qos, window)
+
+
+class DelayedPair(WatchedPair):
+    publish_prefix = "$delayed/2/"
 
 
 def expect(condition, problem):
@@ -147,17 +166,67 @@ def refuse_old_release(cluster, current, following):
     print("the old release is refused, both as a rollback and as a new node")
 
 
-def check(work, current, following, is_patched):
-    nodes.BUILD = current.parent
-    with contextlib.closing(Cluster(work, 3, random.Random(1))) as cluster, contextlib.ExitStack() as load:
+def make_pairs(source, sink):
+    route = f"{source.name}-{sink.name}"
+    return [WatchedPair(f"pair/{route}/{qos}", source, sink, qos, window=5) for qos in (1, 2)] + [
+        StreamPair(f"stream/{route}", source, sink, qos=1, window=2),
+        GroupPair(f"group-{route}", source, sink, qos=1, window=2),
+        DelayedPair(f"delayed/{route}", source, sink, qos=1, window=5)]
+
+
+def delay_for_a_day(node):
+    publisher = node.connect("scheduler")
+    publisher.send(packet(PUBLISH | 2, text(b"$delayed/86400/tomorrow") + b"\0\1on"))
+    publisher.expect(PUBACK)
+    publisher.close()
+
+
+def expect_history(node, pairs):
+    """Replays the stream from its oldest message, which the old release has stored."""
+    missing = {
+        (pair.name, connection, number) for pair in pairs if isinstance(pair, StreamPair)
+        for connection, stream in enumerate(pair.streams) for number in range(stream.acknowledged)}
+    count, prefix = len(missing), "$replay/history/earliest/-/"
+    reader = node.connect("historian")
+    reader.send(packet(SUBSCRIBE, b"\0\1" + text(f"{prefix}#".encode()) + b"\0"))
+    reader.expect(SUBACK)
+    with contextlib.suppress(TimeoutError):
+        while missing:
+            body = reader.expect(PUBLISH)
+            end = 2 + int.from_bytes(body[:2], "big")
+            missing.discard((body[2:end].decode().removeprefix(prefix), *NUMBERS.unpack_from(body, end)))
+    expect(count and not missing, f"the stream lacks {len(missing)} of {count} acknowledged messages")
+    print(f"the stream has all {count:,} acknowledged messages")
+
+
+def upgrade_under_load(cluster, current, following, is_patched):
+    first = cluster.nodes[0]
+    ctl(first, "streams set history --topic stream/# --bytes 100MiB")
+    delay_for_a_day(first)
+    all_pairs = []
+    with contextlib.ExitStack() as load:
         # A thread waits while it reconnects, so each combination of nodes has its own.
         for source in cluster.nodes:
             for sink in cluster.besides(source):
-                name = f"pair-{source.name}-{sink.name}"
-                pairs = [WatchedPair(f"{name}-{qos}", source, sink, qos, window=5) for qos in (1, 2)]
+                pairs = make_pairs(source, sink)
+                all_pairs += pairs
                 load.enter_context(Traffic(pairs, interval=0.1))
+        upgrade(cluster, current, following, is_patched)
+    for kind in StreamPair, GroupPair, DelayedPair:
+        streams = [stream for pair in all_pairs if isinstance(pair, kind) for stream in pair.streams]
+        count = sum(stream.acknowledged for stream in streams)
+        expect(count, f"no message of a {kind.__name__} was acknowledged")
+        print(f"{kind.__name__}: {count:,} messages acknowledged")
+    expect_history(first, all_pairs)
+    expect("tomorrow" in str(ctl(first, "delayed list")), "the message that was delayed for a day is lost")
+
+
+def check(work, current, following, is_patched):
+    nodes.BUILD = current.parent
+    options = {"tenantDefaults.ExtendedTopics": "true"}
+    with contextlib.closing(Cluster(work, 3, random.Random(1), options)) as cluster:
         try:
-            upgrade(cluster, current, following, is_patched)
+            upgrade_under_load(cluster, current, following, is_patched)
         except Exception:
             for node in cluster.made:
                 print(f"--- the log of node {node.name} ends with:", *node.log.splitlines()[-15:], sep="\n")
