@@ -60,7 +60,7 @@ struct DowntimeVoteTests {
     func reportBeforeFirstTick() {
         let start = WallTime(milliseconds: 1_000_000)
         let voters = [NodeID(1), NodeID(2), NodeID(3)]
-        var clocks = [99, 12, 12].map { hours in
+        var clocks = [99, 12, 12].map { (hours: Int64) in
             let claim = DowntimeClaim(lead: hours * Self.hour, basis: .unconfirmed)
             return PeerClocks(NodeClock(start, at: .zero, claim: claim))
         }
