@@ -42,6 +42,9 @@ package struct ReaderCredit {
     private var patience = SinkLimits.silenceTime
     /// When to call `check`.
     package private(set) var checkAt = Instant.zero
+    /// Whether entries wait that the leader does not push, whatever the credit, because they are
+    /// `InboxLimits.packetIDWindow` or more after the oldest one. Finished entries count too.
+    package private(set) var isHeldBackByOldest = false
 
     package init(_ session: SessionName, _ epoch: OwnerEpoch, window: Amount) {
         self.session = session
@@ -70,6 +73,7 @@ package struct ReaderCredit {
             received = (received.messages + 1, received.bytes + size)
             guard sequence > cursor else { continue }
             cursor = sequence
+            isHeldBackByOldest = false
             held = (held.messages + 1, held.bytes + size)
             var message = SinkMessage(record: bytes.extracting(record.range))
             message?.id.sequence = sequence
@@ -104,7 +108,10 @@ package struct ReaderCredit {
     /// It is nil if the query has failed.
     package mutating func check(_ progress: QueueProgress?, now: Instant) {
         checkAt = now + patience
-        guard let progress, progress.oldestSequence != .max, !isUsedUp else { return }
+        guard let progress else { return }
+        let span = progress.newestSequence - min(progress.oldestSequence, progress.newestSequence)
+        isHeldBackByOldest = span >= InboxLimits.packetIDWindow
+        guard progress.oldestSequence != .max, !isUsedUp else { return }
         // An entry was lost on its way.
         if held.messages == 0 { cursor = min(cursor, progress.oldestSequence - 1) }
         guard progress.newestSequence > cursor else { return }

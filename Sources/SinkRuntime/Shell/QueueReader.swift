@@ -22,7 +22,7 @@ final class QueueReader {
     }
 
     /// Whether nothing more arrives until entries are finished.
-    var isFull: Bool { credit.isUsedUp && finished.isEmpty }
+    var isFull: Bool { (credit.isUsedUp || credit.isHeldBackByOldest) && finished.isEmpty }
 
     /// When to call `read` again, unless the channel's wakeup is signalled first.
     var deadline: Instant { inFlight == nil ? credit.checkAt : .distantFuture }
