@@ -33,7 +33,7 @@ struct ConnectorResend {
             do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
         }
         let isDone = try ManagedQueue.append(
-            outbound.map { letters[$0].message }, to: record, channel)
+            outbound.map { renewed(letters[$0].message) }, to: record, channel)
         for (index, isDone) in zip(outbound, isDone) where !isDone {
             failures[index] = ConnectorFailure(
                 .temporary, "\(record.subject) is full; replay the rest when it has room")
@@ -44,6 +44,16 @@ struct ConnectorResend {
             failures[inbound[rejection.offset].index] = ConnectorFailure(.message, rejection.reason)
         }
         return failures
+    }
+
+    /// Lets the age for `outageMaxAge` count from the replay, because the sink drops what is older
+    /// than its last outage. The destination still gets the time of the publish.
+    private func renewed(_ original: SinkMessage) -> SinkMessage {
+        guard assignment.definition.sink?.outageMaxAge != nil else { return original }
+        var message = original
+        message.id.time = channel.messageTime
+        message.wallOffset = original.time.lead(over: message.id.time)
+        return message
     }
 
     /// Applies the current definition to a received message, unless it has passed one already.

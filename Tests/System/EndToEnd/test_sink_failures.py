@@ -90,6 +90,23 @@ class DestinationTests(ConnectorTest):
         self.expect(backlog=0, deadLetters=0)
         self.assertEqual([payload for _, payload in web.messages()], ["1", "2", "3", culprit])
 
+    def test_a_letter_from_before_an_outage_is_replayed_despite_its_age(self):
+        web = running(self, Web(lambda request: 400 if b"bad" in request.body else 503))
+        self.create(http={"url": web.url}, outageMaxAge="1s")
+        self.publish("bad")
+        self.expect(deadLetters=1)
+        self.publish("old")
+        self.publish("state", retain=True)
+        self.addCleanup(self.publish, "", retain=True)
+        self.expect(dropped=1)
+        web.respond = lambda _: 200
+        self.expect(state="running", backlog=0)
+        self.assertEqual(self.node.api("POST", self.path + "/dead-letters/replay").status, 200)
+        self.expect(backlog=0, deadLetters=0, delivered=2, dropped=1)
+        state, letter = web.members()
+        self.assertEqual((state["payload"], letter["payload"]), ("state", "bad"))
+        self.assertLessEqual(letter["time"], state["time"])
+
     def test_a_failed_item_of_a_bulk_response_is_not_delivered(self):
         def respond(request):
             items = [{"index": {"status": 400 if b"bad" in line else 201}} for line in request.body.splitlines()]
