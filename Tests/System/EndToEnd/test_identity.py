@@ -53,6 +53,22 @@ class IdentityTests(harness.ClusterTest):
         self.assertEqual(self.connect(self.node, listener="guest", user="nobody").subscribe("$share/in/a"), 0x87)
         self.assertTrue(backend.is_connected())
 
+    def test_a_member_gets_no_qos_0_once_its_group_is_reserved(self):
+        member = self.connect(self.node, listener="guest")
+        self.assertEqual(member.subscribe("$share/late/jobs"), 1)
+        # The member is ready once it has taken a message from the group's queue.
+        self.connect(self.node, "foreman", listener="local", clean=False).publish("jobs", "first", qos=2)
+        self.assertEqual(member.receive().payload, b"first")
+        self.ctl("rules", "import", self.cluster.write("rules", RULES + "deny subscribe $share/late/#\n"))
+
+        def denied():
+            return self.node.metrics().get('apus_messages_dropped_total{tenant="default",reason="noSubPermission"}', 0)
+        before = denied()
+        for _ in range(4):
+            self.local.publish("jobs", qos=0)
+        wait_until(lambda: denied() >= before + 4, "each message is counted as denied")
+        self.assertEqual(member.pending(), [])
+
     def test_a_takeover_from_another_listener_gains_nothing(self):
         with self.connect(self.node, "taken", listener="local", clean=False) as first:
             self.assertEqual([first.subscribe("inside/b"), first.subscribe("outside")], [1, 1])

@@ -11,7 +11,7 @@ import Policy
 /// |---|---|
 /// | directly | does not accept it, and it goes to the group's inbox |
 /// | as a lease | refuses it in a credit message, and is not offered it again |
-/// | from the inbox, unlogged | returns it, unless the inbox knew that the member is restricted |
+/// | from the inbox, unlogged | returns it, or drops it if the inbox knew of its restriction |
 /// | through its own queue (`$oshare`) | returns it to the group's inbox |
 ///
 /// Before `ClusterVersion.isolation`, only the first row applies, and the member drops the others.
@@ -55,20 +55,24 @@ extension Worker {
         groupAcknowledgements.mark(membership)
     }
 
-    /// Gives a message from the group's inbox back if the member may not read it. Returns whether
-    /// it did.
+    /// Gives a message from the group's inbox back, or drops it, if the member may not read it.
+    /// Returns whether it did.
     func refusesLease(
         _ entry: PushMessage.Entry, _ qos: QoS, _ membership: GroupMembership,
         _ session: SessionHandle
     ) -> Bool {
         let isUnlogged = entry.sequence == 0
         guard sendBuffer.versions.active >= .isolation,
-            isUnlogged ? !entry.flags.isRedelivery : !membership.held.contains(entry.sequence)
+            isUnlogged || !membership.held.contains(entry.sequence)
         else { return false }
         return entry.record.withUnsafeBytes { record in
             let message = Message(record: record, tenant: session.pointee.tenant)
             if mayRead(message, qos, membership, session) { return false }
-            if isUnlogged {
+            if isUnlogged, entry.flags.isRedelivery {
+                // No member has more access. `deliver` would miss a rule that denies the group.
+                isolation.recordDenial(of: message, to: session, now: now)
+                drop(.noSubPermission, message, session)
+            } else if isUnlogged {
                 // The inbox must know of the restriction before it chooses a member again.
                 grantGroupCredit(membership, session)
                 returnUnlogged(record, membership.group.clientID)
