@@ -4,7 +4,7 @@ import time
 
 import harness
 from group_consumers import POISON, Consumers
-from mqtt_client import DISCONNECT, PUBACK, SUBSCRIBE, Message, prefixed
+from mqtt_client import DISCONNECT, PUBACK, SUBSCRIBE, UNSUBSCRIBE, Message, prefixed
 
 
 class GroupFailureTests(harness.ClusterTest):
@@ -153,6 +153,15 @@ class GroupFailureTests(harness.ClusterTest):
                 harness.wait_until(lambda member=member: list(member.unacknowledged()) is None)
         self.assertEqual([one["payload"] for one in harness.wait_until(self.letters)], ["slow"])
         self.assertIn("ackTimeout", harness.wait_until(lambda: "ackTimeout" in self.node.log and self.node.log))
+
+    def test_the_deadline_holds_after_unsubscribe(self):
+        self.declare("--ack-timeout", "1s")
+        member = self.member()
+        self.publish((1, "held"))
+        harness.wait_until(lambda: list(member.unacknowledged()))
+        member.send(UNSUBSCRIBE, b"\0\2\0" + prefixed(self.subscription), 2)
+        member.wait_closed()
+        self.assertEqual(self.member().receive().payload, b"held")
 
     def test_a_rejected_message_becomes_a_dead_letter(self):
         self.declare("--max-deliveries", "5")

@@ -407,6 +407,18 @@ final class ShareState {
             .filter { $0.membership === membership && $0.sequence != 0 }.map(\.sequence).min()
     }
 
+    /// The memberships that the client has ended, but whose leases it has yet to acknowledge.
+    var leavingMemberships: [GroupMembership] {
+        var found: [GroupMembership] = []
+        for flight in Array(flights.values) + leased.values + waiting.values
+        where flight.membership.isLeaving && flight.sequence != 0 {
+            if !found.contains(where: { $0 === flight.membership }) {
+                found.append(flight.membership)
+            }
+        }
+        return found.sorted { $0.filter.lexicographicallyPrecedes($1.filter) }
+    }
+
     /// Whether a sent message is still held for its group.
     func isKept(_ sequence: UInt64) -> Bool {
         let at = (runHead..<runs.count).partitionPoint {

@@ -39,7 +39,7 @@ extension Worker {
                 &- UInt64(session.pointee.windows.outbound.inFlight)
         )
         var next: Duration?
-        for membership in share.memberships {
+        for membership in share.memberships + share.leavingMemberships {
             guard let group = membership.declaration(options), group.acknowledgementTimeout > .zero
             else { continue }
             let oldest = isRead ? share.oldestLease(of: membership) : nil
