@@ -56,17 +56,22 @@ package struct GroupFailures {
     /// Makes dead letters of some of the messages that have failed, and returns those. Returns none
     /// if the letters are full.
     func storeLetters(for state: GroupState) throws(QueueError) -> [DeadLetter] {
+        let letters = ManagedQueue(group.deadLetterQueue, queue.channel)
+        let usedBytes = Int(try letters.summary().queuedBytes)
+        let room = ManagementLimits.deadLetterBytes - usedBytes
         var found: [(sequence: UInt64, letter: SinkMessage)] = []
         var bytes = 0
         for failed in state.failed where bytes < ManagementLimits.writeBytes {
             guard let message = try queue.message(failed.sequence) else { continue }
             bytes += message.byteCount
-            found.append(
-                (failed.sequence, message.asDeadLetter(reason: "the message " + failed.history)))
+            let letter = message.asDeadLetter(reason: "the message " + failed.history)
+            // A letter that is refused would still be written to the Raft log, in every pass.
+            guard letter.record(of: queue.name.tenant).count <= room else { continue }
+            found.append((failed.sequence, letter))
         }
+        guard !found.isEmpty else { return [] }
         let limits = QueueLimits(bytes: ManagementLimits.deadLetterBytes, .refuse)
-        let isStored = try ManagedQueue(group.deadLetterQueue, queue.channel).append(
-            found.map(\.letter), creatingWith: limits)
+        let isStored = try letters.append(found.map(\.letter), creatingWith: limits)
         let stored = zip(found, isStored).filter(\.1).map(\.0)
         if !stored.isEmpty { _ = try remove(stored.map(\.sequence), from: state) }
         return stored.map { DeadLetter($0.letter) }
