@@ -155,7 +155,7 @@ class GroupFailureTests(harness.ClusterTest):
         self.assertIn("ackTimeout", harness.wait_until(lambda: "ackTimeout" in self.node.log and self.node.log))
 
     def test_the_deadline_holds_after_unsubscribe(self):
-        self.declare("--ack-timeout", "1s")
+        self.declare("--ack-timeout", "3s")
         member = self.member()
         self.publish((1, "held"))
         harness.wait_until(lambda: list(member.unacknowledged()))
