@@ -180,6 +180,18 @@ import Testing
         #expect(String(decoding: definition, as: UTF8.self).contains("outageMaxAge") == drops)
     }
 
+    @Test("a literal entry for a shared subscription stays literal")
+    func literalGroup() throws {
+        let json = """
+            {"defaultACLAccess": {}, "clients": [{"username": "u", "roles": [{"rolename": "r"}]}],
+            "roles": [{"rolename": "r",
+              "acls": [{"acltype": "subscribeLiteral", "topic": "$share/g/a/#", "allow": true}]}]}
+            """
+        let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"
+        let rules = try migrate(options, files: ["roles": json]).output.files["rules"] ?? []
+        #expect(String(decoding: rules, as: UTF8.self).contains(##""$share/g/a/#" literal=yes"##))
+    }
+
     @Test("dynamic security keeps its users, groups and priorities")
     func roles() throws {
         let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"

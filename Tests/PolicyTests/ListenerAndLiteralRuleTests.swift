@@ -92,12 +92,36 @@ struct ListenerAndLiteralRuleTests {
         #expect(Self.allows(table, .receive(topic: "a/b", qos: 1)))
     }
 
+    @Test("a literal rule for a group matches only that subscription", arguments: [0, 100])
+    func literalGroup(padding: Int) throws {
+        let text = """
+            default allow
+            allow subscribe $share/g/a/# literal=yes
+            deny subscribe $share/h/# literal=yes
+            deny subscribe $share/g/#
+            """
+        let table = try Self.table(text, .apus, padding: padding)
+        let client = ClientIdentity(plainUser: "", clientID: "c")
+        let permissions = table.permissions(selection: table.selection(for: client))
+        func allows(_ action: TopicAction, _ group: String, _ inner: String) -> Bool {
+            let topic = ParsedTopic(
+                Array(inner.utf8), .shared(.share, group: Array(group.utf8), isNamedQueue: false))
+            let verdict = permissions.decide(action, topic, qos: 1, of: client)
+            return verdict == .allowed(needsDeliveryCheck: false)
+        }
+        let filters = ["#", "a/#", "a/+", "a/b"]
+        #expect(filters.filter { allows(.subscribe, "g", $0) } == ["a/#"])
+        #expect(filters.filter { allows(.subscribe, "h", $0) } == ["a/#", "a/+", "a/b"])
+        #expect(["a/b", "b"].filter { allows(.receive, "g", $0) } == ["a/b"])
+        #expect(allows(.receive, "h", "b"))
+    }
+
     @Test(
         "a line that would not do what it seems to is an error",
         arguments: [
             "default deny listener=a", "default allow user=a", "default allow listener=",
             "allow publish,subscribe # literal=yes", "deny publish # literal=yes",
-            "deny subscribe %u/# literal=yes", "deny subscribe $share/g/# literal=yes",
+            "deny subscribe %u/# literal=yes", "deny subscribe $replay/# literal=yes",
         ])
     func mistake(line: String) {
         #expect(throws: PolicyFileError.self) { try Self.table("default deny\n" + line, .apus) }

@@ -186,7 +186,7 @@ struct DynamicSecurityRules {
             var rule = Rule(
                 levels: Self.levels(topic, hasPlaceholders: hasPlaceholders), allows: allows)
             rule.isLiteral =
-                kind == .subscribeLiteral && TopicPrefix(of: Array(topic.utf8)) == nil
+                kind == .subscribeLiteral && TopicPrefix(of: Array(topic.utf8))?.isShared != false
                 && (!allows || rule.levels.contains { $0 == "+" || $0 == "#" })
             // Only in mosquitto 2.0 does a pattern certainly cover topics with `$`.
             let coversDollar = kind == .subscribePattern && !(allows && source.hasPlaceholders)

@@ -227,9 +227,12 @@ package struct AccessFileDecoder {
         if rule.isLiteral, rule.actions != .subscribe {
             throw line.error("literal= applies only to subscribe", "remove the condition")
         }
-        if rule.isLiteral, rule.filters.contains(where: { $0.hasMark || $0.namesPrefix }) {
+        if rule.isLiteral,
+            rule.filters.contains(where: { $0.hasMark || $0.namesPrefix && !$0.namesGroup })
+        {
             throw line.error(
-                "has literal= with a placeholder or a prefix", "write a plain filter, such as #")
+                "has literal= with a placeholder or a prefix",
+                "write a filter such as # or $share/GROUP/#")
         }
         guard rules.count < AccessTable.rulesMax else {
             throw line.error(

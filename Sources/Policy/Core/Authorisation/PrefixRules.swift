@@ -43,6 +43,7 @@ struct PrefixRules: Sendable {
             for pattern in rule.filters where pattern.namesPrefix {
                 // This one is about `$stream/NAME`, where an earlier rule may make an exception.
                 if !rule.isAllowing, pattern.bytes.elementsEqual("$stream/#".utf8) { continue }
+                if rule.isLiteral, action == .subscribe, spelling != pattern.bytes { continue }
                 guard let own = pattern.filter(client, gap: rule.gap),
                     FilterOverlap.overlaps(spelling.span.bytes, own.span.bytes)
                 else { continue }
