@@ -1,3 +1,4 @@
+import Backups
 import Base
 import Policy
 
@@ -37,6 +38,26 @@ struct MosquittoAccess {
     /// If any listener verifies user names, Apus ignores those that a client only claims.
     func ignoresNames(at listener: MosquittoListener) -> Bool {
         listener.isOpen && !listeners.allSatisfy(\.isOpen)
+    }
+
+    /// Whether `use_username_as_clientid` kept users from taking each other's sessions. It did not
+    /// if a listener for users also let anonymous clients choose any ID.
+    var protectsClientIDs: Bool {
+        let verifying = listeners.filter { !$0.isOpen }
+        return verifying.contains(where: \.usesNameAsID)
+            && !verifying.contains { $0.methods.contains("anonymous") }
+    }
+
+    /// The user to whom a session belongs in Apus. It has none if no listener can have verified the
+    /// stored name, because its client then comes back without a name.
+    func owner(of client: MosquittoDatabase.Client, in database: MosquittoDatabase) -> [UInt8] {
+        guard protectsClientIDs else { return client.user }
+        let user = database.hasUsers ? client.user : client.id
+        let known = listeners.filter { client.port != 0 && $0.port == client.port }
+        let mayBeVerified = (known.isEmpty ? listeners : known).contains {
+            !$0.isOpen && (!$0.usesNameAsID || user == client.id)
+        }
+        return mayBeVerified ? user : []
     }
 
     /// Those that other hosts can reach come first.

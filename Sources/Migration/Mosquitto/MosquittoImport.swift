@@ -64,7 +64,9 @@ struct MosquittoImport {
         }
     }
 
-    mutating func addSession(of client: MosquittoDatabase.Client, _ limits: MosquittoLimits) {
+    mutating func addSession(
+        of client: MosquittoDatabase.Client, owner: [UInt8], _ limits: MosquittoLimits
+    ) {
         guard client.expirySeconds > 0, !hasPassed(client.expiresAt) else {
             return count("expired sessions left out", client.id)
         }
@@ -72,7 +74,7 @@ struct MosquittoImport {
             return lose("sessions whose client IDs are too long", client.id)
         }
         var session = ImportedSession(Self.name(client.id), limits: limits.queue)
-        session.user = client.user
+        session.user = owner
         session.expirySeconds = min(client.expirySeconds, limits.expirySecondsMax)
         if session.expirySeconds != .max { session.expiresAt = client.expiresAt }
         session.subscriptions = client.subscriptions.filter {

@@ -43,13 +43,10 @@ package struct MosquittoMigration {
         var imported = MosquittoImport(database, MosquittoRights(access), now: now)
         let bridges = try addBridges(database, to: &imported)
         let clients = database.clients.filter { !bridges.contains($0.id) }
-        for client in clients { imported.addSession(of: client, limits) }
-        // mosquitto 2.0 saves an anonymous session under the user of the session before it.
-        if access.listeners.contains(where: \.allowsAnonymous)
-            || clients.contains(where: \.user.isEmpty)
-        {
-            output.set("tenantDefaults.ClientIdBoundToPrincipal", false)
+        for client in clients {
+            imported.addSession(of: client, owner: access.owner(of: client, in: database), limits)
         }
+        bindClientIDs(of: clients, access)
         let checksSource = try broker["check_retain_source"]?.flag() ?? true
         imported.addRetained(checksSource: checksSource, bridges: bridges)
         noteOmissions(access.listeners)
@@ -65,6 +62,25 @@ package struct MosquittoMigration {
             "queued messages": imported.contents.queuedMessages,
             "messages for bridges": imported.bridgedMessages,
         ]
+    }
+
+    /// mosquitto 2.0 saves an anonymous session under the user of the session before it, so the
+    /// owners of sessions are reliable only if all clients have logged in.
+    private mutating func bindClientIDs(
+        of clients: [MosquittoDatabase.Client], _ access: MosquittoAccess
+    ) {
+        guard
+            access.listeners.contains(where: \.allowsAnonymous)
+                || clients.contains(where: \.user.isEmpty)
+        else { return }
+        if !access.protectsClientIDs {
+            output.set("tenantDefaults.ClientIdBoundToPrincipal", false)
+        } else if !clients.isEmpty, !access.listeners.allSatisfy(\.usesNameAsID) {
+            output.shutOut.add(
+                "sessions stay bound to their users, because of use_username_as_clientid, and the "
+                    + "database may name the wrong user; if a client gets 'identifier rejected', "
+                    + "set ClientIdBoundToPrincipal to false until it has reconnected")
+        }
     }
 
     /// Without a key, every user of the host could read and publish everything.

@@ -215,6 +215,22 @@ class AccessTests(MigrationTest):
         self.assertEqual([client.publish("device/a"), client.publish("app/a")], [16, 0x87])
         self.assertEqual([self.connect("", user, both, tls=context).code == 0 for user in (None, "app")], [False, True])
 
+    def test_a_name_as_client_id_protects_sessions_beside_an_open_listener(self):
+        local = self.closing(destinations.Port())
+        self.write("passwd", passwords("ann", "eve"))
+        self.configure("per_listener_settings true", "password_file passwd", "use_username_as_clientid true",
+                       f"listener {local.port} 127.0.0.1", "allow_anonymous true")
+        self.old.start()
+        sessions = [("ann", "ann", self.old), ("backend", None, local), ("script", "claimed", local)]
+        for session in sessions:
+            with self.connect(*session, clean=False) as client:
+                client.subscribe("a")
+        self.connect(port=local).publish("a", "queued")
+        self.migrate()
+        self.assertEqual(self.connect("ann", "eve").code, 0x85)
+        for session in sessions:
+            self.assertEqual(payloads(self.connect(*session, clean=False), 1), [b"queued"])
+
     def test_the_chain_comes_from_the_cafile_also_after_a_renewal(self):
         def renew(name):
             issuer = certificates.issue(self.cluster, name, "/CN=" + name, issuer=root)

@@ -62,6 +62,8 @@ package struct MosquittoDatabase {
     /// Indexes in `messages`.
     package private(set) var retained: [Int] = []
     package private(set) var wasSavedAtShutdown = true
+    /// Format 5 has no user for any session.
+    package private(set) var hasUsers = true
     /// The number of chunks whose message or client is missing. mosquitto tolerates them.
     package private(set) var orphans = 0
     private var messageIndexes: [UInt64: Int] = [:]
@@ -83,6 +85,7 @@ package struct MosquittoDatabase {
                 path: path, problem: "has format \(format), and only 5 and 6 can be read",
                 remedy: "start and stop mosquitto 2.0 with an older file, which converts it")
         }
+        hasUsers = format == 6
         repeat {
             let kind = try file.number(UInt32.self)
             let length = try file.number(UInt32.self)
@@ -93,7 +96,7 @@ package struct MosquittoDatabase {
             case 3: try readDelivery(&chunk)
             case 4: if let index = reference(try chunk.number(UInt64.self)) { retained += [index] }
             case 5: try readSubscription(&chunk)
-            case 6: try readClient(&chunk, hasUser: format == 6)
+            case 6: try readClient(&chunk, hasUser: hasUsers)
             default: throw chunk.damage("a record has the unknown kind \(kind)")
             }
             guard chunk.rest.isEmpty else { throw chunk.damage("a record is too long") }
