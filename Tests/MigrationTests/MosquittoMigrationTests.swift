@@ -167,17 +167,20 @@ import Testing
     }
 
     @Test(
-        "a bridge drops in an outage if mosquitto queued nothing for it",
+        "a bridge drops in an outage what mosquitto did not queue for it",
         arguments: [
-            ("topic a out 1", false), ("topic a out 1\ncleansession true", true),
-            ("topic a out 1\ncleansession true\nlocal_cleansession false", false),
-            ("topic a out 0\ntopic b in 1", true), ("topic a out 0\ntopic b out 1", false),
-            ("topic a out 0\nqueue_qos0_messages true", false),
+            ("topic a out 1", "QoS 0"), ("topic a out 1\ncleansession true", "all"),
+            ("topic a out 1\ncleansession true\nlocal_cleansession false", "QoS 0"),
+            ("topic a out 0\ntopic b in 1", "all"), ("topic a out 0\ntopic b out 1", "QoS 0"),
+            ("topic a out 0\nqueue_qos0_messages true", "none"), ("topic a in 0", "none"),
+            ("topic a out 1\nupgrade_outgoing_qos true", "none"),
         ])
-    func outage(options: String, drops: Bool) throws {
+    func outage(options: String, drops: String) throws {
         let result = try migrate("connection c\naddress broker.example:1883\n" + options)
         let definition = try #require(result.data.connectors.first).definition
-        #expect(String(decoding: definition, as: UTF8.self).contains("outageMaxAge") == drops)
+        let json = String(decoding: definition, as: UTF8.self)
+        #expect(json.contains("outageMaxAge") == (drops != "none"))
+        #expect(json.contains("outageQoS0Only") == (drops == "QoS 0"))
     }
 
     @Test("a literal entry for a shared subscription stays literal")

@@ -139,9 +139,14 @@ package struct MosquittoMigration {
     ) throws -> Set<[UInt8]> {
         guard !configuration.bridges.isEmpty else { return [] }
         let ids = configuration.bridges.map { clientIDs(of: $0, database) }
+        var broker = MosquittoBridges.BrokerOptions()
+        broker.queuesQoS0 = try configuration.broker["queue_qos0_messages"]?.flag() ?? false
+        // Apus upgrades no QoS, so the option is looked up in a way that leaves it to be reported.
+        let upgrade = configuration.broker.options.last { $0.name == "upgrade_outgoing_qos" }
+        broker.upgradesQoS = try upgrade?.flag() ?? false
         let bridges = try MosquittoBridges(
             sections: zip(configuration.bridges, ids).map { ($0.options.map(\.line), $1.remote) },
-            queuesQoS0: try configuration.broker["queue_qos0_messages"]?.flag() ?? false)
+            broker: broker)
         for note in bridges.remarks { output.note(note) }
         output.set("sinks.secretsDirectory", file: "secrets")
         for secret in bridges.secrets {

@@ -9,10 +9,16 @@ struct OutageCutoff {
     /// Each advance costs a scan of the waiting messages.
     private static let stepMilliseconds: Int64 = 100
 
+    private let sink: SinkDefinition
     private let ageMilliseconds: Int64
     private var time = WallTime.zero
 
-    init(age: Duration) { ageMilliseconds = Int64(age / .milliseconds(1)) }
+    /// Nil for a sink that keeps its messages.
+    init?(_ sink: SinkDefinition) {
+        guard let age = sink.outageMaxAge else { return nil }
+        self.sink = sink
+        ageMilliseconds = Int64(age / .milliseconds(1))
+    }
 
     /// Returns whether the cutoff has moved.
     mutating func advance(failingAt now: WallTime) -> Bool {
@@ -23,5 +29,7 @@ struct OutageCutoff {
     }
 
     /// A retained message is a state, which the destination needs however old it is.
-    func drops(_ message: SinkMessage) -> Bool { !message.retain && message.id.time < time }
+    func drops(_ message: SinkMessage) -> Bool {
+        !message.retain && message.id.time < time && (!sink.outageQoS0Only || sink.hasQoS0(message))
+    }
 }

@@ -56,7 +56,7 @@ package struct SinkMachine {
         condition = sink.condition
         self.loopGuard = loopGuard
         hasProgressMark = sink.hasProgressMark
-        cutoff = sink.outageMaxAge.map { OutageCutoff(age: $0) }
+        cutoff = OutageCutoff(sink)
         size = BatchSize(most: sink.batch.messages)
         backoff = Backoff(seed: seed)
     }

@@ -63,6 +63,8 @@ struct StoredFeatureTests {
             "RuleCondition listener": try rules("allow publish a listener=tcp"),
             "RuleCondition literal": try rules("deny subscribe # literal=yes"),
             "sink outageMaxAge": try sink(#""outageMaxAge": "5s", "http": {"url": "http://a"}"#),
+            "sink outageQoS0Only": try sink(
+                #""outageQoS0Only": false, "http": {"url": "http://a"}"#),
             "sink http.syntax": try sink(#""http": {"url": "http://a", "syntax": null}"#),
             "sink postgres.address=list": try sink(
                 #""postgres": {"address": "a,b", \#(database)}"#),

@@ -97,6 +97,27 @@ struct SinkMachineTests {
         #expect(machine.takeCounts().expired == 2)
     }
 
+    @Test("outageQoS0Only keeps a message that a bridge may send with QoS 1")
+    func outageQoS0Only() throws {
+        let json = """
+            {"outageMaxAge": "2s", "outageQoS0Only": true, "mqtt": {"address": "h:1",
+            "mappings": [{"topic": "+", "qos": 0}, {"topic": "b", "qos": 1}]}}
+            """
+        var machine = SinkMachine(try SinkDefinition(name: "s", json: Array(json.utf8)), seed: 1)
+        for (index, topic) in ["a", "b", "b", "no/mapping"].enumerated() {
+            var message = SinkMessage(topic: Array(topic.utf8), payload: [])
+            message.id.sequence = UInt64(index + 1)
+            if index == 1 { message.qos = .atMostOnce }
+            let receipt = QueueReceipt(sequence: message.id.sequence, byteCount: 1)
+            machine.add(message, receipt, now: .zero)
+        }
+        let later = WallTime(milliseconds: 60_000)
+        _ = machine.next(now: .zero, wallTime: later)
+        machine.sent(4, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        _ = machine.next(now: .zero, wallTime: later)
+        #expect(machine.takeFinished().map(\.sequence) == [1, 2])
+    }
+
     @Test("a node replaces an owner only if it is the better one")
     func election() {
         let nodes = OwnerElection(queue: [1], node: NodeID(1)).rank((1...3).map { NodeID($0) })

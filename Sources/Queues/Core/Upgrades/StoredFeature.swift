@@ -23,7 +23,7 @@ package struct StoredFeature: Hashable, Sendable {
         "mqtt.stateTopic": .budgets, "mqtt.remoteStateTopic": .budgets,
         "mqtt.resendRetained": .budgets,
         "http.syntax": .definitions, "postgres.address=list": .definitions,
-        "outageMaxAge": .definitions,
+        "outageMaxAge": .definitions, "outageQoS0Only": .definitions,
     ]
 
     /// The text of the refusal while the cluster has an earlier version.

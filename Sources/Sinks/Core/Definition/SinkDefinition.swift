@@ -67,6 +67,8 @@ package struct SinkDefinition: Sendable {
     package let batch: Batch
     /// While the sink cannot deliver, it drops older messages, unless they are retained.
     package let outageMaxAge: Duration?
+    /// Whether `outageMaxAge` applies only to the messages for which `hasQoS0` is true.
+    package let outageQoS0Only: Bool
     /// Whether a new filter also queues the retained messages that it matches.
     package let replaysRetained: Bool
     package let condition: Condition?
@@ -78,7 +80,7 @@ package struct SinkDefinition: Sendable {
     package init(name: String, json: [UInt8]) throws(DefinitionError) {
         let fields = [
             "tenant", "topics", "where", "partitions", "deadLetters", "batch", "retained", "from",
-            "outageMaxAge",
+            "outageMaxAge", "outageQoS0Only",
         ]
         let reader = try DefinitionReader(
             name: name, json: json, fields: fields + QueueLimit.fields + SinkDestination.kinds)
@@ -98,6 +100,10 @@ package struct SinkDefinition: Sendable {
             try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Self.blockAfterDefault
         replaysRetained = try reader.flag("retained") ?? false
         outageMaxAge = try reader.duration("outageMaxAge", in: DefinitionReader.messageAges)
+        outageQoS0Only = try reader.flag("outageQoS0Only") ?? false
+        guard outageMaxAge != nil || !outageQoS0Only else {
+            throw reader.error("outageQoS0Only", "needs outageMaxAge", "add that, such as 10s")
+        }
         condition = try reader.value("where", Condition.init)
         destination = try SinkDestination(reader, topics: topics)
         let limits = try reader.object("batch", ["messages", "bytes", "delay"])
@@ -111,6 +117,18 @@ package struct SinkDefinition: Sendable {
             throw reader.error(
                 "partitions", "must be 1, because a two-way bridge has one connection", "remove it")
         }
+    }
+
+    /// Whether a message was published with QoS 0, or all its mappings have QoS 0.
+    package func hasQoS0(_ message: SinkMessage) -> Bool {
+        if message.qos == .atMostOnce { return true }
+        guard case .mqtt(let bridge) = destination else { return false }
+        func isMapped(withQoS0: Bool) -> Bool {
+            bridge.outbound.mappings.contains {
+                ($0.qos == .atMostOnce) == withQoS0 && TopicText.matches($0.filter, message.topic)
+            }
+        }
+        return isMapped(withQoS0: true) && !isMapped(withQoS0: false)
     }
 
     /// Whether the sink's connector is a source too.

@@ -10,6 +10,16 @@ package struct MosquittoBridges: Sendable {
     /// A file that a definition needs in the secrets folder, and the line with its path or content.
     package typealias Secret = (file: String, line: TextLine, isPath: Bool)
 
+    /// The options outside the `connection` sections that decide what a bridge queues.
+    package struct BrokerOptions: Sendable {
+        /// `queue_qos0_messages`.
+        package var queuesQoS0 = false
+        /// `upgrade_outgoing_qos`, which gives each message the QoS of its bridged topic.
+        package var upgradesQoS = false
+
+        package init() {}
+    }
+
     package private(set) var secrets: [Secret] = []
     package private(set) var definitions: [Definition] = []
     /// What was not carried over, and what the operator still has to do.
@@ -30,13 +40,12 @@ package struct MosquittoBridges: Sendable {
     package init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
         var connections: [MosquittoConnection] = []
         var remarks: [PolicyFileError] = []
-        var queuesQoS0 = false
+        var broker = BrokerOptions()
         for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
             switch MosquittoConnection.split(line.text).name {
             case "connection": connections.append(try MosquittoConnection(line))
-            case "queue_qos0_messages":
-                let value = MosquittoConnection.split(line.text).value
-                queuesQoS0 = MosquittoConnection.split(value).name != "false" && value != "0"
+            case "queue_qos0_messages": broker.queuesQoS0 = Self.isOn(line)
+            case "upgrade_outgoing_qos": broker.upgradesQoS = Self.isOn(line)
             case "include_dir":
                 remarks.append(line.error("include_dir is not followed", "import its files too"))
             default: if let last = connections.indices.last { try connections[last].read(line) }
@@ -47,7 +56,7 @@ package struct MosquittoBridges: Sendable {
                 path: path, problem: "has no connection section",
                 remedy: "import the file that defines the bridge, which may be in an include_dir")
         }
-        remarks += try translate(connections, queuesQoS0: queuesQoS0)
+        remarks += try translate(connections, broker)
         remarks += secrets.map { file, line, isPath in
             let option = isPath ? MosquittoConnection.split(line.text).name : "remote_password"
             return line.error(
@@ -60,7 +69,7 @@ package struct MosquittoBridges: Sendable {
 
     /// For a caller that provides the `secrets` itself. Each section begins with its `connection`
     /// line, and `clientID` is used if it has no `remote_clientid`.
-    package init(sections: [(lines: [TextLine], clientID: String?)], queuesQoS0: Bool)
+    package init(sections: [(lines: [TextLine], clientID: String?)], broker: BrokerOptions)
         throws(PolicyFileError)
     {
         var connections: [MosquittoConnection] = []
@@ -70,17 +79,22 @@ package struct MosquittoBridges: Sendable {
             for line in lines.dropFirst() { try connection.read(line) }
             connections.append(connection)
         }
-        remarks = Self.sorted(try translate(connections, queuesQoS0: queuesQoS0))
+        remarks = Self.sorted(try translate(connections, broker))
+    }
+
+    private static func isOn(_ line: TextLine) -> Bool {
+        let value = MosquittoConnection.split(line.text).value
+        return MosquittoConnection.split(value).name != "false" && value != "0"
     }
 
     /// Returns the notes.
-    private mutating func translate(_ connections: [MosquittoConnection], queuesQoS0: Bool)
+    private mutating func translate(_ connections: [MosquittoConnection], _ broker: BrokerOptions)
         throws(PolicyFileError) -> [PolicyFileError]
     {
         var remarks: [PolicyFileError] = []
         var names: Set<String> = []
         for var connection in connections {
-            connection.queuesQoS0 = queuesQoS0
+            connection.broker = broker
             let definition = try connection.translate()
             guard names.insert(definition.name).inserted else {
                 throw connection.header.error(

@@ -28,8 +28,7 @@ struct MosquittoConnection {
     private(set) var notes: [PolicyFileError] = []
     private(set) var secrets: [MosquittoBridges.Secret] = []
     var defaultClientID: String?
-    /// The broker's `queue_qos0_messages`.
-    var queuesQoS0 = false
+    var broker = MosquittoBridges.BrokerOptions()
 
     init(_ header: TextLine) throws(PolicyFileError) {
         self.header = header
@@ -69,7 +68,7 @@ struct MosquittoConnection {
         guard !topics.isEmpty else { throw header.error("has no topic", "add: topic PATTERN out") }
         let isClean = try takeFlag("cleansession") ?? false
         let remote = try takeRemote() + takeSession(isClean: isClean)
-        let age = outageMaxAge(isClean: try takeFlag("local_cleansession") ?? isClean)
+        let outage = outageFields(isClean: try takeFlag("local_cleansession") ?? isClean)
         let limits: [JSONText.Member] = [
             ("retain", try takeFlag("bridge_outgoing_retain") == false ? "false" : nil),
             (
@@ -84,20 +83,24 @@ struct MosquittoConnection {
                 entry.line.error(
                     "\(option) is not carried over", known?.value ?? "a bridge has no such option"))
         }
-        return try definition(remote, sending: limits + [("resendRetained", "true")], age: age)
+        return try definition(
+            remote, sending: limits + [("resendRetained", "true")], outage: outage)
     }
 
     /// While the remote broker is away, mosquitto queues nothing for a clean local session, and
     /// nothing with QoS 0.
-    private mutating func outageMaxAge(isClean: Bool) -> String? {
-        let dropping = topics.filter { $0.goesOut && (isClean || $0.qos == "0" && !queuesQoS0) }
-        if dropping.isEmpty { return nil }
-        if dropping.count == topics.count(where: \.goesOut) { return Self.outageMaxAge }
+    private mutating func outageFields(isClean: Bool) -> [JSONText.Member] {
+        let age: JSONText.Member = ("outageMaxAge", Self.outageMaxAge.quotedForJSON)
+        let levels = Set(topics.filter(\.goesOut).map(\.qos))
+        if levels.isEmpty || !isClean && broker.queuesQoS0 { return [] }
+        if isClean || levels == ["0"] { return [age] }
+        if !broker.upgradesQoS { return [age, ("outageQoS0Only", "true")] }
+        guard levels.contains("0") else { return [] }
         notes.append(
             header.error(
                 "messages of the topics with QoS 0 are now kept during an outage, and sent late",
                 "to drop them, give those topics a bridge of their own"))
-        return nil
+        return []
     }
 
     private mutating func takeSession(isClean: Bool) throws(PolicyFileError) -> [JSONText.Member] {
@@ -111,9 +114,9 @@ struct MosquittoConnection {
         ]
     }
 
-    private func definition(_ remote: [JSONText.Member], sending: [JSONText.Member], age: String?)
-        throws(PolicyFileError) -> MosquittoBridges.Definition
-    {
+    private func definition(
+        _ remote: [JSONText.Member], sending: [JSONText.Member], outage: [JSONText.Member]
+    ) throws(PolicyFileError) -> MosquittoBridges.Definition {
         let isSource = !topics.contains(where: \.goesOut)
         // mosquitto renames a topic by the first matching line that has a prefix.
         let ordered = topics.filter { !$0.prefixes.isEmpty } + topics.filter(\.prefixes.isEmpty)
@@ -122,10 +125,10 @@ struct MosquittoConnection {
         let mappings: JSONText.Member = ("mappings", JSONText.array(ordered.map(\.mapping)))
         let members: [JSONText.Member] = [
             ("topics", JSONText.array(filters.map(\.quotedForJSON))),
-            ("retained", isSource ? nil : "true"), ("outageMaxAge", age?.quotedForJSON),
+            ("retained", isSource ? nil : "true"),
             ("mqtt", JSONText.object(remote + (isSource ? [] : sending) + [mappings])),
         ]
-        let json = Array(JSONText.object(members).utf8)
+        let json = Array(JSONText.object(members + outage).utf8)
         do throws(DefinitionError) {
             return isSource
                 ? (true, name, try SourceDefinition(name: name, json: json).json)
