@@ -151,7 +151,7 @@ struct DynamicSecurity {
         throws -> Value
     {
         guard let value = try field(owner, name, read) else {
-            throw failure(subject(owner) + "lacks  \"\(name)\"")
+            throw failure(subject(owner) + "lacks \"\(name)\"")
         }
         return value
     }
