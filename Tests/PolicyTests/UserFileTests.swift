@@ -62,6 +62,7 @@ struct UserFileTests {
         arguments: [
             ("user,password", "no users"), ("user,password\na,\"b \"", "outer space"),
             ("user,password\na,b\u{A0}c", "invisible"), ("user,password,org\na,b,c", "'org'"),
+            ("user,password\njose\u{301},b", "separate character"),
         ])
     func warning(text: String, words: String) throws {
         let file = try UserFile(

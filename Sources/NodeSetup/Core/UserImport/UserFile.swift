@@ -21,6 +21,9 @@ package struct UserFile: Sendable {
         package let credential: ImportedCredential
     }
 
+    /// Names are compared by their bytes, so `e` with one of these differs from `é`.
+    private static let combiningAccents: ClosedRange<Unicode.Scalar> = "\u{300}"..."\u{36F}"
+
     package private(set) var users: [User] = []
     package private(set) var warnings = FileWarnings()
     /// The tenant that the operator gave for all users. With it, names are taken literally.
@@ -270,6 +273,12 @@ package struct UserFile: Sendable {
                 line.error(
                     "the password has an outer space or an invisible character",
                     "remove it unless the device sends it too"))
+        }
+        if user.name.text.unicodeScalars.contains(where: Self.combiningAccents.contains) {
+            warnings.add(
+                line.error(
+                    "the name has an accent as a separate character, as macOS may save it",
+                    "type the name again unless the device sends it in that form"))
         }
         users.append(user)
     }
