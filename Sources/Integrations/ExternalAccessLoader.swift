@@ -35,6 +35,14 @@ package final class ExternalAccessLoader: Sendable {
         _ = try ExternalAccessLoader(idle).build(configuration)
     }
 
+    /// What `load` would log about the key files. `check` reports their errors.
+    package static func warnings(_ configuration: Configuration) -> [String] {
+        guard configuration.loginMethods.contains(.jwt) else { return [] }
+        var warnings: [String] = []
+        _ = try? TokenKeyFiles.read(configuration.authentication.jwt) { warnings.append($0) }
+        return warnings
+    }
+
     package func load(_ configuration: Configuration) -> Result<ExternalAccess, PolicyFileError> {
         do {
             let (access, keySet) = try build(configuration)

@@ -46,6 +46,7 @@ struct CheckCommand: ParsableCommand {
     /// Returns the problems that `apus serve` tolerates but logs as warnings.
     private static func warnings(_ configuration: Configuration) -> [String] {
         var warnings = PolicyFiles.warnings(configuration) + AccessSummary.warnings(configuration)
+        warnings += ExternalAccessLoader.warnings(configuration)
         warnings += ClusterKeyCheck.warnings(configuration.cluster)
         if let certificates = try? CertificateStore(configuration.listeners) {
             warnings += certificates.warnings + certificates.expiryNotices(Clocks.wall)

@@ -188,6 +188,7 @@ class KeyFileTests(harness.ClusterTest):
             ("publicKeyFiles", write("private", private), "holds a private key"),
             ("publicKeyFiles", write("weak", pem(rsa.generate_private_key(65537, 1024))), "2048 bits"),
             ("publicKeyFiles", write("damaged", pem(RSA) + pem(P256)[:90]), "not a supported public key"),
+            ("publicKeyFiles", write("set", '{"keys": [{"kty": "rsa", "kid": "k"}]}'), "skipped key 'k'"),
             ("jwksURL", "keys.json", "must be a URL"),
             ("issuer", "idp", "set secretFile, publicKeyFiles or jwksURL"),
         ]:
