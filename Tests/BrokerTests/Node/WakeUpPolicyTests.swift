@@ -64,6 +64,28 @@ struct WakeUpPolicyTests {
         #expect(interval == .zero)
     }
 
+    @Test("a subscriber ends the automatic interval only if its Receive Maximum limits it")
+    func smallWindow() {
+        var fleet = Fleet()
+        let unlimited = fleet.run { policy, _, now in
+            policy.recordWindow(of: 5_000, open: 3, limit: 100, at: now)
+        }
+        #expect(unlimited == automatic)
+        let limited = fleet.run { policy, _, now in
+            policy.recordWindow(of: 5_000, open: 3, limit: 5, at: now)
+        }
+        #expect(limited == .zero)
+    }
+
+    @Test("devices with a small Receive Maximum and one message each keep the automatic interval")
+    func manySmallWindows() {
+        var fleet = Fleet()
+        let interval = fleet.run { policy, millisecond, now in
+            policy.recordWindow(of: Int32(millisecond), open: 1, limit: 1, at: now)
+        }
+        #expect(interval == automatic)
+    }
+
     @Test("a device that sends a few messages in quick succession keeps the automatic interval")
     func shortSeries() {
         var fleet = Fleet()

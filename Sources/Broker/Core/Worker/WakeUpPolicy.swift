@@ -19,12 +19,32 @@ package struct WakeUpOptions: Sendable {
 ///
 /// A few clients gain nothing from an interval, so there is none without a crowd. The automatic
 /// interval also needs one publish per interval, and ends on all workers of the node for `holdTime`
-/// at either sign that a client needs low latency:
+/// at any sign that a client needs low latency:
 /// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
 /// - One client publishes in quick succession, as one that awaits each PUBACK does.
+/// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, or the
+///   HTTP API publishes in quick succession.
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
+    /// The one client that is timed. After a long gap the next client replaces it, so each is
+    /// sampled in proportion to its rate, and a quick one stays.
+    private struct Series {
+        private var watched = (index: Int32(-1), at: Instant.zero, count: 0)
+
+        /// Returns whether this client is the watched one, and has proved to be quick.
+        @inline(__always)
+        mutating func add(_ index: Int32, at now: Instant) -> Bool {
+            if now.nanoseconds(since: watched.at) > WakeUpPolicy.quickGapMax {
+                watched = (index, now, 1)
+            } else if index == watched.index, now > watched.at {
+                watched = (index, now, watched.count &+ 1)
+                return watched.count >= WakeUpPolicy.quickPublishesMin
+            }
+            return false
+        }
+    }
+
     /// A longer interval would slow a subscriber with a small Receive Maximum.
     package static var automaticInterval: Duration { .milliseconds(1) }
     package static var window: Duration { .milliseconds(250) }
@@ -37,6 +57,8 @@ package struct WakeUpPolicy {
     package static var quickGapMax: UInt64 { 20_000_000 }
     /// A device that sends a few messages and falls silent stays below this.
     package static var quickPublishesMin: Int { 16 }
+    /// Stands for all clients of the HTTP API.
+    static var apiIndex: Int32 { -2 }
 
     private let options: WakeUpOptions
     private var current = Duration.zero
@@ -48,9 +70,9 @@ package struct WakeUpPolicy {
     private var publishingReads: Int64 = 0
     /// Whether this window had a sign that a client needs low latency.
     private var hasUrgentClient = false
-    /// The one publisher that is timed. After a long gap the next publisher replaces it, so each
-    /// is sampled in proportion to its rate, and a quick one stays.
-    private var watched = (index: Int32(-1), publishedAt: Instant.zero, count: 0)
+    private var publishes = Series()
+    /// Apart from `publishes`, in which a large fleet would hide them.
+    private var roundTrips = Series()
 
     package init(_ options: WakeUpOptions) { self.options = options }
 
@@ -66,12 +88,22 @@ package struct WakeUpPolicy {
         publishingReads &+= 1
         if isDirect {
             hasUrgentClient = true
-        } else if now.nanoseconds(since: watched.publishedAt) > Self.quickGapMax {
-            watched = (index, now, 1)
-        } else if index == watched.index, now > watched.publishedAt {
-            watched = (index, now, watched.count &+ 1)
-            if watched.count >= Self.quickPublishesMin { hasUrgentClient = true }
+        } else if publishes.add(index, at: now) {
+            hasUrgentClient = true
         }
+    }
+
+    /// Records a read from a subscriber, before its acknowledgements are handled. A message waits
+    /// up to four times, so a quarter of the Receive Maximum in flight can mean that all is in use.
+    @inline(__always)
+    package mutating func recordWindow(of index: Int32, open: Int, limit: UInt16, at now: Instant) {
+        if open &* 4 >= Int(limit) { recordRoundTrip(of: index, at: now) }
+    }
+
+    /// Records input from a client whose rate depends on how soon the node responds.
+    @inline(never)
+    mutating func recordRoundTrip(of index: Int32, at now: Instant) {
+        if options.isAutomatic, roundTrips.add(index, at: now) { hasUrgentClient = true }
     }
 
     func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }

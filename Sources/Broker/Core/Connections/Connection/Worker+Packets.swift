@@ -18,6 +18,9 @@ extension Worker {
         if isTraced { traceInput(bytes, session) }
         let publishesBefore = metrics.publishesIn
         let directBefore = metrics.directDeliveries
+        input.wakeUps.recordWindow(
+            of: index, open: session.pointee.windows.openCount,
+            limit: session.pointee.windows.receiveMaximum, at: now)
         let consumed = handlePackets(bytes, session)
         input.wakeUps.recordRead(from: index)
         if metrics.publishesIn != publishesBefore {

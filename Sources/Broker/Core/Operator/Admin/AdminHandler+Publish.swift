@@ -28,7 +28,11 @@ extension AdminHandler {
             return nil
         }
         // The node publishes its $SYS topics from the start.
-        if !publish.isSystem { worker.clock.settleDowntime() }
+        if !publish.isSystem {
+            worker.clock.settleDowntime()
+            let now = worker.now
+            worker.input.wakeUps.recordRoundTrip(of: WakeUpPolicy.apiIndex, at: now)
+        }
         guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
