@@ -126,6 +126,25 @@ class DiskUseTests(harness.ClusterTest):
         self.node.api("DELETE", "/sessions/away?discard=true")
         harness.wait_until(lambda: self.state_bytes() < 1 << 20, "the state store has shrunk")
 
+    def test_a_retained_will_replaces_the_status_while_the_disk_is_full(self) -> None:
+        with harness.Cluster() as cluster:
+            node = cluster.start(1, {"limits.queuedBytes": "8MiB"})[0]
+            device = self.connect(node, will=("status", "offline"), will_qos=1, will_retain=True)
+            self.assertEqual(device.publish("picture", os.urandom(1 << 20), retain=True), 0x10)
+            self.assertEqual(device.publish("status", "online", retain=True), 0x10)
+            watcher = self.connect(node)
+            watcher.subscribe("status")
+            self.assertEqual(watcher.receive().payload, b"online")
+            # That is more than a tenant may always use.
+            harness.wait_until(lambda: node.metrics().get('apus_tenant_disk_bytes{tenant="default"}', 0) >= 1 << 20)
+            node.config.write_text("limits: {diskReserve: 1000000GiB}\n")
+            node.reload()
+            harness.wait_until(lambda: node.metrics()["apus_disk_full"] == 1)
+            device.close()
+            self.assertEqual(watcher.receive().payload, b"offline")
+            watcher.subscribe("status")
+            self.assertEqual(watcher.receive().payload, b"offline")
+
     def test_a_delayed_message_waits_while_the_disk_is_full(self) -> None:
         with harness.Cluster() as cluster:
             node = cluster.start(1, {"limits.queuedBytes": "8MiB", "tenants.default.ExtendedTopics": True})[0]

@@ -105,7 +105,9 @@ extension Worker {
             }
         }
         if task.exhausted == nil {
-            if growth > 0, !backlogAllowance(task.tenant).hasDiskSpace {
+            // Nobody repeats a will, and without it a device's status would stay "online".
+            let isSmallWill = task.isWill && task.record.count <= WorkerLimits.resumedWillBytesMax
+            if growth > 0, !isSmallWill, !backlogAllowance(task.tenant).hasDiskSpace {
                 task.exhausted = .totalRetainMessageSpaceBytes
             } else if replaced == nil, !mayGrow(task.tenant) {
                 task.exhausted = .totalRetainTopics
