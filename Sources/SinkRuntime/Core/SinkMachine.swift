@@ -139,7 +139,9 @@ package struct SinkMachine {
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(ManagementLimits.writeMessages).map(\.letter))
         }
-        let due = waiting[note: 0].addedAt + delay
+        // Only a delivery ends an outage, and the cutoff could drop each message during the delay.
+        let isDropping = cutoff != nil && backoff.failure != nil
+        let due = isDropping ? now : waiting[note: 0].addedAt + delay
         guard now >= due || isFull || waiting.count >= size.limit || waitingBytes >= bytesMax else {
             return .wait(until: due)
         }

@@ -118,6 +118,18 @@ struct SinkMachineTests {
         #expect(machine.takeFinished().map(\.sequence) == [1, 2])
     }
 
+    @Test("a failing sink with outageMaxAge retries without the batch's delay")
+    func outageWithDelay() throws {
+        let fields = #""outageMaxAge": "2s", "batch": {"delay": "10s"}"#
+        let json = #"{"topics": ["a"], "custom": {"name": "c"}, \#(fields)}"#
+        var machine = SinkMachine(try SinkDefinition(name: "s", json: Array(json.utf8)), seed: 1)
+        let message = SinkMessage(topic: [97], payload: [])
+        machine.add(message, QueueReceipt(sequence: 1, byteCount: 1), now: .zero)
+        machine.sent(1, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        let action = machine.next(now: machine.backoff.retryAt, wallTime: .zero)
+        if case .wait = action { Issue.record("the sink waits for more messages") }
+    }
+
     @Test("a node replaces an owner only if it is the better one")
     func election() {
         let nodes = OwnerElection(queue: [1], node: NodeID(1)).rank((1...3).map { NodeID($0) })
