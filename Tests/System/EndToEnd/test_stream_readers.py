@@ -56,6 +56,15 @@ class PositionTests(ReaderTest):
             wait_until(lambda: self.backlog("again", "again") == 0)
             self.leave(reader, "again")
 
+    def test_a_new_replay_repeats_what_the_replaced_one_has_sent_after_its_position(self):
+        self.define("rewind")
+        self.leave(self.replay("$replay/rewind/earliest/+/#", "rewind", clean=False), "rewind")
+        self.publish("rewind/a", range(5))
+        reader = self.connect(self.node, "rewind", clean=False)
+        messages = [reader.receive() for _ in range(5)]
+        self.assertEqual(reader.subscribe(f"$replay/rewind/after={position(messages[1])}/+/#", 1), 1)
+        self.assertEqual(numbers(reader, 3), [2, 3, 4])
+
     def test_a_gap_without_a_next_message_has_a_notice(self):
         self.define("notice", partitions=4)
         self.leave(self.replay("$replay/notice/earliest/+/notice/+/t", "notice", clean=False), "notice")

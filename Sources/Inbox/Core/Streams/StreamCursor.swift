@@ -44,11 +44,6 @@ package struct StreamCursor: Equatable, Sendable {
         set { if newValue { atOldest = .max } }
     }
 
-    /// Whether it is behind a cursor of the same stream in any of these partitions.
-    package func isBehind(_ other: StreamCursor, in partitions: [Int]) -> Bool {
-        partitions.contains { offsets[$0] < other.offsets[$0] }
-    }
-
     /// Moves on in the partitions in which another cursor of the same stream is further.
     package mutating func catchUp(with other: StreamCursor) {
         guard other.layout == layout, other.search == nil else { return }

@@ -5,8 +5,6 @@ enum StreamOperation {
     /// The steps of an entry of a SUBSCRIBE, and the step of an UNSUBSCRIBE.
     case state(SubscribeTask, entry: Int, partition: Int)
     case check(SubscribeTask, entry: Int, partition: Int)
-    /// Asks for the stored cursor of a replay that the entry replaces, among these.
-    case takeOver(SubscribeTask, entry: Int, replaced: [StreamSubscription])
     case open(SubscribeTask, entry: Int)
     case close(SubscribeTask)
     /// Lists the replays of a resumed session.

@@ -101,30 +101,11 @@ extension StreamReaders {
                 .topicFilterInvalid, "after= names a position that the stream has not reached")
         }
         guard let session = worker.find(task.session), session.pointee.windows.isStored,
-            let cursor = Self.replay(task.entries[position], task)?.cursor
-        else { return worker.arrived(task) }
-        let replaced = self.replaced(by: request, session)
-        for one in replaced { end(one) }
-        // What this connection has already sent since that position is not sent again.
-        let continued = replaced.first { one in
-            guard let start = one.resumedAt, start.layout == cursor.layout else { return false }
-            return !cursor.isBehind(start, in: request.partitions)
-        }
-        guard let continued else { return takeOver(nil, from: replaced, task, position) }
-        propose(
-            .open, continued.stored, session, .takeOver(task, entry: position, replaced: replaced))
-    }
-
-    /// Deletes the replaced replays, and stores the new one. It begins no earlier than `reached`.
-    func takeOver(
-        _ reached: StreamCursor?, from replaced: [StreamSubscription], _ task: SubscribeTask,
-        _ position: Int
-    ) {
-        if let reached { task.entries[position].replay?.cursor?.catchUp(with: reached) }
-        guard let session = worker.find(task.session),
             let replay = Self.replay(task.entries[position], task)
         else { return worker.arrived(task) }
-        for one in replaced { close(one, session, for: task) }
+        // The new replay also repeats what a replaced one has sent since its position. Those
+        // messages did not match the new filter, so the client may have ignored them.
+        for one in replaced(by: request, session) { close(one, session, for: task) }
         propose(.open, replay, session, .open(task, entry: position))
     }
 
@@ -206,7 +187,6 @@ extension StreamReaders {
         let losses = earlyLosses.removeValue(forKey: session.ref) ?? []
         for replay in replays {
             guard let new = add(replay, session) else { continue }
-            new.resumedAt = replay.cursor
             new.awaitsStream = true
             if losses.contains(new.filter.accessTopic) { new.loss = .unmarked }
         }

@@ -188,8 +188,6 @@ final class StreamReaders {
             stateReceived(.decode(result), of: partition, task, entry)
         case .check(let task, let entry, let partition):
             checked(.decode(result), of: partition, task, entry)
-        case .takeOver(let task, let entry, let replaced):
-            takeOver(FeedResult.decode(result)?.cursor, from: replaced, task, entry)
         case .rebind(let subscription): rebound(subscription, .decode(result))
         case .open(let task, let entry): opened(result, task, entry)
         case .close(let task): closed(result, task)

@@ -34,8 +34,6 @@ final class StreamSubscription {
     var awaitsTick = false
     /// By partition, the tails in which it is parked.
     var tails: [Int: PartitionTail] = [:]
-    /// The stored cursor with which the connection began, if it has resumed this replay.
-    var resumedAt: StreamCursor?
     /// Whether it was resumed and has not found its stream yet. It then outlasts a deletion.
     var awaitsStream = false
     /// When `StreamReader.excuseTrimming` ends.
