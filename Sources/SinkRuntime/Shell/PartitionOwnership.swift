@@ -144,24 +144,37 @@ final class PartitionOwnership {
         let current = try queue.channel.currentConfiguration().connector(record.role, record.name)
         guard current?.revision == assignment.revision else { throw .lost }
         run.order { $0.isPaused = record.isPaused }
-        let reconciler = Reconciler((record, assignment.revision), reader: (number, run.epoch))
+        // A thread that is stopping still works with the earlier definition, and may move its
+        // position. The change is in force only when the next run has settled that position.
+        let isRunCurrent = run.record.definition == record.definition
+        // The new source of messages begins before the earlier one ends, so that no message falls
+        // between a sink's subscriptions and its position in a stream.
+        if let sink = definition.sink, sink.source != nil {
+            guard isRunCurrent else { return }
+            try settlePosition(of: run)
+            do {
+                _ = try StreamFeeder.open(sink, queue, run.epoch)
+            } catch {
+                guard error.kind == .definitionInvalid else { throw error }
+            }
+            try reconcile(assignment, as: run)
+        } else {
+            try reconcile(assignment, as: run)
+            guard isRunCurrent else { return }
+            try settlePosition(of: run)
+        }
+        monitor.setRevision(assignment.revision)
+    }
+
+    private func reconcile(_ assignment: ConnectorAssignment, as run: PartitionRun)
+        throws(QueueError)
+    {
+        let reconciler = Reconciler(
+            (assignment.record, assignment.revision), reader: (number, run.epoch))
         let deadline = EventLoop.clock + ManagementLimits.requestTime
         guard queue.channel.complete(reconciler, until: deadline)?.isSuperseded == false else {
             throw .lost
         }
-        // A thread that is stopping still works with the earlier definition, and may move its
-        // position. The change is in force only when the next run has settled that position.
-        guard run.record.definition == record.definition else { return }
-        try settlePosition(of: run)
-        do {
-            // `start: latest` begins before the change is confirmed.
-            if let sink = definition.sink, sink.source != nil {
-                _ = try StreamFeeder.open(sink, queue, run.epoch)
-            }
-        } catch {
-            guard error.kind == .definitionInvalid else { throw error }
-        }
-        monitor.setRevision(assignment.revision)
     }
 
     private func settlePosition(of run: PartitionRun) throws(QueueError) {

@@ -1,5 +1,6 @@
 """The positions of the readers of streams: resuming, gaps, backlogs and administration."""
 
+import concurrent.futures
 import urllib.parse
 
 import test_streams
@@ -179,6 +180,24 @@ class SinkTests(ReaderTest):
         status = self.sink("edited")
         self.assertEqual(status["backlog"] + status["dropped"], 50)
         self.assertEqual(self.readers("edited"), {})
+
+    def test_a_running_sink_misses_nothing_when_it_moves_to_the_end_of_a_stream(self):
+        web = Web()
+        web.start()
+        self.addCleanup(web.stop)
+        self.define("moved")
+        sink = {"topics": ["moved/#"], "http": {"url": web.url}}
+        self.assertEqual(self.node.api("PUT", "/sinks/moved", sink).status, 201)
+        source = {"from": {"stream": "moved", "start": "latest"}}
+        sent = set()
+        with self.node.connect(timeout=60) as client, concurrent.futures.ThreadPoolExecutor() as pool:
+            change = pool.submit(self.node.api, "PUT", "/sinks/moved", sink | source)
+            while not change.done():
+                payload = f"message {len(sent)}"
+                self.assertEqual(client.publish("moved/a", payload), 0)
+                sent.add(("moved/a", payload))
+        self.assertEqual(change.result().status, 200)
+        wait_until(lambda: sent <= set(web.messages()))
 
     def test_a_recreated_stream_counts_the_unread_messages_and_is_read_from_its_beginning(self):
         web, _ = self.start_sink("renewed")
