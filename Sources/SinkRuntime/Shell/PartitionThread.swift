@@ -74,7 +74,9 @@ struct PartitionThread {
             if orders.isPaused { retryNow() }
             var deadline = maintain()
             if let feeder, let delivery, !orders.isPaused {
-                deadline = min(deadline, feeder.step(searchWindow: delivery.searchWindow))
+                let next = feeder.step(
+                    searchWindow: delivery.searchWindow, isDeliveryStalled: delivery.isStalled)
+                deadline = min(deadline, next)
             }
             if let delivery {
                 deadline = min(

@@ -16,6 +16,8 @@ final class SinkDelivery {
     private var nextSample = Instant.zero
     /// When the destination last confirmed a message.
     private(set) var confirmedAt = Instant.zero
+    /// When a message was last finished, which removes it from the queue.
+    private var finishedAt = Instant.zero
 
     init(_ run: PartitionRun, _ sink: SinkDefinition, _ connector: any SinkConnector) {
         self.run = run
@@ -37,6 +39,9 @@ final class SinkDelivery {
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure }
+
+    /// Whether no message has left the queue for a while.
+    var isStalled: Bool { EventLoop.clock > finishedAt + SinkLimits.reviewInterval }
 
     func retryNow() { machine.retryNow() }
 
@@ -73,6 +78,7 @@ final class SinkDelivery {
             orders.isPaused || orders.stopBy != nil
             ? .distantFuture : act(now: now, isFeederFull: isFeederFull)
         let finished = machine.takeFinished()
+        if !finished.isEmpty { finishedAt = EventLoop.clock }
         reader.finish(finished)
         run.account(machine.takeCounts())
         return finished.isEmpty ? min(deadline, reader.deadline) : .zero

@@ -36,6 +36,9 @@ final class StreamFeeder {
     private var due = Instant.zero
     /// Whether it feeds nothing more until messages leave the queue.
     private(set) var isFull = false
+    /// When the size of the queue was last queried, and the `searchWindow` of that step.
+    private var queriedAt = Instant.zero
+    private var queriedWindow: ReaderCredit.Amount = (0, 0)
     private(set) var failure: ConnectorFailure?
 
     init(_ run: PartitionRun, _ sink: SinkDefinition) {
@@ -111,8 +114,17 @@ final class StreamFeeder {
 
     /// Feeds at most one page. Returns when to call it again at the latest. The queue may grow to
     /// `searchWindow`, if that is more than usual and the cluster version allows it.
-    func step(searchWindow: ReaderCredit.Amount) -> Instant {
-        guard EventLoop.clock >= due else { return due }
+    func step(searchWindow: ReaderCredit.Amount, isDeliveryStalled: Bool) -> Instant {
+        let now = EventLoop.clock
+        guard now >= due else { return due }
+        // The response to the query wakes this thread for another step. With a queue that stays
+        // full, that would be a busy loop.
+        let nextQuery = queriedAt + Self.pollInterval
+        if isFull, isDeliveryStalled, searchWindow == queriedWindow, now < nextQuery {
+            return nextQuery
+        }
+        queriedAt = now
+        queriedWindow = searchWindow
         do {
             var current = if let known = state.take() { known } else { try begin() }
             let queue = try run.queue.summary()
