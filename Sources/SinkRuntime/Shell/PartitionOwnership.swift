@@ -154,6 +154,7 @@ final class PartitionOwnership {
             try settlePosition(of: run)
             do {
                 _ = try StreamFeeder.open(sink, queue, run.epoch)
+                guard try mayRemoveSubscriptions(of: record) else { return }
             } catch {
                 guard error.kind == .definitionInvalid else { throw error }
             }
@@ -164,6 +165,17 @@ final class PartitionOwnership {
             try settlePosition(of: run)
         }
         monitor.setRevision(assignment.revision)
+    }
+
+    /// Subscriptions and streams divide the topics differently among the partitions of a sink. The
+    /// subscriptions of each must therefore stay until all have a position.
+    private func mayRemoveSubscriptions(of record: StoredConnector) throws(QueueError) -> Bool {
+        guard record.partitions > 1, try queue.summary().subscriptionCount > 0 else { return true }
+        for name in record.queues {
+            let partition = ManagedQueue(name, queue.channel)
+            if try StreamFeeder.storedCursor(of: partition) == nil { return false }
+        }
+        return true
     }
 
     private func reconcile(_ assignment: ConnectorAssignment, as run: PartitionRun)

@@ -185,17 +185,17 @@ class SinkTests(ReaderTest):
         web = Web()
         web.start()
         self.addCleanup(web.stop)
-        self.define("moved")
-        sink = {"topics": ["moved/#"], "http": {"url": web.url}}
+        self.define("moved", partitions=4)
+        sink = {"topics": ["moved/#"], "partitions": 3, "http": {"url": web.url}}
         self.assertEqual(self.node.api("PUT", "/sinks/moved", sink).status, 201)
         source = {"from": {"stream": "moved", "start": "latest"}}
         sent = set()
         with self.node.connect(timeout=60) as client, concurrent.futures.ThreadPoolExecutor() as pool:
             change = pool.submit(self.node.api, "PUT", "/sinks/moved", sink | source)
             while not change.done():
-                payload = f"message {len(sent)}"
-                self.assertEqual(client.publish("moved/a", payload), 0)
-                sent.add(("moved/a", payload))
+                message = (f"moved/{len(sent)}", "text")
+                self.assertEqual(client.publish(*message), 0)
+                sent.add(message)
         self.assertEqual(change.result().status, 200)
         wait_until(lambda: sent <= set(web.messages()))
 
