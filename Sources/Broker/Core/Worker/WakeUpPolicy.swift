@@ -93,8 +93,8 @@ package struct WakeUpPolicy {
         }
     }
 
-    /// Records a read from a subscriber, before its acknowledgements are handled. A message waits
-    /// up to four times, so a quarter of the Receive Maximum in flight can mean that all is in use.
+    /// Records a subscriber's acknowledgements, before they are handled. A message waits up to four
+    /// times, so a quarter of the Receive Maximum in flight can mean that all is in use.
     @inline(__always)
     package mutating func recordWindow(of index: Int32, open: Int, limit: UInt16, at now: Instant) {
         if open &* 4 >= Int(limit) { recordRoundTrip(of: index, at: now) }

@@ -18,9 +18,6 @@ extension Worker {
         if isTraced { traceInput(bytes, session) }
         let publishesBefore = metrics.publishesIn
         let directBefore = metrics.directDeliveries
-        input.wakeUps.recordWindow(
-            of: index, open: session.pointee.windows.openCount,
-            limit: session.pointee.windows.receiveMaximum, at: now)
         let consumed = handlePackets(bytes, session)
         input.wakeUps.recordRead(from: index)
         if metrics.publishesIn != publishesBefore {
@@ -192,6 +189,7 @@ extension Worker {
             handlePublish(packet, header, bytes, session)
         case .puback, .pubrec, .pubrel, .pubcomp:
             let packet = try AckPacket.decode(header, bytes, decodeOptions(session))
+            recordWindow(session)
             handleAcknowledgement(header.type, packet, session)
         case .pingreq:
             try PingPacket.check(header, decodeOptions(session))

@@ -4,6 +4,14 @@ import Policy
 
 /// QoS 1 and 2 acknowledgements: those received from the client and those that the broker sends.
 extension Worker {
+    /// Call it before the client's acknowledgements change its window.
+    @inline(__always)
+    func recordWindow(_ session: SessionHandle) {
+        input.wakeUps.recordWindow(
+            of: session.index, open: session.pointee.windows.openCount,
+            limit: session.pointee.windows.receiveMaximum, at: now)
+    }
+
     func handleAcknowledgement(_ type: PacketType, _ packet: AckPacket, _ session: SessionHandle) {
         let packetID = packet.packetID
         if type == .pubrel {

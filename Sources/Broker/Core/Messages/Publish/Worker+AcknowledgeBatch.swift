@@ -32,6 +32,7 @@ extension Worker {
             !session.pointee.windows.isStored || type == .puback && !session.pointee.usesGroups,
             !session.pointee.flags.contains(.metersInput), !holdsLeases(session)
         else { return nil }
+        recordWindow(session)
         let count = bytes.withUnsafeBytes { buffer -> Int in
             let packets = run(of: type, UnsafeRawBufferPointer(rebasing: buffer[start...]))
             return packets.isEmpty ? 0 : take(type, packets, session)
