@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 import content  # noqa: E402
 import format3  # noqa: E402
 import format4  # noqa: E402
+import format5  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -47,6 +48,7 @@ def configure(node):
 def publish(node, numbers):
     format3.publish(node, numbers)
     format4.publish(node, numbers)
+    format5.publish(node, numbers)
     for tenant, user in content.USERS.items():
         client = Client(node, "writer", user, is_persistent=False)
         for number in numbers:
@@ -63,6 +65,7 @@ def fill(cluster):
     create_sessions(node)
     format3.create(node)
     format4.create(node)
+    format5.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()

@@ -20,6 +20,7 @@ The folders differ as follows:
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
 - From format-4 (0.6.0) on, it also has what format4.py describes.
+- From format-5 (0.7.0) on, it also has what format5.py describes.
 
 No message is in flight. expected.json is what the release itself reads from its data.
 
@@ -46,6 +47,7 @@ sys.dont_write_bytecode = True
 import content  # noqa: E402
 import format3  # noqa: E402
 import format4  # noqa: E402
+import format5  # noqa: E402
 import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
@@ -101,6 +103,8 @@ def steps(cluster, release):
         yield "sink", format3.drain(nodes[0])
     if format4.is_in(release):
         yield "history", format4.drain(nodes[0])
+    if format5.is_in(release):
+        yield "definitions", format5.drain(nodes[0])
     if release == STREAM_RELEASE:
         yield "history", log_stream.drain(nodes)
     if release in (SINK_RELEASE, STREAM_RELEASE):
