@@ -50,11 +50,13 @@ def measure(compare: Compare, brokers: Sequence[str], seconds: float) -> dict[st
     rates = {one: max((trial["per_second"] for trial in search.get("trials", []) if has_held(trial)), default=0)
              for one, search in searches.items()}
     runs: dict[str, list[Run]] = {one: [] for one in brokers}
-    for minute in range(MINUTES_MAX):
+    # A rate is only a lower bound if the generator was the limit at the next higher one.
+    is_lower_bound = {one: search.get("limit") == "generator" for one, search in searches.items()}
+    for _ in range(MINUTES_MAX):
         for one in [one for one in brokers if rates[one] and not runs[one]]:
             end = run(compare, one, rates[one], seconds)
             if has_held(end) and not (found := metrics(end))["faults"]:
-                is_lower_bound = minute == 0 and searches[one]["limit"] == "generator"
-                runs[one] = [found | {"rate": round(rates[one]), "generator_bound": int(is_lower_bound)}]
+                runs[one] = [found | {"rate": round(rates[one]), "generator_bound": int(is_lower_bound[one])}]
+            is_lower_bound[one] = bool(end.get("generator_bound"))
             rates[one] *= STEP
     return runs
