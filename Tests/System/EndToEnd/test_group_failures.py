@@ -163,6 +163,19 @@ class GroupFailureTests(harness.ClusterTest):
         member.wait_closed()
         self.assertEqual(self.member().receive().payload, b"held")
 
+    def test_a_member_that_subscribes_again_gets_no_message_twice(self):
+        self.declare()
+        member = self.member()
+        self.publish((1, "held"))
+        [(_, packet_id, _)] = harness.wait_until(lambda: list(member.unacknowledged()))
+        member.unsubscribe(self.subscription)
+        member.subscribe(self.subscription)
+        self.publish((1, "next"))
+        self.assertEqual(member.receive().payload, b"next")
+        member.send(PUBACK, packet_id)
+        self.publish((1, "last"))
+        self.assertEqual(member.receive().payload, b"last")
+
     def test_a_rejected_message_becomes_a_dead_letter(self):
         self.declare("--max-deliveries", "5")
         for count, clean in enumerate((True, False), 1):

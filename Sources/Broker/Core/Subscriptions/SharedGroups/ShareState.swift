@@ -38,6 +38,8 @@ final class GroupMembership {
     var openTakes = 0
     /// Whether the session has left the group. The group is notified once no take is pending.
     var isLeaving = false
+    /// Whether an earlier membership of this connection held leases when this one began.
+    fileprivate(set) var hasPredecessor = false
     /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.
@@ -303,6 +305,8 @@ final class GroupLease {
 /// Bounded by the session's subscriptions, its outbound window and its queue. `runs` is also
 /// bounded by the queue's byte limit plus one run.
 final class ShareState {
+    /// Ended memberships in keyed groups. Each held a lease at the last join, which bounds them.
+    private var former: [GroupMembership] = []
     /// In join order. Also indexed by filter, by slot, and by the ID of the group's inbox.
     private(set) var memberships: [GroupMembership] = []
     /// Created when a client in several groups gets its first QoS 2 lease.
@@ -374,6 +378,8 @@ final class ShareState {
 
     func add(_ membership: GroupMembership) {
         membership.position = memberships.count
+        former.removeAll { $0.held.isEmpty }
+        membership.hasPredecessor = !former.isEmpty
         memberships.append(membership)
         byFilter[membership.filter] = membership
         byGroup[membership.group.clientID] = membership
@@ -389,6 +395,19 @@ final class ShareState {
         byGroup[membership.group.clientID] = nil
         if let slot = membership.slot { bySlot[slot] = nil }
         latest = nil
+    }
+
+    /// Remembers a removed membership whose leases last until the client acknowledges them.
+    func keepLeases(of membership: GroupMembership) {
+        if !membership.held.isEmpty { former.append(membership) }
+    }
+
+    /// Whether the client already has this message through an earlier membership in the group.
+    @inline(never)
+    func isHeld(_ sequence: UInt64, byPredecessorOf membership: GroupMembership) -> Bool {
+        former.contains {
+            $0.held.contains(sequence) && $0.group.clientID == membership.group.clientID
+        }
     }
 
     /// Removes and returns all memberships.

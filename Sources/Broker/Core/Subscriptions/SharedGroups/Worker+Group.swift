@@ -110,7 +110,10 @@ extension Worker {
         announceRoom(share)
         announce(.backlogEnded, to: share.backlog.takeNotified())
         // Its keys must not move while the client works on their messages.
-        if membership.hasKeys(options) { return leaveWhenSettled(membership) }
+        if membership.hasKeys(options) {
+            share.keepLeases(of: membership)
+            return leaveWhenSettled(membership)
+        }
         // The member keeps the messages that it holds, whether sent or queued. This connection will
         // acknowledge them.
         for sequence in share.flights.keys.sorted() {

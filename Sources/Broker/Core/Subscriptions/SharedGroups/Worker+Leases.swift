@@ -68,6 +68,9 @@ extension Worker {
         _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
         _ share: ShareState, _ session: SessionHandle
     ) {
+        if membership.hasPredecessor, share.isHeld(entry.sequence, byPredecessorOf: membership) {
+            return
+        }
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
         if session.pointee.flags.contains(.checksDelivery),
