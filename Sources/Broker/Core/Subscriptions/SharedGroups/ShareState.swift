@@ -38,8 +38,6 @@ final class GroupMembership {
     var openTakes = 0
     /// Whether the session has left the group. The group is notified once no take is pending.
     var isLeaving = false
-    /// Whether an earlier membership of this connection held leases when this one began.
-    fileprivate(set) var hasPredecessor = false
     /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.
@@ -379,7 +377,6 @@ final class ShareState {
     func add(_ membership: GroupMembership) {
         membership.position = memberships.count
         former.removeAll { $0.held.isEmpty }
-        membership.hasPredecessor = !former.isEmpty
         memberships.append(membership)
         byFilter[membership.filter] = membership
         byGroup[membership.group.clientID] = membership
@@ -401,6 +398,8 @@ final class ShareState {
     func keepLeases(of membership: GroupMembership) {
         if !membership.held.isEmpty { former.append(membership) }
     }
+
+    var hasFormerMemberships: Bool { !former.isEmpty }
 
     /// Whether the client already has this message through an earlier membership in the group.
     @inline(never)

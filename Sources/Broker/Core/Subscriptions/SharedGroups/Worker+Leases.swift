@@ -68,7 +68,7 @@ extension Worker {
         _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
         _ share: ShareState, _ session: SessionHandle
     ) {
-        if membership.hasPredecessor, share.isHeld(entry.sequence, byPredecessorOf: membership) {
+        if share.hasFormerMemberships, share.isHeld(entry.sequence, byPredecessorOf: membership) {
             return
         }
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
