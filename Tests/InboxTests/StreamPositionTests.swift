@@ -242,8 +242,22 @@ struct StreamPositionTests {
             told = TestStream.position(of: $0)
             return .taken
         }
-        #expect(told.hasSuffix("-201-0-gap"))
+        #expect(told.hasSuffix("-201-0-s1-gap"))
         #expect(!trimmed.hasGap)
+    }
+
+    @Test("the position of a notice resumes only in its own stream")
+    func noticeOfAnotherStream() throws {
+        let partition = try #require(stream.layout.onlyKey(of: Array("d/1".utf8))?.partition)
+        stream.append("d/1", count: 5)
+        var own = try stream.reader("after=\(partition)-3-0-s1-gap", "d/1")
+        #expect(try stream.take(from: &own).count == 2)
+        for offset in [3, 50] {
+            var other = try stream.reader("after=\(partition)-\(offset)-0-s2-gap", "d/1")
+            let positions = try stream.take(from: &other)
+            #expect(positions.count == 5)
+            #expect(positions.first?.hasSuffix("-gap") == true)
+        }
     }
 
     @Test("readers that divide a stream share its last messages")

@@ -75,6 +75,11 @@ class PositionTests(ReaderTest):
         message = self.connect(self.node, "notice", clean=False).receive()
         self.assertRegex(message.topic, r"-gap/notice/gap/t$")
         self.assertEqual(message.payload, b"")
+        self.assertEqual(self.node.api("DELETE", "/streams/notice").status, 204)
+        self.define("notice", partitions=4)
+        self.publish("notice/7/t", range(5))
+        reader = self.replay(f"$replay/notice/after={position(message)}/+/notice/+/t", "recreated")
+        self.assertEqual(numbers(reader, 5), [0, 1, 2, 3, 4])
 
     def test_live_readers_get_only_their_topics(self):
         self.define("live", partitions=2)

@@ -87,6 +87,7 @@ package struct StreamBounds {
         let isOfDeletedStream =
             positions.predatesStream && !isConfirmed.values.contains(true)
             || foreign.contains { StreamOffset.recoveries(before: $0.offset) == 0 }
+            || positions.streams.contains { $0 != layout.number }
         guard !isOfDeletedStream else {
             cursor.gaps = .max
             return cursor

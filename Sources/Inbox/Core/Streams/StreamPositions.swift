@@ -3,11 +3,14 @@ import Base
 /// The positions after `after=`.
 ///
 /// ```
-///   PARTITION-OFFSET[-MILLISECONDS[-OTHERS]][-gap], ...
+///   PARTITION-OFFSET[-MILLISECONDS[-OTHERS][-sSTREAM]][-gap], ...
 /// ```
 /// OTHERS has the reader's next offset in every partition, so that one position suffices to resume.
 /// The offsets are separated by dots. Each is written in base 36 after an exclusive or with OFFSET,
 /// which removes their common upper bits, and begins with `_` if a gap is yet to be told there.
+///
+/// The notice of a gap names no message that could identify its stream. Its position has the
+/// stream's number as STREAM, in base 36.
 package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLiteral {
     /// A message that a position names.
     package struct Message: Equatable, Sendable {
@@ -30,6 +33,8 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
     package private(set) var messages: [Message] = []
     /// Whether a position is older than the stream, if the clocks were right.
     private(set) var predatesStream = false
+    /// The numbers of the streams that the positions of notices name.
+    private(set) var streams: Set<UInt64> = []
 
     package init(dictionaryLiteral offsets: (Int, UInt64)...) {
         for (partition, offset) in offsets { named[partition] = offset }
@@ -39,6 +44,11 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
         for position in text.split(separator: ",", omittingEmptySubsequences: false) {
             var parts = position.split(separator: "-", omittingEmptySubsequences: false)
             if parts.last == "gap" { parts.removeLast() }
+            if parts.count > 3, let last = parts.last, last.first == "s" {
+                guard let number = UInt64(last.dropFirst(), radix: Self.radix) else { return nil }
+                streams.insert(number)
+                parts.removeLast()
+            }
             let rest = parts.count == 4 ? parts.removeLast() : nil
             let numbers = parts.compactMap { Int($0) }
             guard numbers.count == parts.count, (2...3).contains(numbers.count) else { return nil }
@@ -84,6 +94,11 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
             if cursor.gaps & 1 << partition != 0 { writer.append(UInt8(ascii: "_")) }
             write(next ^ offset, into: &writer)
         }
+    }
+
+    static func write(stream number: UInt64, into writer: inout ByteWriter) {
+        writer.append(Array("-s".utf8))
+        write(number, into: &writer)
     }
 
     private static func write(_ value: UInt64, into writer: inout ByteWriter) {

@@ -30,6 +30,8 @@ package struct StreamReader {
         fileprivate let milliseconds: UInt64
         /// Set if the reader has other partitions too.
         fileprivate let cursor: StreamCursor?
+        /// The number of the stream. Set for the notice of a gap.
+        fileprivate var stream: UInt64?
 
         /// Writes one of `StreamPositions`. Before `ClusterVersion.definitions`, other nodes may
         /// not understand it `withOthers`.
@@ -44,6 +46,7 @@ package struct StreamReader {
                 StreamPositions.writeOthers(
                     of: cursor, partition: partition, offset: offset, into: &writer)
             }
+            if withOthers, let stream { StreamPositions.write(stream: stream, into: &writer) }
             if followsGap { writer.append(Array("-gap".utf8)) }
         }
     }
@@ -214,7 +217,7 @@ package struct StreamReader {
                 Item(
                     partition: partition, offset: max(told.offsets[partition], 1) - 1,
                     followsGap: true, record: record, view: view, milliseconds: 0,
-                    cursor: partitions.count > 1 ? told : nil))
+                    cursor: partitions.count > 1 ? told : nil, stream: told.layout.number))
         }
         if outcome == .taken { cursor = told }
         return outcome
