@@ -129,7 +129,8 @@ package struct SinkMachine {
 
     /// `isFull` says that no message will be added until some are finished.
     package mutating func next(now: Instant, wallTime: WallTime, isFull: Bool = false) -> Action {
-        if backoff.failure != nil, cutoff?.advance(failingAt: wallTime) == true {
+        let failedRequest = backoff.failure == nil ? nil : sentAt
+        if cutoff?.advance(failedRequest: failedRequest, now: now, wallTime: wallTime) == true {
             nextExpiryScan = .zero
         }
         if wallTime >= nextExpiryScan { expire(at: wallTime) }

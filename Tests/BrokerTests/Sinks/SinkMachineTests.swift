@@ -79,14 +79,17 @@ struct SinkMachineTests {
             machine.add(message, QueueReceipt(sequence: sequence, byteCount: 1), now: .zero)
         }
         func dropped(at seconds: UInt64) -> [UInt64] {
-            _ = machine.next(now: .zero, wallTime: WallTime(milliseconds: seconds * 1_000))
+            let wallTime = WallTime(milliseconds: seconds * 1_000)
+            _ = machine.next(now: .zero + .seconds(seconds), wallTime: wallTime)
             return machine.takeFinished().map(\.sequence)
         }
         add(1, at: 10)
         add(2, at: 10, retain: true)
         add(3, at: 59)
-        #expect(dropped(at: 60) == [])
+        #expect(dropped(at: 58) == [])
         machine.sent(3, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        // A failure that is shorter than the age leaves an old backlog alone.
+        #expect(dropped(at: 59) == [])
         #expect(dropped(at: 60) == [1])
         machine.sent(2, SendResult(handled: 2), now: .zero)
         #expect(machine.takeFinished().count == 2)
@@ -114,7 +117,7 @@ struct SinkMachineTests {
         let later = WallTime(milliseconds: 60_000)
         _ = machine.next(now: .zero, wallTime: later)
         machine.sent(4, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
-        _ = machine.next(now: .zero, wallTime: later)
+        _ = machine.next(now: .zero + .seconds(2), wallTime: later)
         #expect(machine.takeFinished().map(\.sequence) == [1, 2])
     }
 
