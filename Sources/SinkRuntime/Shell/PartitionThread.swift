@@ -75,7 +75,7 @@ struct PartitionThread {
             var deadline = maintain()
             if let feeder, let delivery, !orders.isPaused {
                 let next = feeder.step(
-                    searchWindow: delivery.searchWindow, isDeliveryStalled: delivery.isStalled)
+                    searchWindow: delivery.searchWindow, lastRemoval: delivery.finishedAt)
                 deadline = min(deadline, next)
             }
             if let delivery {

@@ -17,7 +17,7 @@ final class SinkDelivery {
     /// When the destination last confirmed a message.
     private(set) var confirmedAt = Instant.zero
     /// When a message was last finished, which removes it from the queue.
-    private var finishedAt = Instant.zero
+    private(set) var finishedAt = Instant.zero
 
     init(_ run: PartitionRun, _ sink: SinkDefinition, _ connector: any SinkConnector) {
         self.run = run
@@ -39,9 +39,6 @@ final class SinkDelivery {
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure }
-
-    /// Whether no message has left the queue for a while.
-    var isStalled: Bool { EventLoop.clock > finishedAt + SinkLimits.reviewInterval }
 
     func retryNow() { machine.retryNow() }
 

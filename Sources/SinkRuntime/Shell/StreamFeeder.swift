@@ -113,16 +113,16 @@ final class StreamFeeder {
     }
 
     /// Feeds at most one page. Returns when to call it again at the latest. The queue may grow to
-    /// `searchWindow`, if that is more than usual and the cluster version allows it.
-    func step(searchWindow: ReaderCredit.Amount, isDeliveryStalled: Bool) -> Instant {
+    /// `searchWindow`, if that is more than usual and the cluster version allows it. `lastRemoval`
+    /// is when a message last left the queue.
+    func step(searchWindow: ReaderCredit.Amount, lastRemoval: Instant) -> Instant {
         let now = EventLoop.clock
         guard now >= due else { return due }
         // The response to the query wakes this thread for another step. With a queue that stays
-        // full, that would be a busy loop.
-        let nextQuery = queriedAt + Self.pollInterval
-        if isFull, isDeliveryStalled, searchWindow == queriedWindow, now < nextQuery {
-            return nextQuery
-        }
+        // full, that would be a busy loop. The pause therefore grows with the time since a removal.
+        let unchanged = queriedAt > lastRemoval ? queriedAt - lastRemoval : .zero
+        let nextQuery = queriedAt + min(unchanged, Self.pollInterval)
+        if isFull, searchWindow == queriedWindow, now < nextQuery { return nextQuery }
         queriedAt = now
         queriedWindow = searchWindow
         do {
