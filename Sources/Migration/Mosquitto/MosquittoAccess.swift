@@ -40,13 +40,9 @@ struct MosquittoAccess {
         listener.isOpen && !listeners.allSatisfy(\.isOpen)
     }
 
-    /// Whether `use_username_as_clientid` kept users from taking each other's sessions. It did not
-    /// if a listener for users also let anonymous clients choose any ID.
-    var protectsClientIDs: Bool {
-        let verifying = listeners.filter { !$0.isOpen }
-        return verifying.contains(where: \.usesNameAsID)
-            && !verifying.contains { $0.methods.contains("anonymous") }
-    }
+    /// Whether `use_username_as_clientid` kept users from taking each other's sessions on any
+    /// listener. Another listener may be more lenient, but those users may be unable to reach it.
+    var protectsClientIDs: Bool { listeners.contains { !$0.isOpen && $0.usesNameAsID } }
 
     /// The user to whom a session belongs in Apus. It has none if no listener can have verified the
     /// stored name, because its client then comes back without a name.

@@ -111,7 +111,17 @@ class GeneratedInstallations(MigrationTest):
         self.publish_everything(self.connect("admin", "admin"))
         return sessions
 
-    def stored(self, sessions, awaited=frozenset()):
+    def resume(self, number, login, client_id, report):
+        """The database may name a user for an anonymous session. This then follows the report's remedy."""
+        client = self.enter(number, login, client_id, clean=False)
+        is_doubtful = login == LOGINS[0] and re.search("password_file|plugin", self.listeners[number].lines)
+        if client.code == 0x85 and is_doubtful and "set ClientIdBoundToPrincipal to false" in report:
+            self.node.ctl("tenants", "set", "default", "ClientIdBoundToPrincipal=false").check_returncode()
+            client = self.enter(number, login, client_id, clean=False)
+            self.node.ctl("tenants", "set", "default", "--reset", "ClientIdBoundToPrincipal").check_returncode()
+        return client
+
+    def stored(self, sessions, awaited=frozenset(), report=""):
         """The queue of each session, and the retained topics. Waits for the `awaited` ones of clients that log in."""
         def read(client, *owner):
             found = set()
@@ -125,7 +135,7 @@ class GeneratedInstallations(MigrationTest):
 
         found = set()
         for number, login, client_id in sessions:
-            client = self.enter(number, login, client_id, clean=False)
+            client = self.resume(number, login, client_id, report)
             if client.code == 0:
                 found |= read(client, number, login, "queued")
                 client.disconnect()
@@ -179,7 +189,7 @@ class GeneratedInstallations(MigrationTest):
 
         report = self.migrate("--accept-loss", options={"loops": 1})
         awaited = set() if "Stored data that is lost" in report else old_stored
-        new_stored, new = self.stored(sessions, awaited), self.live()
+        new_stored, new = self.stored(sessions, awaited, report), self.live()
         shut_out = "".join(re.findall(r"(?s)\AShut out.*?\n\n", report))
         context = (self.old.directory / "conf").read_text() + report
 

@@ -231,6 +231,19 @@ class AccessTests(MigrationTest):
         for session in sessions:
             self.assertEqual(payloads(self.connect(*session, clean=False), 1), [b"queued"])
 
+    def test_a_name_as_client_id_protects_sessions_beside_a_listener_with_optional_passwords(self):
+        local = self.closing(destinations.Port())
+        self.write("passwd", passwords("ann", "eve"))
+        self.configure("password_file passwd", "allow_anonymous true", "use_username_as_clientid true",
+                       f"listener {local.port} 127.0.0.1")
+        self.old.start()
+        with self.connect("ann", "ann", clean=False) as client:
+            client.subscribe("a")
+        self.connect(port=local).publish("a", "queued")
+        self.migrate()
+        self.assertEqual(self.connect("ann", "eve").code, 0x85)
+        self.assertEqual(payloads(self.connect("ann", "ann", clean=False), 1), [b"queued"])
+
     def test_the_chain_comes_from_the_cafile_also_after_a_renewal(self):
         def renew(name):
             issuer = certificates.issue(self.cluster, name, "/CN=" + name, issuer=root)
