@@ -187,6 +187,14 @@ import Testing
         }
     }
 
+    @Test func `a failed threshold is no delivery fault`() {
+        var runs = Self.runs("repeated")
+        runs[1].end?.checks = [RunCheck("backend.p99 < 5ms", found: "9 ms", passed: false)]
+        let text = Verdict(runs).text()
+        #expect(text.contains("Failed checks in 1 of 5 runs."))
+        #expect(!text.contains("Delivery faults"))
+    }
+
     @Test func `a comparison starts with the verdict and draws one curve for each broker`() throws {
         var runs = Self.runs("repeated")
         runs[1].end?.lost = 3

@@ -22,7 +22,7 @@ package struct Verdict: Sendable {
         let names = records.isEmpty ? [] : [table.base] + table.blocks.map(\.broker)
         entries = names.map { name in
             let runs = records.filter { $0.head.broker.name == name }
-            let faulty = runs.count { SummarySection.verdict($0).0 == false }
+            let failed = runs.filter { SummarySection.verdict($0).0 == false }
             var sentences = ["Baseline."]
             if let block = table.blocks.first(where: { $0.broker == name }) {
                 let ratios = block.rows.compactMap { Self.phrase($0, isSaturated) }
@@ -31,20 +31,31 @@ package struct Verdict: Sendable {
                     ratios.isEmpty
                     ? [] : ["Relative to \(base): \(ratios.joined(separator: ", "))."]
             }
-            sentences.append(
-                faulty == 0
-                    ? "No delivery faults." : "Delivery faults in \(faulty) of \(runs.count) runs.")
+            sentences += Self.failures(failed, among: runs.count)
             let refused = runs.reduce(0.0) { $0 + Double($1.end?.connectsRefused ?? 0) }
             if refused > 0 {
                 sentences.append("\(NumberText.fixed(refused, 0)) connections failed to open.")
             }
             return Entry(
-                broker: name, isCorrect: faulty == 0, text: sentences.joined(separator: " "))
+                broker: name, isCorrect: failed.isEmpty, text: sentences.joined(separator: " "))
         }
     }
 
     /// Formats the verdict for a terminal.
     package func text() -> String { entries.map { "\($0.broker): \($0.text)\n" }.joined() }
+
+    /// A scenario can also fail a threshold, such as one on latency, with every message delivered.
+    private static func failures(_ failed: [RunRecord], among count: Int) -> [String] {
+        guard !failed.isEmpty else { return ["No delivery faults."] }
+        let faulty = failed.count { run in
+            var withoutChecks = run
+            withoutChecks.end?.checks = nil
+            return SummarySection.verdict(withoutChecks).0 == false
+        }
+        return [("Delivery faults", faulty), ("Failed checks", failed.count - faulty)]
+            .filter { $0.1 > 0 }
+            .map { "\($0.0) in \($0.1) of \(count) runs." }
+    }
 
     private static func phrase(_ row: RatioTable.Row, _ isSaturated: Bool) -> String? {
         let noun: String? =
