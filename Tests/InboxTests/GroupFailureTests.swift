@@ -61,6 +61,30 @@ struct GroupFailureTests {
         #expect(model.state.failed == [.init(1, .returned, deliveries: limit)])
     }
 
+    @Test("messages that have returned twice are delivered one at a time", arguments: strategies)
+    func isolation(strategy: GroupStrategy) throws {
+        let model = GroupModel(strategy, deliveriesMax: 5)
+        model.connect()
+        for key in 0..<3 { model.publish(key: key) }
+        try crash(model, at: 1)
+        #expect(model.members[0].held == [1, 2, 3])
+        try crash(model, at: 1)
+        #expect(model.members[0].held == [1])
+        model.acknowledge(1)
+        #expect(model.members[0].held == [2])
+    }
+
+    @Test("the last delivery is alone, also after a single return", arguments: strategies)
+    func lastDeliveryAlone(strategy: GroupStrategy) throws {
+        let model = GroupModel(strategy, deliveriesMax: 2)
+        model.connect()
+        model.publish(key: 0)
+        model.disconnect(0)
+        for key in 1..<3 { model.publish(key: key) }
+        model.connect()
+        #expect(model.members[0].held == [1])
+    }
+
     @Test("a message is not blamed for a crash beside that of another subscription")
     func company() throws {
         let model = GroupModel(.topic, deliveriesMax: 2)
