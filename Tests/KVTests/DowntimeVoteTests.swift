@@ -49,10 +49,12 @@ struct DowntimeVoteTests {
         #expect(hours(running(5), running(5)) == nil)
     }
 
-    @Test("a missing voter is awaited only if the others disagree")
+    @Test("a missing voter is awaited if the others disagree, or only suppose a long downtime")
     func waiting() {
         #expect(DowntimeVote([rebooted(12), rebooted(0)], voterCount: 3).needsMoreBallots)
-        #expect(!DowntimeVote([rebooted(12), rebooted(12)], voterCount: 3).needsMoreBallots)
+        #expect(DowntimeVote([rebooted(12), rebooted(12)], voterCount: 3).needsMoreBallots)
+        #expect(!DowntimeVote([rebooted(0), rebooted(0)], voterCount: 3).needsMoreBallots)
+        #expect(!DowntimeVote([running(12), rebooted(12)], voterCount: 3).needsMoreBallots)
         #expect(!DowntimeVote([rebooted(12), rebooted(0)], voterCount: 2).needsMoreBallots)
     }
 

@@ -47,9 +47,14 @@ package struct DowntimeVote {
         return ballots.filter { $0.claim == nil }.map(\.clusterLead).reduce(trusted, min)
     }
 
-    /// Whether a voter that has not reported yet could still bring about a majority.
+    /// Whether a voter that has not reported yet could still bring about a majority, or refute a
+    /// long downtime because it has not rebooted.
     package var needsMoreBallots: Bool {
-        ballots.count < voterCount && ballots.contains { $0.claim != nil } && agreedLead == nil
+        guard ballots.count < voterCount, ballots.contains(where: { $0.claim != nil }) else {
+            return false
+        }
+        guard let agreedLead else { return true }
+        return agreedLead > Self.agreementSpan && ballots.allSatisfy { $0.claim != nil }
     }
 
     /// The latest time that a majority has reached, if their clocks agree. One clock alone agrees
