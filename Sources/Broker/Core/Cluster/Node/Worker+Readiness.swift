@@ -8,7 +8,17 @@ extension Worker {
     package var isReady: Bool {
         host.isReady && now < routeLease.expiresAt && draining.service == .serving
             && !host.isCatchingUp && roleObstacle == nil && !awaitsRepair
-            && StoreKind.allCases.allSatisfy { client.map.tiling($0, .all) != nil }
+            && StoreKind.allCases.allSatisfy(knowsRanges)
+    }
+
+    /// One half of a split can be known before the other. That leaves a short gap in the map, but
+    /// its keys still have the route of the unsplit range.
+    private func knowsRanges(of store: StoreKind) -> Bool {
+        guard client.map.tiling(store, .all) == nil else { return true }
+        let starts = [KeyBounds.all.start] + client.map[store].compactMap(\.bounds.end)
+        return starts.allSatisfy { start in
+            start.withRawSpan { client.range(store, at: $0) != nil }
+        }
     }
 
     /// The first thing that `isReady` is waiting for, as text for the log.
@@ -66,8 +76,7 @@ extension Worker {
                 return isUnusable || host.isWithoutLeader($0.id, overdueAt: now)
                     || remoteRanges.isSilent($0, at: now) || view.lacksQuorum($0)
             }.map { "\(store) range \($0.id.number)" }
-            let hasHole = client.map.tiling(store, .all) == nil
-            return unled + (hasHole ? ["part of the \(store) store"] : [])
+            return unled + (knowsRanges(of: store) ? [] : ["part of the \(store) store"])
         }
     }
 }
