@@ -17,6 +17,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/timex.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -192,10 +193,39 @@ uint64_t apus_boot_clock(void) { return read_clock(CLOCK_BOOTTIME); }
 uint64_t apus_wall_clock(void) { return read_clock(CLOCK_REALTIME); }
 uint64_t apus_thread_cpu_clock(void) { return read_clock(CLOCK_THREAD_CPUTIME_ID); }
 
+static int may_query_clock;
+
+// A system call filter may kill the caller of adjtimex, so a child process tries it first. The
+// child reports through a pipe, because an embedding program may collect exit statuses itself.
+static void probe_clock_query(void) {
+    may_query_clock = prctl(PR_GET_SECCOMP) == 0;
+    int ends[2];
+    if (may_query_clock || pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0) return;
+    char survived = 1;
+    pid_t child = fork();
+    if (child == 0) {
+        struct timex state = {0};
+        prctl(PR_SET_DUMPABLE, 0);
+        signal(SIGSYS, SIG_DFL);
+        _exit(adjtimex(&state) < 0 || write(ends[1], &survived, 1) != 1);
+    }
+    while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {}
+    may_query_clock = read(ends[0], &survived, 1) == 1;
+    close(ends[0]);
+    close(ends[1]);
+}
+
+// In microseconds. The kernel reports this error for a clock that no time service maintains.
+static const long unknown_clock_error = 16000000;
+
 int apus_clock_is_synchronized(void) {
+    static pthread_once_t probed = PTHREAD_ONCE_INIT;
+    pthread_once(&probed, probe_clock_query);
     struct timex state = {0};
-    int result = adjtimex(&state);
-    return result >= 0 && result != TIME_ERROR && !(state.status & STA_UNSYNC);
+    int result = may_query_clock ? adjtimex(&state) : -1;
+    if (result < 0 || state.maxerror >= unknown_clock_error) return 0;
+    // chrony without rtcsync sets the error, but leaves the status at TIME_ERROR.
+    return state.maxerror > 0 || result != TIME_ERROR;
 }
 
 int apus_allowed_cpu_count(void) {
