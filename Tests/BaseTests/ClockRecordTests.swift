@@ -6,7 +6,7 @@ struct ClockRecordTests {
     private static let day: Int64 = 86_400
     private static let start = WallTime(milliseconds: 1_800_000_000_000)
 
-    private func reading(boot: UInt64, uptime: Int64, wall: Int64, isSynchronized: Bool? = false)
+    private func reading(boot: UInt64, uptime: Int64, wall: Int64, isSynchronized: Bool = false)
         -> ClockRecord.Reading
     {
         .init(
@@ -16,7 +16,7 @@ struct ClockRecordTests {
     }
 
     /// `wall` is the lead of the wall clock over the cluster time.
-    private func record(wall: Int64 = 0, isSynchronized: Bool? = true) -> ClockRecord {
+    private func record(wall: Int64 = 0, isSynchronized: Bool = true) -> ClockRecord {
         let last = reading(boot: 1, uptime: 100, wall: wall, isSynchronized: isSynchronized)
         return ClockRecord(NodeClock(Self.start, at: last.now), last)
     }
@@ -54,7 +54,6 @@ struct ClockRecordTests {
     @Test("a clock that was synchronized before and after a reboot measures the downtime")
     func synchronized() {
         #expect(countedSeconds(until: morning) == Self.day)
-        #expect(countedSeconds(since: record(isSynchronized: nil), until: morning) == Self.day)
         #expect(countedSeconds(since: record(isSynchronized: false), until: morning) == 30)
     }
 
@@ -101,15 +100,15 @@ struct ClockRecordTests {
         #expect(seconds(clock, at: morning) == (hasStored ? 21 : Self.day))
     }
 
-    @Test("the kernel's status is stored only in the new layout", arguments: [false, true])
+    @Test("a record without the kernel's status is not trusted", arguments: [false, true])
     func layout(hasStatus: Bool) throws {
         var writer = ByteWriter()
-        record(isSynchronized: false).encode(into: &writer, hasStatus: hasStatus)
+        record(isSynchronized: true).encode(into: &writer, hasStatus: hasStatus)
         let bytes = writer.array
         var reader = ByteReader(bytes.span.bytes)
         let decoded = try ClockRecord(bytes.span.bytes, reader: &reader, hasStatus: hasStatus)
         #expect(bytes.count == (hasStatus ? 49 : 48))
-        #expect(decoded == record(isSynchronized: hasStatus ? false : nil))
+        #expect(decoded == record(isSynchronized: hasStatus))
     }
 
     @Test("ranges from the future continue there, and messages keep the wall time")

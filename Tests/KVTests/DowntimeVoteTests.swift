@@ -22,20 +22,22 @@ struct DowntimeVoteTests {
         DowntimeVote(ballots, voterCount: voters).lead.map { $0 / Self.hour }
     }
 
-    @Test("a majority overrules a clock, even a synchronized one", arguments: [0, 99])
-    func majority(wrong: Int64) {
-        #expect(hours(rebooted(12), rebooted(wrong, .synchronized), rebooted(12)) == 12)
+    @Test("a majority shortens the downtime of a synchronized clock, and never lengthens it")
+    func majority() {
+        #expect(hours(rebooted(12), rebooted(99, .synchronized), rebooted(12)) == 12)
+        #expect(hours(rebooted(12), rebooted(0, .synchronized), rebooted(12)) == 0)
     }
 
-    @Test("clocks that disagree, or are too few, count nothing")
-    func noMajority() {
+    @Test("clocks that are not synchronized count nothing, even if they agree")
+    func unsynchronized() {
+        #expect(hours(rebooted(12), rebooted(12), rebooted(12)) == nil)
         #expect(hours(rebooted(12), rebooted(50), rebooted(99)) == nil)
         #expect(hours(rebooted(12), rebooted(12), of: 5) == nil)
         #expect(hours(rebooted(12), of: 1) == nil)
         #expect(hours(rebooted(12, .contradicted), rebooted(12, .contradicted)) == nil)
     }
 
-    @Test("without a majority, the earliest synchronized clock counts")
+    @Test("the earliest synchronized clock counts")
     func synchronized() {
         #expect(hours(rebooted(0), rebooted(12, .synchronized), rebooted(99, .synchronized)) == 12)
         #expect(hours(rebooted(0), rebooted(12, .synchronized, stoppedHoursEarlier: 1)) == nil)
@@ -43,8 +45,8 @@ struct DowntimeVoteTests {
 
     @Test("a voter that has not rebooted limits the downtime")
     func limit() {
-        #expect(hours(running(12), rebooted(12)) == 12)
-        #expect(hours(running(1), rebooted(99), rebooted(99)) == 1)
+        #expect(hours(running(12), rebooted(12, .synchronized)) == 12)
+        #expect(hours(running(1), rebooted(99, .synchronized), rebooted(99)) == 1)
         #expect(hours(running(0), rebooted(99, .synchronized)) == 0)
         #expect(hours(running(5), running(5)) == nil)
     }
@@ -63,7 +65,7 @@ struct DowntimeVoteTests {
         let start = WallTime(milliseconds: 1_000_000)
         let voters = [NodeID(1), NodeID(2), NodeID(3)]
         var clocks = [99, 12, 12].map { (hours: Int64) in
-            let claim = DowntimeClaim(lead: hours * Self.hour, basis: .unconfirmed)
+            let claim = DowntimeClaim(lead: hours * Self.hour, basis: .synchronized)
             return PeerClocks(NodeClock(start, at: .zero, claim: claim))
         }
         func report(from index: Int) {

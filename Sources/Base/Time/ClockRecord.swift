@@ -16,10 +16,10 @@ package struct ClockRecord: Equatable, Sendable {
         package var boot: UInt64
         package var now: Instant
         package var wallTime: WallTime
-        /// Whether the kernel calls the wall clock synchronized. Nil if that was not recorded.
-        package var isSynchronized: Bool?
+        /// Whether the kernel calls the wall clock synchronized. False if that is unknown.
+        package var isSynchronized: Bool
 
-        package init(boot: UInt64, now: Instant, wallTime: WallTime, isSynchronized: Bool? = nil) {
+        package init(boot: UInt64, now: Instant, wallTime: WallTime, isSynchronized: Bool = false) {
             self.isSynchronized = isSynchronized
             self.boot = boot
             self.now = now
@@ -110,8 +110,7 @@ package struct ClockRecord: Equatable, Sendable {
 
     /// Whether the machine has rebooted, and its time service has not caught up yet.
     package func awaitsSynchronization(at current: Reading) -> Bool {
-        !isOfSameBoot(as: current) && reading.isSynchronized == true
-            && current.isSynchronized == false
+        !isOfSameBoot(as: current) && reading.isSynchronized && !current.isSynchronized
     }
 
     /// The milliseconds by which the wall clock has moved more than the counted downtime.
@@ -131,8 +130,8 @@ package struct ClockRecord: Equatable, Sendable {
     /// have been set by any amount.
     private func basis(of current: Reading) -> DowntimeClaim.Basis {
         guard wallSpan(until: current) >= 0 else { return .contradicted }
-        guard current.isSynchronized == true else { return .unconfirmed }
-        return reading.isSynchronized == false ? .contradicted : .synchronized
+        guard current.isSynchronized else { return .unconfirmed }
+        return reading.isSynchronized ? .synchronized : .contradicted
     }
 
     private func downtime(until current: Reading, _ trust: Trust = .never) -> Int64 {
@@ -163,7 +162,7 @@ package struct ClockRecord: Equatable, Sendable {
             confirmed.milliseconds, UInt64(bitPattern: messageLead),
         ]
         for field in fields { writer.append(bigEndian: field) }
-        if hasStatus { writer.append(reading.isSynchronized == true ? 1 : 0) }
+        if hasStatus { writer.append(reading.isSynchronized ? 1 : 0) }
     }
 
     package init(_ bytes: RawSpan, reader: inout ByteReader, hasStatus: Bool) throws(ByteShortage) {

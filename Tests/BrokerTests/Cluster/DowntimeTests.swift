@@ -107,10 +107,11 @@ struct DowntimeTests {
     }
 
     @Test(
-        "a night counts in every range if most clocks agree",
+        "a night counts in every range if the clocks are synchronized",
         arguments: [[12, 12, 12], [999, 12, 12], [12, -999, 12]] as [[Int64]])
     func night(hours: [Int64]) throws {
         let cluster = try Cluster()
+        cluster.nodes.forEach(cluster.rig.synchronizeClock)
         let names = (0..<4).map { "short-\($0)" }
         for name in names { cluster.leaveSession(name, seconds: 11 * 3_600) }
         cluster.leaveSession("long", seconds: 13 * 3_600)
@@ -119,6 +120,14 @@ struct DowntimeTests {
         cluster.losePower(hours: hours)
         #expect(cluster.received(within: 4) == ["night"])
         #expect(!names.contains(where: cluster.hasSession) && cluster.hasSession("long"))
+    }
+
+    @Test("clocks that are wrong together expire nothing")
+    func wrongTogether() throws {
+        let cluster = try Cluster()
+        cluster.leaveSession("short", seconds: 7_200)
+        cluster.losePower(hours: [8, 8, 8])
+        #expect(cluster.hasSession("short"))
     }
 
     @Test("one clock that is ahead after a reboot expires nothing", arguments: 0..<3)

@@ -2,8 +2,8 @@ import Base
 
 /// Decides how much downtime a cluster counts after its machines have rebooted.
 ///
-/// 1. If the clocks of a majority of the voters agree, their time counts.
-/// 2. Otherwise the earliest time of a synchronized clock counts, if there is one.
+/// 1. The earliest time of a synchronized clock counts, if there is one.
+/// 2. It counts only as far as the clocks of a majority have come, synchronized or not.
 /// 3. A voter that has not rebooted knows the time, and nobody may go beyond it.
 ///
 /// A value for one decision. Leads are in milliseconds over the deciding node's steady time.
@@ -28,8 +28,8 @@ package struct DowntimeVote {
         }
     }
 
-    /// Clocks agree within this many milliseconds. Hardware clocks drift while the power is off.
-    private static var agreementSpan: Int64 { 60_000 }
+    /// In milliseconds. A shorter downtime is not worth waiting for a voter.
+    private static var longDowntimeMin: Int64 { 60_000 }
 
     private let ballots: [Ballot]
     private let voterCount: Int
@@ -41,28 +41,21 @@ package struct DowntimeVote {
 
     /// The lead of the cluster time with the downtime. Nil if no clock can be trusted.
     package var lead: Int64? {
-        guard ballots.contains(where: { $0.claim != nil }),
-            let trusted = agreedLead ?? synchronizedLead
-        else { return nil }
+        guard let synchronizedLead else { return nil }
+        let trusted = min(synchronizedLead, majorityLead ?? .max)
         return ballots.filter { $0.claim == nil }.map(\.clusterLead).reduce(trusted, min)
     }
 
-    /// Whether a voter that has not reported yet could still bring about a majority, or refute a
-    /// long downtime because it has not rebooted.
+    /// Whether a voter that has not reported yet could still prove or refute a long downtime.
     package var needsMoreBallots: Bool {
-        guard ballots.count < voterCount, ballots.contains(where: { $0.claim != nil }) else {
-            return false
-        }
-        guard let agreedLead else { return true }
-        return agreedLead > Self.agreementSpan && ballots.allSatisfy { $0.claim != nil }
+        ballots.count < voterCount && ballots.allSatisfy { $0.claim != nil }
+            && ballots.contains { $0.lead ?? .max > Self.longDowntimeMin }
     }
 
-    /// The latest time that a majority has reached, if their clocks agree. One clock alone agrees
-    /// with nobody.
-    private var agreedLead: Int64? {
-        let leads = ballots.compactMap(\.lead).sorted(by: >)
-        let majority = max(voterCount / 2 + 1, 2)
-        return zip(leads, leads.dropFirst(majority - 1)).first { $0 - $1 <= Self.agreementSpan }?.1
+    /// The latest time that a majority of the clocks has reached. It keeps one wrong time server
+    /// from deleting data.
+    private var majorityLead: Int64? {
+        ballots.compactMap(\.lead).sorted(by: >).dropFirst(voterCount / 2).first
     }
 
     /// A voter that stopped before the others has no say here: they may have left a downtime

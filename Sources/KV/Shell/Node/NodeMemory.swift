@@ -106,7 +106,7 @@ package final class NodeMemory: Sendable {
     func review(_ witness: LogWitness, isClustered: Bool) {
         if clock.isDateInDoubt {
             let reading = Clocks.reading
-            clock.isDateInDoubt = reading.isSynchronized != true && reading.now < datesWaitUntil
+            clock.isDateInDoubt = !reading.isSynchronized && reading.now < datesWaitUntil
         }
         guard clock.isSynchronized || !isClustered else { return }
         let record = ClockRecord(clock, Clocks.reading)

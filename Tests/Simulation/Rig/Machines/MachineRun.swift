@@ -125,6 +125,8 @@ package final class MachineRun {
     private func clockStep() {
         let step = Int64(random.chance(percent: 70) ? 1 : -1) * Int64(3_600_000 << random.below(14))
         let (stepped, isBefore) = (nodes.prefix(1 + random.below(3)), random.chance(percent: 50))
+        let isSynchronized = random.chance(percent: 50)
+        if isSynchronized { nodes.forEach(rig.synchronizeClock) }
         for node in stepped where isBefore { rig.setClock(of: node, byMilliseconds: step) }
         leaveSession("long", expirySeconds: 60)
         leaveSession("short", expirySeconds: 8)
@@ -138,8 +140,8 @@ package final class MachineRun {
         recover()
         run(for: 10)
         // To the nodes, this is a power failure that lasted as long as the step.
-        if rebooted.count == 3, stepped.count > 1, !isBefore, step > 0 {
-            expect(resume("long") == 0, "a downtime on which most clocks agree did not count")
+        if isSynchronized, rebooted.count == 3, stepped.count == 3, !isBefore, step > 0 {
+            expect(resume("long") == 0, "the downtime of synchronized clocks did not count")
         } else {
             expect(resume("long") == 3, "a session or its messages expired early")
         }
