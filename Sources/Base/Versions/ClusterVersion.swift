@@ -19,6 +19,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     package static let budgets = ClusterVersion(rawValue: 4)
     /// A stored definition may have fields that 0.6.0 refuses, such as `http.syntax`.
     package static let definitions = ClusterVersion(rawValue: 5)
+    /// Sessions outlast an orderly stop, and queues take denied messages while they have room.
+    package static let retention = ClusterVersion(rawValue: 6)
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

@@ -122,6 +122,27 @@ struct DowntimeTests {
         #expect(!names.contains(where: cluster.hasSession) && cluster.hasSession("long"))
     }
 
+    @Test("the expiry of clients that a stop closed begins at the next start", arguments: [1, 3])
+    func orderlyStop(count: Int) throws {
+        let cluster = try Cluster(count)
+        cluster.nodes.forEach(cluster.rig.synchronizeClock)
+        cluster.leaveSession("offline", seconds: 3_600)
+        let clients = [
+            cluster.connect("overdue", seconds: 3_600), cluster.connect("absent", seconds: 3_600),
+            cluster.connect("nearly-due", seconds: 7_230),
+        ]
+        let worker = cluster.rig.rigWorkers[0].worker
+        worker.drain()
+        #expect(cluster.rig.settle(clients, 100_000) { worker.isDrained })
+        cluster.losePower(hours: [2, 2, 2])
+        cluster.pass(seconds: 35)
+        #expect(cluster.hasSession("overdue") && cluster.hasSession("nearly-due"))
+        #expect(!cluster.hasSession("offline"))
+        cluster.losePower(hours: [2, 2, 2])
+        cluster.pass(seconds: 2)
+        #expect(!cluster.hasSession("absent"))
+    }
+
     @Test("clocks that are wrong together expire nothing")
     func wrongTogether() throws {
         let cluster = try Cluster()

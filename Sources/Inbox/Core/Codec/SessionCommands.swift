@@ -131,6 +131,8 @@ package struct DetachCommand: Equatable, Sendable {
     /// If not 0, the node is shutting down: the will waits this long for the client to reconnect.
     package var postponeWillSeconds: UInt16 = 0
     package var willCause = WillCause.unknown
+    /// See `Session.wasClosedByStop`. Set from `ClusterVersion.retention`.
+    package var isClosedByStop = false
 
     package init(
         session: SessionName, ownerEpoch: OwnerEpoch, reason: DetachReason,
@@ -147,7 +149,8 @@ package struct DetachCommand: Equatable, Sendable {
         session.encode(into: &writer)
         writer.append(bigEndian: ownerEpoch.rawValue)
         writer.append(reason.rawValue)
-        writer.append(expirySeconds == nil ? 0 : 1)
+        let stopFlag: UInt8 = isClosedByStop ? 2 : 0
+        writer.append((expirySeconds == nil ? 0 : 1) | stopFlag)
         writer.append(bigEndian: expirySeconds ?? 0)
         writer.append(bigEndian: sentThrough)
         guard postponeWillSeconds != 0 || willCause != .unknown else { return }
@@ -160,9 +163,11 @@ package struct DetachCommand: Equatable, Sendable {
         ownerEpoch = OwnerEpoch(fields.u64())
         reason = .connectionLost
         if let known = DetachReason(rawValue: fields.u8()) { reason = known } else { fields.fail() }
-        let hasExpiry = fields.flag()
+        let flags = fields.u8()
+        if flags > 3 { fields.fail() }
         let seconds = fields.u32()
-        expirySeconds = hasExpiry ? seconds : nil
+        expirySeconds = flags & 1 != 0 ? seconds : nil
+        isClosedByStop = flags & 2 != 0
         sentThrough = fields.u64()
         if fields.remaining > 0 { postponeWillSeconds = fields.u16() }
         willCause = .decode(&fields)

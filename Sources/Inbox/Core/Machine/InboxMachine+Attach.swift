@@ -147,7 +147,9 @@ extension InboxMachine {
     }
 
     func detach(_ command: DetachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard command.willCause == .unknown || position.version >= .isolation else {
+        guard command.willCause == .unknown || position.version >= .isolation,
+            !command.isClosedByStop || position.version >= .retention
+        else {
             return output.result.append(status: .malformed)
         }
         let index = find(command.session)
@@ -170,7 +172,8 @@ extension InboxMachine {
             postponeWill(index, seconds: command.postponeWillSeconds)
         }
         let (hasEnded, will) = disconnect(
-            index, command.reason, sentThrough: command.sentThrough, position, output)
+            index, command.reason, sentThrough: command.sentThrough,
+            isClosedByStop: command.isClosedByStop, position, output)
         output.result.append(status: .ok)
         output.result.append(hasEnded ? 1 : 0)
         output.result.append(will.rawValue)
@@ -179,8 +182,8 @@ extension InboxMachine {
     /// Handles the end of a record's connection: settles the will, starts the expiry interval or
     /// ends the session, and stores or removes the record.
     func disconnect(
-        _ index: Int32, _ reason: DetachReason, sentThrough: UInt64, _ position: ApplyPosition,
-        _ output: MachineOutput
+        _ index: Int32, _ reason: DetachReason, sentThrough: UInt64, isClosedByStop: Bool = false,
+        _ position: ApplyPosition, _ output: MachineOutput
     ) -> (hasEnded: Bool, will: WillOutcome) {
         let session = sessions[index]
         let isStored = session.pointee.kind == .stored
@@ -194,7 +197,7 @@ extension InboxMachine {
         if isStored, hasEnded {
             endSession(index, position, output)
         } else if isStored {
-            startExpiryInterval(index)
+            startExpiryInterval(index, isClosedByStop: isClosedByStop)
             pageOut(index)
             putCounters(index, output)
         } else {
@@ -204,13 +207,6 @@ extension InboxMachine {
         trim(index)
         putMetaOrRemove(index, output)
         return (hasEnded, will)
-    }
-
-    /// Starts the session expiry interval at the current range time.
-    private func startExpiryInterval(_ index: Int32) {
-        let session = sessions[index]
-        let seconds = session.pointee.expirySeconds
-        session.pointee.expiresAt = time.advanced(bySeconds: UInt64(seconds)).milliseconds
     }
 
     /// Ends a persistent session: removes its queue and replaces its subscriptions with intents

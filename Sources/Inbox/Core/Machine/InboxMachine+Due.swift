@@ -82,7 +82,7 @@ extension InboxMachine {
             changesMeta = true
         }
         if let deadline = session.pointee.expiryDeadline, deadline <= now {
-            endSession(index, position, output, .sessionExpired)
+            settleDueSession(index, position, output)
             changesMeta = true
         }
         if sourcesExpireAt(index) <= now { reviewEndedGroup(index, output) }

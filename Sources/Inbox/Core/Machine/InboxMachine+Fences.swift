@@ -8,7 +8,7 @@ struct InboxFence {
     var epoch: LivenessEpoch
     /// The sweep has finished all buckets below this one.
     var nextBucket: Int
-    /// Clients could connect while the node was away, so the fence renews no postponed will.
+    /// Clients could connect while the node was away, so the fence renews no deadline.
     var isInService: Bool
 
     fileprivate static var inServiceFlag: UInt32 { 1 << 31 }
@@ -112,7 +112,8 @@ extension InboxMachine {
         }
         guard session.pointee.connection >= 0 else {
             if fence.isInService { return hadIntents }
-            return renewPostponedWill(index, output) || hadIntents
+            let isRenewed = renewExpiryInterval(index, output)
+            return renewPostponedWill(index, output) || isRenewed || hadIntents
         }
         let connection = connections[pointer: session.pointee.connection].pointee
         guard connection.address.node == fence.node, connection.epoch <= fence.epoch else {

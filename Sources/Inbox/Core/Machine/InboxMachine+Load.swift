@@ -114,6 +114,7 @@ extension InboxMachine {
         setPrincipal(row.bytes16(), of: index)
         session.pointee.expirySeconds = row.u32()
         session.pointee.expiresAt = row.u64()
+        session.pointee.wasClosedByStop = flags & 32 != 0
         session.pointee.limits = QueueLimits(&row)
         epochMax = max(epochMax, session.pointee.ownerEpoch)
         setKind(index, kind)

@@ -16,9 +16,9 @@ import KV
 /// session. It is deleted if the same user connects with the client ID, and is published otherwise.
 /// The delay starts again after an outage, so that downtime does not count against the client.
 extension InboxMachine {
-    /// A postponed will that is overdue by more than this many milliseconds is assumed to have
+    /// A deadline that is overdue by more than this many milliseconds is assumed to have
     /// become due while the range was down.
-    private static let missedAfter: UInt64 = 1_000
+    static let missedAfter: UInt64 = 1_000
 
     /// Returns the will delay, capped by how long the session outlives its connection.
     private func effectiveDelay(_ index: Int32, _ will: WillState) -> UInt32 {

@@ -34,9 +34,8 @@ struct Session: ~Copyable {
     private var messagesMax: UInt32 = 0
     private var storedBytesMax: UInt32 = 0
     var subscriptionCount: UInt32 = 0
-    /// The time of the disconnection plus `expirySeconds`, in milliseconds of range time. 0 if the
-    /// session is attached, or if it never expires and was stored by an earlier release.
-    var expiresAt: UInt64 = 0
+    /// Holds `expiresAt`, and `wasClosedByStop` in its lowest bit.
+    private var storedExpiry: UInt64 = 0
     /// The sequence number of the next entry, starting at 1.
     var nextSequence: UInt64 = 1
     /// Entries up to this sequence number may have been sent to the client.
@@ -82,6 +81,20 @@ struct Session: ~Copyable {
     /// session's client or a member of the group.
     var hasConnectedSubscriber: Bool {
         connection >= 0 || kind == .group && extras?.group.hasConnectedMember == true
+    }
+
+    /// The time of the disconnection plus `expirySeconds`, in milliseconds of range time. 0 if the
+    /// session is attached, or if it never expires and was stored by an earlier release. Setting it
+    /// clears `wasClosedByStop`.
+    var expiresAt: UInt64 {
+        get { storedExpiry >> 1 }
+        set { storedExpiry = min(newValue, .max >> 1) << 1 }
+    }
+
+    /// Whether a stop or a drain closed the last connection. See `InboxMachine+SessionExpiry`.
+    var wasClosedByStop: Bool {
+        get { storedExpiry & 1 != 0 }
+        set { storedExpiry = storedExpiry & ~1 | (newValue ? 1 : 0) }
     }
 
     /// When the session expires. Nil if it is attached or never expires.

@@ -241,6 +241,8 @@ extension Worker {
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
+        command.isClosedByStop =
+            isClosedByDrain(session) && sendBuffer.versions.active >= .retention
         // The next CONNACK must not report a session that the client has never had.
         if session.pointee.phase == .subscribing,
             session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
@@ -272,6 +274,10 @@ extension Worker {
             connectionToken: session.token)
     }
 
+    private func isClosedByDrain(_ session: SessionHandle) -> Bool {
+        draining.isActive || sessions.wills[session]?.pointee.isClosedByDrain == true
+    }
+
     private func detachReason(_ session: SessionHandle) -> DetachReason {
         if session.pointee.flags.contains(.willDiscarded) { return .discardWill }
         // Before CONNACK no connection was established, so none was lost and the will is discarded.
@@ -286,9 +292,7 @@ extension Worker {
             return .discardWill
         }
         let settings = tenants[session.pointee.tenant].pointee.settings
-        let isShutdown =
-            draining.isActive || sessions.wills[session]?.pointee.isClosedByDrain == true
-        if isShutdown, settings.noWillWhenServerShuttingDown == true {
+        if isClosedByDrain(session), settings.noWillWhenServerShuttingDown == true {
             if let will = sessions.wills.message(of: session) {
                 dropWill(will, .willSuppressed, session)
             }
