@@ -165,9 +165,10 @@ package struct DeliveryOptions: Equatable, Sendable {
     /// Set by the range's leader, from `ClusterVersion.definitions`; see `ReadVerdict`.
     var isWithheld: Bool { rawValue & 0x60 != 0 }
     var isFiltered: Bool { rawValue & ReadVerdict.filtered.rawValue != 0 }
+    var isKeptWhileRoom: Bool { rawValue & ReadVerdict.keptWhileRoom != 0 }
     /// The bits that are stored with an entry: `qos`, which is 0, 1 or 2, and `retain`.
     var stored: UInt8 { rawValue & 7 }
-    var isValid: Bool { rawValue & 3 != 3 && rawValue & 0x80 == 0 }
+    var isValid: Bool { rawValue & 3 != 3 && (isWithheld || !isKeptWhileRoom) }
 }
 
 /// Encodes an insert command (or the body of `MessageKind.inboxUnlogged`) incrementally, as

@@ -68,6 +68,13 @@ extension InboxMachine {
         return (Int(capacity.messages / 2) - Int(queue.messages), Int(bytes) - Int(queue.bytes))
     }
 
+    func isMoreThanHalfFull(_ index: Int32, _ terms: InsertTerms?) -> Bool {
+        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
+        let (messages, bytes) = backlog(index)
+        return UInt64(messages) > capacity.messages / 2
+            || bytes > min(capacity.bytes, capacity.budgetBytes) / 2
+    }
+
     /// Updates a queue's limits to those carried by a message.
     func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
         var limits = limits

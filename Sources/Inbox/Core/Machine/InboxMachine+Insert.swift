@@ -166,7 +166,9 @@ extension InboxMachine {
         if let source = insertion.head.source, let known = earlierOutcome(index, source) {
             return known
         }
-        if receiver.options.isWithheld {
+        if receiver.options.isWithheld,
+            !keepsDenied(index, receiver.options, insertion.head.terms, output)
+        {
             // Under other rules, a repetition would arrive behind newer messages.
             if let source = insertion.head.source { mark(index, source, output) }
             return receiver.options.isFiltered ? .filtered : .denied

@@ -18,14 +18,22 @@ package enum ReadVerdict: UInt8 {
     case denied = 0x20
     /// Denied by rules that allow broad subscriptions on purpose, as mosquitto's do.
     case filtered = 0x40
+
+    /// With this further bit, a denial holds only if the queue is more than half full when the
+    /// command is applied. Set from `ClusterVersion.retention`.
+    static var keptWhileRoom: UInt8 { 0x80 }
 }
 
-/// Keeps what a session may not read out of its queue. Rules are not part of a range's state, so
-/// the leader writes its verdicts into the command, and all replicas follow them.
+/// Keeps what a session may not read from filling its queue. Rules are not part of a range's state,
+/// so the leader writes its verdicts into the command, and all replicas follow them.
+///
+/// A client may return with another login, and a wrong rule may be undone. A denied message is
+/// therefore still queued while both the queue and its tenant have half of their space left.
 extension InboxMachine {
     /// Does nothing unless the command is an insert. `judge` gets the topic and the QoS.
+    /// `tenantHasRoom` is called only after a denial.
     package func screen(
-        _ command: UnsafeMutableRawBufferPointer,
+        _ command: UnsafeMutableRawBufferPointer, tenantHasRoom: () -> Bool,
         by judge: (QueueReader, UnsafeRawBufferPointer, UInt8) -> ReadVerdict
     ) {
         var fields = FieldReader(UnsafeRawBufferPointer(command))
@@ -40,19 +48,44 @@ extension InboxMachine {
             for _ in 0..<head.receiverCount {
                 let receiver = InsertReceiver(&fields)
                 guard fields.isValid else { return }
-                guard let reader = reader(receiver, in: tenant, named: name) else { continue }
+                guard let (index, reader) = reader(receiver, in: tenant, named: name) else {
+                    continue
+                }
                 topic = topic ?? head.topic
                 guard let topic else { return }
+                let verdict = judge(reader, topic, receiver.options.qos)
+                guard verdict != .allowed else { continue }
                 // The options precede the subscription identifiers and their count.
                 let options = fields.offset - receiver.subscriptionIDs.count - 2
-                command[options] |= judge(reader, topic, receiver.options.qos).rawValue
+                command[options] |=
+                    tenantHasRoom() ? lenientBits(verdict, index, head.terms) : verdict.rawValue
             }
         }
     }
 
+    /// Before `ClusterVersion.retention`, the leader decides, without the messages in flight.
+    private func lenientBits(_ verdict: ReadVerdict, _ index: Int32, _ terms: InsertTerms?) -> UInt8
+    {
+        if version >= .retention { return verdict.rawValue | ReadVerdict.keptWhileRoom }
+        return isMoreThanHalfFull(index, terms) ? verdict.rawValue : 0
+    }
+
+    /// Whether a queue takes a message although the leader has denied it.
+    @inline(never)
+    func keepsDenied(
+        _ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?, _ output: MachineOutput
+    ) -> Bool {
+        guard options.isKeptWhileRoom else { return false }
+        if let terms, terms.limits != sessions[index].pointee.limits {
+            unpackQueue(index)
+            adoptLimits(terms.limits, index, output)
+        }
+        return !isMoreThanHalfFull(index, terms)
+    }
+
     private func reader(
         _ receiver: InsertReceiver, in tenant: UInt32, named name: UnsafeRawBufferPointer
-    ) -> QueueReader? {
+    ) -> (index: Int32, reader: QueueReader)? {
         // A member hands a group's message on to another member, so it must get to see it.
         let hasGroupMark = receiver.subscriptionIDs.suffix(4).first ?? 0 >= 0x80
         guard !hasGroupMark, !receiver.options.sparesOthers else { return nil }
@@ -62,9 +95,10 @@ extension InboxMachine {
         guard session.pointee.incarnation == receiver.incarnation,
             !session.pointee.bytes.login.isEmpty
         else { return nil }
-        return QueueReader(
+        let reader = QueueReader(
             tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
             login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0)
+        return (index, reader)
     }
 
     /// The login follows the status.

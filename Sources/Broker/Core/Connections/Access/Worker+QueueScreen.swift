@@ -20,8 +20,23 @@ extension Worker {
     }
 
     private func screen(_ command: UnsafeMutableRawBufferPointer, for machine: any RangeMachine) {
-        (machine as AnyObject as? InboxMachine)?.screen(command) { session, topic, qos in
-            queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
+        guard let inbox = machine as AnyObject as? InboxMachine else { return }
+        // A command has one tenant, which is looked up at the first denial.
+        var tenant: TenantSlot?
+        var hasRoom = true
+        inbox.screen(command) {
+            hasRoom
+        } by: { session, topic, qos in
+            let verdict = queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
+            guard verdict != .allowed else { return verdict }
+            if tenant == nil, let name = TenantName(bytes: RawSpan(_unsafeBytes: session.tenant)) {
+                tenant = tenants.register(name)
+                hasRoom = backlogAllowance(tenant).hasHalfLeft
+            }
+            guard let tenant, !tenants.queuePolicy(tenant).isEssential(session) else {
+                return .allowed
+            }
+            return verdict
         }
     }
 

@@ -66,6 +66,9 @@ package struct BacklogAllowance: Equatable {
     /// Whether every queue of the tenant may grow, even one that holds all its messages.
     var admitsEveryQueue: Bool { level == .withinLimit && queueBytesMax > UInt64(clamping: used) }
 
+    /// Whether the tenant may still queue as much again as it has queued.
+    var hasHalfLeft: Bool { level == .withinLimit && used <= room }
+
     /// Delayed messages may wait for months, so they leave at least as much room as they take.
     package func hasRoom(besidesDelayed bytes: Int) -> Bool {
         level == .withinLimit && bytes < room
