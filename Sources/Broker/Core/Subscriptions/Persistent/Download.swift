@@ -35,6 +35,9 @@ final class Download {
     var isReading = false
     /// Whether `Worker.downloads` has it.
     var isListed = false
+    /// A client may acknowledge as soon as it has the header. That takes effect when the download
+    /// ends, because it deletes the stored message.
+    var earlyAcknowledgement: Worker.StoredAcknowledgement?
 
     init(_ record: HeldRecord, sequence: UInt64, session: SessionRef) {
         self.session = session

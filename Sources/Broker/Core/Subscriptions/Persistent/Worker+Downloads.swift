@@ -71,11 +71,21 @@ extension Worker {
         guard let download = session.pointee.stored?.download.take() else { return }
         if download.hasStalled { session.pointee.windows.pacer.forget(bytes: download.size) }
         output.memory.charge(-Download.smallPieceBytes, to: session.pointee.tenant)
+        if let kind = download.earlyAcknowledgement {
+            acknowledgeStored(download.sequence, kind, session)
+        }
     }
 
     /// Called when the connection closes. A client that has kept up still gets its DISCONNECT.
     func abandonDownload(_ session: SessionHandle) {
         guard let download = session.pointee.stored?.download, download.position > 0 else { return }
+        if let kind = download.earlyAcknowledgement.take() {
+            // The detach proposes it. A client that declines a message must not get it again.
+            session.pointee.stored?.acknowledgements.append(
+                AcknowledgeCommand.Entry(
+                    sequence: download.sequence,
+                    kind: kind == .received ? .pubrecReceived : .acknowledged))
+        }
         if download.cachedRecord.map({ Download.isCheap($0.block) }) == false {
             writePiece(of: download, bufferedMax: WorkerLimits.outputHighWatermark, session)
         }

@@ -21,6 +21,10 @@ extension Worker {
         _ sequence: UInt64, _ kind: StoredAcknowledgement, _ session: SessionHandle
     ) {
         guard let stored = session.pointee.stored else { return }
+        if stored.isDownloading, let download = stored.download, download.sequence == sequence {
+            download.earlyAcknowledgement = kind
+            return
+        }
         switch kind {
         case .puback, .finished:
             let size = stored.openSizes.remove(sequence) ?? 0
