@@ -19,6 +19,8 @@ package final class UsageLedger {
         package var delayedBytes = 0
         /// The disk space of wills and streams.
         package var otherDiskBytes = 0
+        /// The part of `otherDiskBytes` that streams take.
+        package var streamBytes = 0
         /// The memory of the replicas on this node, without the indexes of queues. Those are in
         /// `indexBytes`. Neither is reported to other nodes.
         package var memoryBytes = 0
@@ -38,6 +40,7 @@ package final class UsageLedger {
                 retainedBytes: retainedBytes + times * other.retainedBytes,
                 delayedBytes: delayedBytes + times * other.delayedBytes,
                 otherDiskBytes: otherDiskBytes + times * other.otherDiskBytes,
+                streamBytes: streamBytes + times * other.streamBytes,
                 memoryBytes: memoryBytes + times * other.memoryBytes,
                 indexBytes: indexBytes + times * other.indexBytes)
         }

@@ -24,7 +24,7 @@ extension InboxMachine {
             sign * (MemoryLayout<Session>.stride + Self.slotBytes + Self.paddingBytes + names)
         if let will = session.pointee.bytes.will { count(will, of: index, sign) }
         guard let extras = session.pointee.extras else { return }
-        line(index).amounts.otherDiskBytes += sign * (extras.stream?.chargedBytes ?? 0)
+        count(streamBytes: sign * (extras.stream?.chargedBytes ?? 0), of: index)
     }
 
     func setPrincipal(_ principal: [UInt8], of index: Int32) {
@@ -47,6 +47,11 @@ extension InboxMachine {
     /// A partition is charged when a segment ends, not for each message.
     func charge(_ log: StreamLog, of index: Int32) {
         let bytes = Int(log.bytes - log.open.bytes)
-        line(index).amounts.otherDiskBytes += bytes - exchange(&log.chargedBytes, with: bytes)
+        count(streamBytes: bytes - exchange(&log.chargedBytes, with: bytes), of: index)
+    }
+
+    private func count(streamBytes: Int, of index: Int32) {
+        line(index).amounts.otherDiskBytes += streamBytes
+        line(index).amounts.streamBytes += streamBytes
     }
 }

@@ -8,6 +8,7 @@ import Base
 ///   tenant: length u16, name | persistent sessions, stored bytes, subscriptions,
 ///   shared subscriptions, retained topics, retained bytes: u64 each
 ///   from `ClusterVersion.definitions`, unless all are 0, for each: delayed, other bytes u64
+///   from `ClusterVersion.retention`, unless all are 0, for each: stream bytes u64
 /// ```
 package struct RangeReport: Equatable {
     package static let formatVersion: UInt8 = 1
@@ -43,6 +44,9 @@ package struct RangeReport: Equatable {
         let further = holdings.flatMap { [$0.amounts.delayedBytes, $0.amounts.otherDiskBytes] }
         guard version >= .definitions, further.contains(where: { $0 != 0 }) else { return }
         for amount in further { writer.append(bigEndian: UInt64(clamping: amount)) }
+        let streams = holdings.map(\.amounts.streamBytes)
+        guard version >= .retention, streams.contains(where: { $0 != 0 }) else { return }
+        for amount in streams { writer.append(bigEndian: UInt64(clamping: amount)) }
     }
 
     package init(_ bytes: RawSpan) throws(ByteShortage) {
@@ -65,6 +69,9 @@ package struct RangeReport: Equatable {
         for index in reader.isAtEnd ? 0..<0 : holdings.indices {
             holdings[index].amounts.delayedBytes = try Self.readAmount(bytes, &reader)
             holdings[index].amounts.otherDiskBytes = try Self.readAmount(bytes, &reader)
+        }
+        for index in reader.isAtEnd ? 0..<0 : holdings.indices {
+            holdings[index].amounts.streamBytes = try Self.readAmount(bytes, &reader)
         }
         self.holdings = holdings
     }

@@ -26,7 +26,7 @@ package final class TenantAccount: Sendable {
         /// The sessions, routes and topics of this node's replicas, and their queues' indexes.
         case replicas, queueIndexes
         /// On disk, in the whole cluster. See `UsageLedger.Amounts`.
-        case delayed, otherDisk
+        case delayed, otherDisk, streams
     }
 
     /// What a shortage of memory on a node that stores data has stopped.

@@ -26,11 +26,12 @@ package struct BacklogAllowance: Equatable {
     private let room: Int
     private let isLimitedByQuota: Bool
     private let lacksMemory: Bool
-    /// Whether the tenant is within its share of the disk, with all that it stores.
+    /// Whether the tenant is within its share of the disk.
     package let hasDiskSpace: Bool
     private let used: Int
 
-    /// `used` is what the tenant has queued, of all its bytes `onDisk`. Quota 0 is unlimited.
+    /// `used` is what the tenant has queued, of all its bytes `onDisk`. Those exclude streams, which
+    /// `limits.streamBytes` bounds. Quota 0 is unlimited.
     package init(
         used: Int, quota: Int, _ space: NodeLoad.QueueSpace, onDisk: Int = 0,
         lacksMemory: Bool = false

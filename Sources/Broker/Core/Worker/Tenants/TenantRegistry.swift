@@ -175,7 +175,7 @@ struct TenantRegistry: ~Copyable {
         return BacklogAllowance(
             used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
             quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space,
-            onDisk: record.pointee.account.diskBytes,
+            onDisk: record.pointee.account.diskBytes - record.pointee.account[.streams],
             lacksMemory: record.pointee.account.stopped.contains(.offlineQueues))
     }
 
@@ -247,6 +247,7 @@ struct TenantRegistry: ~Copyable {
             account.adjust(.totalRetainMessageSpaceBytes, by: changes.retainedBytes)
             if changes.delayedBytes != 0 { account.add(changes.delayedBytes, to: .delayed) }
             if changes.otherDiskBytes != 0 { account.add(changes.otherDiskBytes, to: .otherDisk) }
+            if changes.streamBytes != 0 { account.add(changes.streamBytes, to: .streams) }
             nodeLoad.charge(changes.memoryBytes, .replicas, to: account)
             nodeLoad.charge(changes.indexBytes, .queueIndexes, to: account)
             replicaMemory.add(changes.memoryBytes)
