@@ -10,7 +10,7 @@ import MQTT
 /// ```
 /// Offsets begin at 1 and are consecutive, except that a recovery leaves a hole. Memory holds the
 /// summary of each segment and the tags of the last two, and nothing for a key. Owned by the
-/// partition's record. All but the tails and `TrimmedKeys` is replicated, and
+/// partition's record. All but the tails, `TrimmedKeys` and `RecentTopics` is replicated, and
 /// `InboxMachine+Streams` writes its rows.
 final class StreamLog {
     let keyLevel: Int?
@@ -35,6 +35,7 @@ final class StreamLog {
     var chargedBytes = 0
     var tails = StreamTails()
     private var trimmedKeys = TrimmedKeys()
+    private var recentTopics = RecentTopics()
 
     init(partition id: UnsafeRawBufferPointer) { keyLevel = StreamLayout.keyLevel(ofPartition: id) }
 
@@ -73,7 +74,9 @@ final class StreamLog {
             return false
         }
         let topic = UnsafeRawBufferPointer(rebasing: record[view.topic.range])
-        openTags.append(StreamLayout.tag(of: StreamLayout.key(of: topic, level: keyLevel)))
+        let tag = StreamLayout.tag(of: StreamLayout.key(of: topic, level: keyLevel))
+        openTags.append(tag)
+        recentTopics.add(topic, tag: tag, at: open.end)
         open.add(
             bytes: record.count + StreamLimits.rowBytes, at: time,
             wall: view.fields.wallTime.milliseconds)
@@ -126,11 +129,14 @@ final class StreamLog {
         trimmedKeys.trim(before: first)
     }
 
-    /// Whether it is certain that no message with this tag was trimmed from this offset on.
-    func hasKeptAll(of tag: UInt32, from offset: UInt64) -> Bool {
-        offset < first && first <= open.first
-            && StreamOffset.recoveries(before: offset) == StreamOffset.recoveries(before: first)
-            && !trimmedKeys.mayHave(tag, in: offset..<first)
+    /// Whether it is certain that no message that the query wants was trimmed.
+    func hasKeptAll(for query: StreamRead) -> Bool {
+        let offset = query.offset
+        guard offset < first, first <= open.first,
+            StreamOffset.recoveries(before: offset) == StreamOffset.recoveries(before: first)
+        else { return false }
+        if let tag = query.tag, !trimmedKeys.mayHave(tag, in: offset..<first) { return true }
+        return !recentTopics.mayMatch(query.filter, tag: query.tag, from: offset)
     }
 
     func purge(before offset: UInt64, wall: UInt64) {

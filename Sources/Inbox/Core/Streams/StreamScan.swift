@@ -64,9 +64,7 @@ final class StreamScan {
             ? (query.times.lowerBound > 0 || log.beginsAfterLoss)
                 && query.times.lowerBound <= log.trimmedWall
             : query.offset != start
-        if let tag = query.tag, hasGap, start == log.first {
-            hasGap = !log.hasKeptAll(of: tag, from: query.offset)
-        }
+        if hasGap, start == log.first { hasGap = !log.hasKeptAll(for: query) }
         var end = start
         inside = Array(inside.prefix { exchange(&end, with: $0.end) >= $0.first })
         end = inside.last?.end ?? start
