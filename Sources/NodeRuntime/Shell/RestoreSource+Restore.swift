@@ -56,6 +56,11 @@ extension RestoreSource {
             }
             try loader.put(.system, key: pair.key, value: value)
         }
+        // The new cluster begins at the newest version, without finalizing an upgrade.
+        if position.version == .budgets {
+            let row = ConfigurationRows.upgradeFromRelease6
+            try loader.put(.system, key: row.key, value: row.value)
+        }
         return origins
     }
 

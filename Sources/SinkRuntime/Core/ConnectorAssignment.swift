@@ -14,6 +14,7 @@ struct ConnectorAssignment: Sendable {
         throws(QueueError)
     {
         let definition = try ConnectorDefinition(stored.record)
+            .following(release6: stored.record.followsRelease6(in: configuration))
         var paired: [LoopGuard] = []
         if let source = definition.source {
             for other in configuration.connectors.map(\.record)

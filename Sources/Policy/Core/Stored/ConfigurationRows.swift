@@ -6,9 +6,13 @@ package enum ConfigurationRows {
     /// A row's value begins with the record's revision.
     private static let revisionBytes = 8
 
-    /// Whether a key of the configuration belongs to a record, and not to the revisions.
+    /// The row that finalizing an upgrade from 0.6.0 stores. It belongs to no tenant, so it neither
+    /// creates a tenant nor is lost when a script replaces a tenant's settings.
+    package static let upgradeFromRelease6: (key: [UInt8], value: [UInt8]) = ([tag, 0, 6], [1])
+
+    /// Whether a key of the configuration belongs to a record.
     package static func isRecord(_ key: [UInt8]) -> Bool {
-        key != [tag, 0]
+        !key.starts(with: [tag, 0])
     }
 
     /// The record in a row of the configuration, or nil if it is of another kind.

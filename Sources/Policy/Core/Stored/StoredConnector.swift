@@ -5,8 +5,8 @@ import Base
 ///
 /// ```
 ///   name:   sink/NAME or source/NAME
-///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained)
-///           | ID offset u64 | tenant | 0 | definition
+///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained,
+///           8 overrides origin) | ID offset u64 | tenant | 0 | definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -34,6 +34,10 @@ package struct StoredConnector: StoredRecord {
     package var isDeleted = false
     /// The matching retained messages have yet to be queued.
     package var awaitsRetained = false
+    /// Whether the tenant's `CompatibleWithRelease6` differed from the cluster's default when the
+    /// definition was stored. A later change of that setting does not change a running sink. Set
+    /// from `ClusterVersion.retention`.
+    package var overridesOrigin = false
 
     package init(
         _ role: Role, name: String, tenant: TenantName, number: UInt64, partitions: Int,
@@ -49,6 +53,10 @@ package struct StoredConnector: StoredRecord {
 
     package var key: StoredKey { .connector(role, name) }
 
+    package func followsRelease6(in configuration: StoredConfiguration) -> Bool {
+        configuration.comesFromRelease6 != overridesOrigin
+    }
+
     package var problem: String? {
         guard TenantName(name) != nil else {
             return "the name of a \(role) must have 1 to 64 letters, digits, '-', '_' and '.', and "
@@ -61,7 +69,8 @@ package struct StoredConnector: StoredRecord {
     }
 
     package var value: [UInt8] {
-        let flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
+        var flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
+        if overridesOrigin { flags |= 8 }
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
         return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], definition].joined())
     }
@@ -81,5 +90,6 @@ package struct StoredConnector: StoredRecord {
         isPaused = value[9] & 1 != 0
         isDeleted = value[9] & 2 != 0
         awaitsRetained = value[9] & 4 != 0
+        overridesOrigin = value[9] & 8 != 0
     }
 }

@@ -147,6 +147,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var stamps: PropertyStamps = []
     package var extendedTopics = false
     package var namesQueues = false
+    package var followsRelease6 = false
     package var responseInformation = ""
     package var autoSubscribe = ""
 

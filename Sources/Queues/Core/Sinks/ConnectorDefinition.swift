@@ -25,6 +25,13 @@ package enum ConnectorDefinition: Sendable {
         try self.init(record.role, name: record.name, json: record.definition)
     }
 
+    /// With true, the syntax of an HTTP body is inferred as in 0.6.0.
+    package func following(release6: Bool) -> ConnectorDefinition {
+        guard release6, var sink else { return self }
+        sink.followRelease6()
+        return .sink(sink)
+    }
+
     package var sink: SinkDefinition? { if case .sink(let sink) = self { sink } else { nil } }
     package var source: SourceDefinition? {
         if case .source(let source) = self { source } else { nil }

@@ -23,7 +23,9 @@ package struct HTTPDestination: Sendable {
     package let method: String
     let format: Format
     /// For one message. Nil for the standard JSON object, or the payload with `single`.
-    let body: BodyTemplate?
+    private(set) var body: BodyTemplate?
+    /// The body with the syntax that 0.6.0 inferred, if that is another one.
+    private var bodyOfRelease6: BodyTemplate?
     let rows: RowList?
     /// Includes the content type.
     let headers: [(name: String, value: Template)]
@@ -65,15 +67,27 @@ package struct HTTPDestination: Sendable {
         let type = given.first { $0.name.lowercased() == "content-type" }?.value
         let standard = try Template(syntax?.contentType ?? Self.contentType(format, isJSON: isJSON))
         headers = type == nil ? given + [("Content-Type", standard)] : given
+        var earlierBody: BodyTemplate?
         body = try reader.value("body") { text throws(DefinitionError) in
             guard !text.trimmed.isEmpty else { throw DefinitionError("is empty", "remove it") }
             let template = try Template(
                 format == .single ? text : text.trimmed, allowsItems: hasRows)
             let url = String(lossy: target.1.sample("")).lowercased()
             let type = String(lossy: type?.start ?? []).lowercased()
-            let syntax = syntax ?? .inferred(from: template, format, type: type, url: url)
-            return try BodyTemplate(template, format, syntax, url: url)
+            func inferred(followsRelease6: Bool) -> BodySyntax? {
+                syntax
+                    ?? .inferred(
+                        from: template, format, type: type, url: url,
+                        followsRelease6: followsRelease6)
+            }
+            let current = inferred(followsRelease6: false)
+            let earlier = inferred(followsRelease6: true)
+            if earlier != current {
+                earlierBody = try BodyTemplate(template, format, earlier, url: url)
+            }
+            return try BodyTemplate(template, format, current, url: url)
         }
+        bodyOfRelease6 = earlierBody
         if hasRows, body == nil || format == .single {
             throw reader.error(
                 "forEach", "needs a body, and the format json or lines", "add or change them")
@@ -92,6 +106,8 @@ package struct HTTPDestination: Sendable {
             throw reader.error("tls", "has no effect on this URL", "begin the URL with https://")
         }
     }
+
+    mutating func followRelease6() { body = bodyOfRelease6 ?? body }
 
     /// Whether the URL or a header depends on the message.
     package var hasVaryingTarget: Bool {

@@ -72,7 +72,7 @@ package struct SinkDefinition: Sendable {
     /// Whether a new filter also queues the retained messages that it matches.
     package let replaysRetained: Bool
     package let condition: Condition?
-    package let destination: SinkDestination
+    package private(set) var destination: SinkDestination
     /// The definition as it was written, without white space.
     package let json: [UInt8]
     package let terms: DefinitionTerms
@@ -117,6 +117,13 @@ package struct SinkDefinition: Sendable {
             throw reader.error(
                 "partitions", "must be 1, because a two-way bridge has one connection", "remove it")
         }
+    }
+
+    /// Infers the syntax of an HTTP body as 0.6.0 did.
+    package mutating func followRelease6() {
+        guard case .http(var http) = destination else { return }
+        http.followRelease6()
+        destination = .http(http)
     }
 
     /// Whether a message was published with QoS 0, or all its mappings have QoS 0.

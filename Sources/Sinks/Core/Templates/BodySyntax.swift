@@ -17,9 +17,11 @@ enum BodySyntax: String, CaseIterable {
     private static let writePaths = ["write", "v1/write", "api/v1/write"]
 
     /// The syntax of a definition that names none. A URL selects one only if the template is
-    /// written in it. `type` and `url` are in lower case.
+    /// written in it. `type` and `url` are in lower case. Stored definitions depend on these rules,
+    /// so they must not change.
     static func inferred(
-        from template: Template, _ format: HTTPDestination.Format, type: String, url: String
+        from template: Template, _ format: HTTPDestination.Format, type: String, url: String,
+        followsRelease6: Bool
     ) -> BodySyntax? {
         if format == .json || template.looksLikeJSON || type.contains("json") { return .json }
         let mayBeInflux = url.contains("/write") || url.contains("influx")
@@ -28,7 +30,9 @@ enum BodySyntax: String, CaseIterable {
         if type.contains("xml") { return .xml }
         if type.contains("tab-separated") { return .tsv }
         let points = LineTemplate.lines(of: template, unit: 1)
-        let isInflux = mayBeInflux && (format == .lines || isMeantForInflux(points ?? [], url: url))
+        let isInflux =
+            mayBeInflux
+            && (format == .lines || followsRelease6 || isMeantForInflux(points ?? [], url: url))
         // Examples for InfluxDB have a form's type, because it is curl's default.
         if type.contains("urlencoded"), !mayBeInflux || isForm(template) { return .form }
         let isHinted = prometheusHints.contains { type.contains($0) || url.contains($0) }

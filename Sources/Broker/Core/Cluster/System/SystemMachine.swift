@@ -7,6 +7,7 @@ import Policy
 /// ```
 ///   command:  128 | batch (see StoredChange)            anything else: NodeRegistryCommand
 ///   key:      128 | 0                value: StoredRevisions
+///             128 | 0 | 6                   1, after an upgrade from 0.6.0
 ///             128 | StoredKey               revision u64 | the record's value
 /// ```
 /// Every node has a replica, which passes each new state to `publish`. Owned by the replica's home
@@ -45,7 +46,7 @@ package final class SystemMachine: RangeMachine {
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {
         var reader = ByteReader(command)
         guard (try? reader.readUInt8(command)) == ConfigurationRows.tag else {
-            return registry.apply(command, at: position, output: output)
+            return applyToRegistry(command, at: position, output: output)
         }
         // The empty result of a malformed batch is no valid outcome.
         guard let batch = try? StoredChange.decode(command, &reader),
@@ -89,6 +90,9 @@ package final class SystemMachine: RangeMachine {
         guard (try? reader.readUInt8(key)) == ConfigurationRows.tag else {
             return registry.load(key: key, value: value)
         }
+        if key.array == ConfigurationRows.upgradeFromRelease6.key {
+            configuration.comesFromRelease6 = true
+        }
         configuration.load(key: key.extracting(1..<key.byteCount).array, value: value.array)
     }
 
@@ -102,6 +106,9 @@ package final class SystemMachine: RangeMachine {
     /// The host calls this when the machine is completely loaded, from disk or from a snapshot.
     package func rangeChanged(_ descriptor: RangeDescriptor) {
         if registry.nodeRegistry.isAlive(node, epoch) { isCurrent = true }
+        if registry.nodeRegistry.activeVersion == .budgets {
+            configuration.comesFromRelease6 = true
+        }
         publish(configuration, isCurrent)
     }
 
@@ -112,6 +119,23 @@ package final class SystemMachine: RangeMachine {
     }
 
     // MARK: Node registry
+
+    /// Only 0.7.0 raises the version from `budgets` to `definitions`, and its programs then rely on
+    /// its behaviour.
+    private func applyToRegistry(
+        _ command: RawSpan, at position: ApplyPosition, output: MachineOutput
+    ) {
+        let before = registry.nodeRegistry.activeVersion
+        registry.apply(command, at: position, output: output)
+        guard let after = registry.nodeRegistry.activeVersion, after != before else { return }
+        if before == .budgets, after >= .retention {
+            let row = ConfigurationRows.upgradeFromRelease6
+            output.writes.put(key: row.key, value: row.value)
+        } else if before == .budgets || after == .budgets {
+            configuration.comesFromRelease6 = after == .budgets
+            publish(configuration, isCurrent)
+        }
+    }
 
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput

@@ -29,7 +29,9 @@ extension StreamReaders {
     func planNotice(_ subscription: StreamSubscription) {
         if subscription.reader.untoldGaps == 0 {
             subscription.noticeAt = nil
-        } else if subscription.noticeAt == nil, subscription.filter.showsPosition {
+        } else if subscription.noticeAt == nil, subscription.filter.showsPosition,
+            !followsRelease6(subscription.tenant)
+        {
             subscription.noticeAt = worker.now + Self.noticeDelay
             awaitingNotice[subscription.serial] = subscription
         }

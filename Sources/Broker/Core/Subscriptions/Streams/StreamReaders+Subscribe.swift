@@ -53,10 +53,18 @@ extension StreamReaders {
         }
     }
 
+    /// Such a tenant has positions of three parts and no notices of gaps, and its replays never
+    /// replace each other.
+    func followsRelease6(_ tenant: TenantSlot) -> Bool {
+        worker.tenants[tenant].pointee.settings.followsRelease6
+    }
+
     private func replaced(by request: ReplayRequest, _ session: SessionHandle)
         -> [StreamSubscription]
     {
-        guard session.pointee.windows.isStored else { return [] }
+        guard session.pointee.windows.isStored, !followsRelease6(session.pointee.tenant) else {
+            return []
+        }
         return subscriptions(of: session.ref).filter { request.continues($0.filter) }
     }
 
@@ -95,7 +103,9 @@ extension StreamReaders {
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
         request.cursor = request.bounds.cursor
-        request.cursor?.hasLongPositions = worker.sendBuffer.versions.active >= .definitions
+        if let session = worker.find(task.session), !followsRelease6(session.pointee.tenant) {
+            request.cursor?.hasLongPositions = worker.sendBuffer.versions.active >= .definitions
+        }
         if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(
                 .topicFilterInvalid, "after= names a position that the stream has not reached")
