@@ -64,11 +64,12 @@ struct ClockRecordTests {
         #expect(countedSeconds(since: estimate, until: morning) == 30)
     }
 
-    @Test("the time since a backup began is downtime")
-    func backup() {
-        let record = ClockRecord(backupOf: Self.start, at: Self.start.advanced(bySeconds: 400))
-        #expect(countedSeconds(since: record, until: morning) == Self.day - 400)
-        #expect(countedSeconds(since: record, until: reading(boot: 2, uptime: 9, wall: 999)) == 9)
+    @Test(
+        "the age of a backup is no downtime",
+        arguments: [ClockRecord.Trust.always, .ifSynchronized])
+    func backup(trust: ClockRecord.Trust) {
+        let record = ClockRecord(restoring: Self.start, at: morning.wallTime)
+        #expect(countedSeconds(since: record, until: morning, trust: trust) == 0)
     }
 
     @Test("until an upgrade from 0.5.0 is finalized, the time is the wall time")

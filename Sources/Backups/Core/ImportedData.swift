@@ -17,8 +17,6 @@ package struct ImportedData: RestoreSource {
 
     package init(at time: WallTime) { self.time = time }
 
-    package var takenAt: WallTime { time }
-
     package var position: (version: ClusterVersion, time: WallTime, term: UInt64) {
         (VersionRange.supported.newest, time, 0)
     }

@@ -10,8 +10,6 @@ package protocol RestoreSource {
     /// The cluster version of the rows, and the latest range time and term in which they were
     /// written.
     var position: (version: ClusterVersion, time: WallTime, term: UInt64) { get }
-    /// The wall time of the data. The time since then is downtime.
-    var takenAt: WallTime { get }
 
     func forEachConfigurationRow(_ body: (Pair) throws(StoreError) -> Void) throws(StoreError)
 

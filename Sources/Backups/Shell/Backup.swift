@@ -46,8 +46,6 @@ package struct Backup: RestoreSource {
         contents = census.contents
     }
 
-    package var takenAt: WallTime { manifest.startedAt }
-
     package var position: (version: ClusterVersion, time: WallTime, term: UInt64) {
         (manifest.clusterVersion, manifest.time, manifest.term)
     }

@@ -78,10 +78,10 @@ package struct ClockRecord: Equatable, Sendable {
         messageLead = last.lead(over: time)
     }
 
-    /// The record of a backup that began at `wallTime`, and whose newest range had reached `time`.
-    package init(backupOf time: WallTime, at wallTime: WallTime) {
-        // A range may have been written while the backup ran.
-        reading = Reading(boot: 0, now: .zero, wallTime: max(time, wallTime))
+    /// The record of data that is restored at `wallTime`, and whose newest range had reached
+    /// `time`. The age of the backup is no downtime.
+    package init(restoring time: WallTime, at wallTime: WallTime) {
+        reading = Reading(boot: 0, now: .zero, wallTime: wallTime)
         self.time = time
     }
 

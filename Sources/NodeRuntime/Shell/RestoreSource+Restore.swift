@@ -2,6 +2,7 @@ import Backups
 import Base
 import Broker
 import Dist
+import EventLoops
 import Inbox
 import KV
 import MQTT
@@ -19,7 +20,8 @@ extension RestoreSource {
         let ranges = NodeOptions.initialRanges(perStore: rangeCounts, node: node, workers: 1)
         try target.build(
             cluster: NodeOptions.newClusterID, node: node, version: position.version,
-            clock: ClockRecord(backupOf: position.time, at: takenAt), process: process, now: now
+            clock: ClockRecord(restoring: position.time, at: Clocks.wall), process: process,
+            now: now
         ) { loader throws(StoreError) in
             let origins = try loadConfiguration(loader)
             let inbox = ranges.filter { $0.id.store == .inbox }.map(\.bounds)

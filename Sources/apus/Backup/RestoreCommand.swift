@@ -17,18 +17,27 @@ struct RestoreCommand: ParsableCommand {
     @Argument(help: "The backup.", completion: .directory) var directory: String
     @Option(help: "The data directory to create. It must be new or empty.", completion: .directory)
     var data: String
+    @Flag(help: "Keep the messages whose Message Expiry Interval has ended since the backup.")
+    var keepExpired = false
 
     func run() throws {
         do {
             let target = try RestoreTarget(data)
             let backup = try Backup(verifying: directory)
-            try backup.restore(
+            let aged = AgedSource(backup, at: Clocks.wall)
+            let source: any RestoreSource = keepExpired ? backup : aged
+            try source.restore(
                 to: target, rangeCounts: RangeCounts(loops: LoopGroup.defaultWorkerCount),
                 process: getpid(), now: { Clocks.boot })
             let headline =
                 "Restored to \(data.printable). Start one node with this directory, without "
                 + "cluster.nodes and cluster.join."
             print(backup.report(headline).text)
+            guard aged.expiredMessages > 0 else { return }
+            print(
+                "\nExpired messages: \(aged.expiredMessages). Their Message Expiry Interval has "
+                    + "ended, so the node will drop them. To keep them, restore into an empty "
+                    + "directory with --keep-expired.")
         } catch {
             Terminal.printError("error: " + "\(error)".printable)
             throw ExitCode.failure

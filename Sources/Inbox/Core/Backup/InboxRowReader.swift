@@ -12,8 +12,8 @@ package struct InboxRowReader {
         /// The meta row, which starts a new `record`.
         case meta
         case subscription(StoredSubscription)
-        /// A queued message, with the position of its reference to a shared body if it has one.
-        case message(SharedBody?, referenceOffset: Int)
+        /// A queued message, with the position of its record or of its reference to a shared body.
+        case message(SharedBody?, contentOffset: Int)
         case body(SharedBody)
         /// A member of a group. Its name ends the key.
         case member([UInt8])
@@ -150,10 +150,10 @@ package struct InboxRowReader {
         // The flags, the expiry time and the subscription identifiers.
         _ = (value.u8(), value.u64())
         _ = value.slice(Int(value.u8()) * 4)
-        guard value.flag() else { return .message(nil, referenceOffset: 0) }
+        guard value.flag() else { return .message(nil, contentOffset: value.offset) }
         let offset = value.offset
         let bucket = max(value.u16(), marker)
         let id = BodyID(stamp: value.u64(), ordinal: value.u16())
-        return .message(SharedBody(bucket: bucket, id: id), referenceOffset: offset)
+        return .message(SharedBody(bucket: bucket, id: id), contentOffset: offset)
     }
 }

@@ -35,8 +35,7 @@ package struct RestoreTarget {
         try Self.fill(directory, load)
         // Opening the store creates the log.
         try NodeStore(NodeStoreOptions(directory: directory, now: now), loops: 2) { _ in [] }.stop()
-        // The times of earlier versions are wall times, and need no record.
-        if version >= .budgets { NodeMemory.create(in: directory, clock) }
+        NodeMemory.create(in: directory, clock)
         try StoreError.wrapping { () throws(FileError) in try moveUp(folder) }
     }
 
