@@ -21,6 +21,7 @@ PROGRAMS = $(or $(PREBUILT),.build/release)
 build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
 BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
+CHOSEN_TESTS = $(if $(FILTER),--filter $(FILTER)) $(if $(SKIP),--skip $(SKIP))
 DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO)
 COMPILE_DEBUG = LD_PRELOAD=libjemalloc.so.2 $(SWIFT) build $(DEBUG)
 # The test targets of `make check`.
@@ -43,9 +44,9 @@ build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INF
 	$(call build,apus)
 	$(call build,apus-perf)
 
-test: deps ## build and run the Swift tests [FILTER=Name]
+test: deps ## build and run the Swift tests [FILTER=Name] [SKIP=Name]
 	$(BUILD_TESTS)
-	$(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
+	$(RUN_TESTS) $(CHOSEN_TESTS)
 
 dev: deps ## like `run`, but unoptimized, and rebuilt in seconds [ARGS="--flag …"]
 	$(COMPILE_DEBUG) --product apus

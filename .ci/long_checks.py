@@ -5,7 +5,7 @@ from dataclasses import dataclass
 # The runner ends a nightly run after this time, and the run then fails. A minute remains for ending its processes.
 NIGHT_MINUTES_MAX = 119
 # The planned times of a night may add up to this. The rest is for a slow machine, and for the rerun of failures.
-PLANNED_MINUTES_MAX = 105
+PLANNED_MINUTES_MAX = 110
 # The planned time of `setup` and `build` in a new clone.
 PREPARATION_MINUTES = 20
 # 1 is Monday.
@@ -48,6 +48,7 @@ NIGHTLY = [
     Check("conformance", limit=60, planned=22, night=1),
     Check("clients", limit=30, planned=3, night=1),
     Check("monitoring", limit=30, planned=3, night=1),
+    Check("end-to-end FILTER=test_transfer.py TRANSFER_FULL_SIZE=1", limit=15, planned=1, night=1, part="transfer"),
 
     Check("upgrade-test", limit=60, planned=17, night=2),
     Check("elastic", limit=30, planned=8, night=2),
@@ -78,6 +79,8 @@ NIGHTLY = [
     Check("crashes", limit=30, planned=3, night=7),
     Check("power-cuts", limit=30, planned=3, night=7),
 
+    *(Check(f"released-tests SLOW=1 ARGS='--share {night}/{len(NIGHTS)}'",
+            limit=30, planned=5, night=night, part=str(night)) for night in NIGHTS),
     *(Check(f"mutants APUS_MUTANTS_DIR=$PWD/.build-mutants ARGS='--share {night}/{len(NIGHTS)}'",
             limit=60, planned=30, night=night, part=str(night)) for night in NIGHTS),
 ]
@@ -90,6 +93,7 @@ RELEASE = [
     Check("simulate-groups SEED={seed} COUNT=1000", limit=60),
     Check("simulate-gossip SEED={seed} COUNT=100", limit=60),
     Check("fuzz-all SEED={seed}", limit=60),
+    Check("released-tests SLOW=1", limit=90),
     Check("upgrade-test", limit=90, part="released"),
     Check("upgrade-test PATCHED=1", limit=90, part="patched"),
     Check("rehearsal ARGS='--short --sabotage'", limit=30),

@@ -10,7 +10,8 @@ ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 RAFT_SCRIPTS = "APUS_RAFT_SCRIPTS is not set"
 # The reasons for which each step may skip a test.
 ALLOWED = {
-    "test": [RAFT_SCRIPTS],
+    "test/deterministic": [RAFT_SCRIPTS],
+    "test/timed": [RAFT_SCRIPTS],
     # The step `test` runs these.
     "sanitize": [RAFT_SCRIPTS, "needs a build without a sanitizer"],
     # The nightly step `repair-test` runs it.

@@ -13,9 +13,13 @@
 `.ci/nightly` runs the simulators with new seeds, and a seventh of the mutants and of the other long checks.
 `.ci/release` runs the slowest checks. Both begin with the steps that failed last time.
 Each step's output is printed when the step ends. While it runs, the output is in .build-ci/logs.
+
+`.ci/run` copies the working tree to ~/.cache/apus-ci/checkout, and keeps its builds there. APUS_CI_CACHE=FOLDER
+replaces ~/.cache/apus-ci, and APUS_CI_CACHE=off builds in place, as `.ci/nightly` and `.ci/release` always do.
 """
 
 import argparse
+import contextlib
 import datetime
 import math
 import os
@@ -24,8 +28,10 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import cache
 import long_checks
 import skips
+import swift_suites
 from progress import Progress, Record, current_commit
 from runner import Lane, Result, Runner, Step, clock
 
@@ -33,11 +39,12 @@ ROOT = Path(__file__).resolve().parents[1]
 LOGS = ROOT / ".build-ci/logs"
 # SwiftPM locks .build and may relink the programs in it, so the system tests use copies.
 PROGRAMS = ".build-ci/programs"
+RECOVERING = ".ci/recovering.sh"
 # These variables would make a step check less than its name says.
 NARROWING_VARIABLES = [
     "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
     "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS", "TESTS", "SEED", "SEEDS", "NODES", "EACH",
-    "MINUTES", "PARTS", "PATCHED", "CHECKS",
+    "MINUTES", "PARTS", "PATCHED", "CHECKS", "SKIP", "RELEASE_COMMIT",
 ]
 
 # The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.
@@ -56,7 +63,8 @@ EXCERPT_LINES = 20
 def setup(*package_groups: str) -> Step:
     """Installs everything first, because apt and pip cannot run twice at a time."""
     commands = [f"Packaging/install-deps.sh --{group}" for group in package_groups]
-    commands += ["make .build-lint/installed .build-python/installed", "${SWIFT:-swift} package resolve"]
+    commands += ["make .build-lint/installed .build-python/installed"]
+    commands += [f"{RECOVERING} .build ${{SWIFT:-swift}} package resolve"]
     return Step("setup", "; ".join(commands), SERIAL, 20)
 
 
@@ -79,27 +87,34 @@ def ci_steps() -> list[Step]:
         system("soak", "ARGS='2 5'"),
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
     ]
+    # The inner quotes are for the shell that make starts.
+    deterministic = f"\"'{swift_suites.deterministic_pattern(ROOT)}'\""
     steps = [
         setup("mosquitto", "connectors", "haproxy", "tls-clients", "examples", "cluster", "bench"),
-        Step("build-apus", f"make build-apus build-checker; {copy}", BUILD, 45, needs=["setup"]),
+        Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
-        Step("debug-seeds", "make debug-seeds", BACKGROUND, 60, needs=["setup"]),
-        Step("build-tests", "make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
+        Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,
+             needs=["setup"]),
+        Step("build-tests", f"{RECOVERING} .build make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
-        Step("rehearsal", "make rehearsal PREBUILT=.build/release ARGS=--short", SYSTEM, 15, needs=["build-tests"]),
         *(Step(f"end-to-end/{name}", f"make end-to-end PREBUILT=.build/release FILTER=test_{name}.py", SYSTEM, 15,
                needs=["build-tests"]) for name in late),
+        # It must not build, because other steps are running the programs in .build.
+        Step("test/deterministic", f"make run-tests FILTER={deterministic}", BACKGROUND, 45, needs=["build-tests"]),
         Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
         Step("bench-check/instructions", "make bench-instructions PREBUILT=.build/release", BACKGROUND, 30,
              needs=["build-tests"]),
         Step("stage", "make stage PREBUILT=.build/release", BUILD, 15, needs=["build-tests"]),
     ]
-    # The Swift tests use every core at normal priority, which would make the system tests time out.
-    timed = [one.name for one in steps if one.lane == SYSTEM]
-    steps.append(Step("test", "make test", SERIAL, 30, needs=["build-tests"], after=timed))
-    # Other work would add wake-ups.
-    wakeups = f"make bench-wakeups PREBUILT={PROGRAMS}"
-    return [*steps, Step("bench-check/wakeups", wakeups, SERIAL, 10, ["build-apus"], [one.name for one in steps])]
+    # These run alone. The timed Swift suites start many nodes at once, which would make the system tests time out.
+    # Beside other work, the rehearsal does not judge its latency, and the nodes wake up more often.
+    others = [one.name for one in steps]
+    return [
+        *steps,
+        Step("test/timed", f"make test SKIP={deterministic}", SERIAL, 30, ["build-tests"], others),
+        Step("rehearsal", "make rehearsal PREBUILT=.build/release ARGS=--short", SERIAL, 15, ["build-tests"], others),
+        Step("bench-check/wakeups", f"make bench-wakeups PREBUILT={PROGRAMS}", SERIAL, 10, ["build-apus"], others),
+    ]
 
 
 def first_seed(day: datetime.date) -> int:
@@ -141,8 +156,15 @@ def lines(result: Result) -> list[str]:
     return skips.lines(result.output)
 
 
+def swift_summaries(results: Sequence[Result]) -> list[str]:
+    """Swift Testing's own summary of each part of `test`. That of a failed part comes last."""
+    parts = [one for one in results if one.step.name.partition("/")[0] == "test"]
+    parts.sort(key=lambda one: bool(one.problem))
+    return [line for one in parts for line in list(filter(SWIFT_SUMMARY.search, lines(one)))[-1:]]
+
+
 def report(results: Sequence[Result], seconds: float) -> list[str]:
-    """The last lines of a run. The very last is Swift Testing's summary, if the step `test` printed one."""
+    """The last lines of a run. The very last are Swift Testing's summaries, if there are any."""
     text = ["", f"{'Step':<38}{'Start':>7}{'Time':>7}{'CPU':>7}  Result"]
     for one in results:
         times = ["", "", ""] if one.start is None else map(clock, [one.start, one.seconds, one.cpu_seconds])
@@ -155,15 +177,15 @@ def report(results: Sequence[Result], seconds: float) -> list[str]:
         excerpt = [line for line in lines(one) if FAILURE.search(line)][:EXCERPT_LINES] or lines(one)[-EXCERPT_LINES:]
         text += [f"{one.step.name} failed ({one.problem}); see {LOGS.relative_to(ROOT)}/{one.step.name}.log"]
         text += [*(f"  {line}" for line in excerpt), ""]
-    summary = [line for one in results if one.step.name == "test" for line in lines(one) if SWIFT_SUMMARY.search(line)]
+    summary = swift_summaries(results)
     if any(one.problem for one in results):
         verdict = f"FAILED: {', '.join(one.step.name for one in failed) or 'interrupted'}."
         if not_run := sum(one.start is None for one in results):
             verdict += f" Steps not run: {not_run}."
-        text.append(verdict + (" The next line counts only the Swift tests." if summary else ""))
+        text.append(verdict + (" The lines below count only the Swift tests." if summary else ""))
     else:
         text.append(f"All steps passed: {len(results)}.")
-    return text + summary[-1:]
+    return text + summary
 
 
 def saved_result(name: str, progress: Progress) -> str:
@@ -181,16 +203,18 @@ def remaining(steps: Sequence[Step], progress: Progress) -> list[Step]:
     return left
 
 
-def run(steps: Sequence[Step], seeds: dict[str, int], progress: Progress, minutes: float) -> int:
-    os.chdir(ROOT)
-    for name in NARROWING_VARIABLES:
+def run(steps: Sequence[Step], seeds: dict[str, int], progress: Progress, minutes: float, tree: Path) -> int:
+    """Runs the steps in `tree`. The logs and the results stay in the caller's checkout."""
+    os.chdir(tree)
+    # A node warns about any APUS_ variable that is not an option.
+    for name in [*NARROWING_VARIABLES, cache.VARIABLE]:
         os.environ.pop(name, None)
-    os.environ.update(CI="true", PWD=str(ROOT), PYTHONUNBUFFERED="1")
-    first_commit = current_commit(ROOT)
+    os.environ.update(CI="true", CI_IN_CACHE=str(tree != ROOT).lower(), PWD=str(tree), PYTHONUNBUFFERED="1")
+    first_commit = current_commit(tree)
 
     def record(result: Result) -> None:
         # If the checkout changed during the run, the step may have seen either state.
-        commit = current_commit(ROOT)
+        commit = current_commit(tree)
         commits = commit if commit == first_commit else f"{first_commit}..{commit}"
         progress.record(result.step.name, Record(commits, seeds[result.step.name], result.seconds, result.problem))
 
@@ -253,7 +277,8 @@ def main(suite: str, words: Sequence[str]) -> int:
     if suite != "run":
         print(f"First seed: {seed}")
     minutes = long_checks.NIGHT_MINUTES_MAX if suite == "nightly" and night != "all" else math.inf
-    return run(steps, {step.name: failures.get(step.name, seed) for step in steps}, progress, minutes)
+    with cache.working_tree(ROOT) if suite == "run" else contextlib.nullcontext(ROOT) as tree:
+        return run(steps, {step.name: failures.get(step.name, seed) for step in steps}, progress, minutes, tree)
 
 
 if __name__ == "__main__":

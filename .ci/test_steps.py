@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import re
 import signal
 import tempfile
 import unittest
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import skips
 import steps
+import swift_suites
 from runner import STOP_SIGNALS, Lane, Result, Runner, Step
 
 WIDE = Lane("wide", width=4)
@@ -41,7 +43,7 @@ class RunnerTests(unittest.TestCase):
     def test_a_skip_fails_unless_it_is_allowed_for_that_step(self) -> None:
         allowed = f"skipped: {skips.RAFT_SCRIPTS}"
         problems = self.problems(
-            Step("test", f"echo {allowed}", WIDE, 5), Step("soak", f"echo {allowed}", WIDE, 5),
+            Step("test/timed", f"echo {allowed}", WIDE, 5), Step("soak", f"echo {allowed}", WIDE, 5),
             Step("sanitize", f"echo {allowed}; echo skipped: no root", WIDE, 5))
         self.assertEqual(problems, ["", f"unexpected skip: {allowed}", "unexpected skip: skipped: no root"])
 
@@ -94,7 +96,21 @@ class ReportTests(unittest.TestCase):
     def test_the_report_names_the_failure_before_the_swift_summary(self) -> None:
         summary = "✔ Test run with 7 tests in 2 suites passed after 1.0 seconds."
         report = steps.report([self.result("test", summary), self.result("soak", "", "exit status 2")], 1)
-        self.assertEqual(report[-2:], ["FAILED: soak. The next line counts only the Swift tests.", summary])
+        self.assertEqual(report[-2:], ["FAILED: soak. The lines below count only the Swift tests.", summary])
+
+    def test_the_summary_of_a_failed_part_of_the_swift_tests_comes_last(self) -> None:
+        failed, passed = "Test run with 7 tests failed", "Test run with 2 tests passed"
+        results = [self.result("test/deterministic", failed, "exit status 2"), self.result("test/timed", passed)]
+        self.assertEqual(steps.report(results, 1)[-2:], [passed, failed])
+
+    def test_the_timed_swift_tests_skip_exactly_the_deterministic_ones(self) -> None:
+        deterministic, timed = steps.select(steps.ci_steps(), ["test"], with_needs=False)
+        self.assertEqual(deterministic.command.replace("run-tests FILTER=", "test SKIP="), timed.command)
+
+    def test_suites_with_sockets_and_unknown_targets_are_timed(self) -> None:
+        pattern = swift_suites.deterministic_pattern(steps.ROOT)
+        suites = ["BrokerTests.SimulationTests", "BrokerTests.LimitTests", "BrokerTests.NodeEventTests", "New.Tests"]
+        self.assertEqual([suite for suite in suites if re.search(pattern, f"{suite}/test()")], suites[:1])
 
     def test_every_predecessor_is_listed_before_its_step(self) -> None:
         for listed in [steps.suite_steps(suite, "all", 1, {}) for suite in ["run", "nightly", "release"]]:

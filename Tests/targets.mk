@@ -54,6 +54,10 @@ install-test: ## run `make install` in a new clone, delete the clone, and use th
 
 ##@ Further tests
 
+.PHONY: run-tests
+run-tests: ## run the Swift tests as `make build-tests` has built them [FILTER=Name] [SKIP=Name]
+	$(RUN_TESTS) $(CHOSEN_TESTS)
+
 # Without Swift packages, the manifest differs, but the flags do not: the modules in .build are reused.
 core: deps ## build and test only the modules that need no Swift package [FILTER=Name]
 	APUS_CORE=1 $(BUILD_TESTS)
@@ -68,6 +72,17 @@ compatibility: deps ## check the data directories, backups, interfaces and sinks
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
 	APUS_BINARY=$(PROGRAMS)/apus python3 -B -m unittest discover --start-directory Tests/System/Compatibility
+
+.PHONY: released-tests
+released-tests: .build-python/installed ## as root: run a release's tests and examples [RELEASE_COMMIT=hash] [FILTER="test_name.py PAGE.md"] [SLOW=1]
+	@for group in connectors haproxy tls-clients $(if $(SLOW),slow-examples,examples); do \
+		Packaging/install-deps.sh --$$group || exit 1; \
+	done
+	$(call build,apus)
+	$(call build,apus-perf)
+	$(call build,apus-bench)
+	.build-python/bin/python -B .ci/released_tests.py $(PROGRAMS)/apus --commit '$(RELEASE_COMMIT)' \
+		--filter '$(FILTER)' $(if $(SLOW),--slow) $(ARGS)
 
 .PHONY: migration-test
 migration-test: ## compare generated installations of mosquitto with their migrations [SEED=1]
@@ -299,8 +314,11 @@ digests: deps ## print the digest of each simulated seed, to check a refactoring
 	@Tests/Simulation/digests.sh $(PROGRAMS)/simulate $(or $(SINGLE),200) $(or $(CLUSTER),100)
 
 # With a folder of its own, this build can run beside a release build.
-debug-seeds: deps ## simulate a few seeds in a debug build, which checks for overlapping access
+.PHONY: build-debug-simulator
+build-debug-simulator: deps
 	$(COMPILE_DEBUG) --product simulate
+
+debug-seeds: build-debug-simulator ## simulate a few seeds in a debug build, which checks for overlapping access
 	.build-debug/debug/simulate 1 3
 	.build-debug/debug/simulate cluster 1 1 3 3000
 	.build-debug/debug/simulate outages 1 3

@@ -30,6 +30,9 @@ jobs:
           apt-get install --yes --no-install-recommends make procps
       - name: Run the checks
         run: .ci/run
+        env:
+          # The container starts empty, and the next step reuses the build in the workspace.
+          APUS_CI_CACHE: "off"
       - name: Build the Debian package
         run: make deb
       - uses: actions/upload-artifact@v4
