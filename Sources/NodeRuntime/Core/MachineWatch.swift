@@ -26,7 +26,7 @@ package struct MachineWatch {
         guard uncounted.magnitude >= Self.uncountedMin else { return [] }
         let text =
             "DOWNTIME_NOT_COUNTED \(Self.seconds(uncounted)) since the last run do not count for "
-            + "expiry, because no synchronized clock and no majority of the nodes confirms them"
+            + "expiry, because no synchronized clock confirms them"
         return [(.notice, text)]
     }
 
