@@ -4,12 +4,17 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <pthread.h>
 #include <stdarg.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/timex.h>
 #include <sys/uio.h>
@@ -48,9 +53,28 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     return result;
 }
 
+enum { UNSYNCHRONIZED, SYNCHRONIZED, ONLY_ERROR_KNOWN, QUERY_KILLS };
+
 int adjtimex(struct timex *state) {
-    *state = (struct timex){.status = faults->is_synchronized ? 0 : STA_UNSYNC};
-    return faults->is_synchronized ? TIME_OK : TIME_ERROR;
+    static const long errors[] = {[UNSYNCHRONIZED] = 16000000, [ONLY_ERROR_KNOWN] = 2000};
+    if (faults->is_synchronized == QUERY_KILLS) return syscall(SYS_adjtimex, state);
+    int status = faults->is_synchronized == SYNCHRONIZED ? 0 : STA_UNSYNC;
+    *state = (struct timex){.status = status, .maxerror = errors[faults->is_synchronized]};
+    return status ? TIME_ERROR : TIME_OK;
+}
+
+// Runs after the constructor that maps `faults`.
+__attribute__((constructor)) static void install_filter(void) {
+    if (faults->is_synchronized != QUERY_KILLS) return;
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_adjtimex, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog program = {sizeof code / sizeof code[0], code};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0) abort();
+    if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) < 0) abort();
 }
 
 int open(const char *path, int flags, ...) {

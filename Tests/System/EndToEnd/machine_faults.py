@@ -5,6 +5,9 @@ import struct
 import subprocess
 import uuid
 
+# Further values for `set_synchronized`: chrony without rtcsync, and a system call filter.
+ONLY_ERROR_KNOWN, QUERY_KILLS = 2, 3
+
 
 class Machine:
     """Create it before the node starts."""

@@ -9,7 +9,7 @@ import unittest
 import harness
 from destinations import Web, running
 from harness import wait_until
-from machine_faults import Machine
+from machine_faults import ONLY_ERROR_KNOWN, QUERY_KILLS, Machine
 
 DAY = 86_400
 
@@ -130,29 +130,81 @@ class DowntimeTests(MachineTest):
         machine.set_synchronized(True)
         wait_until(lambda: node.api("GET", "/sessions/backend").status == 404, "the session has expired")
 
-    def test_the_age_of_a_backup_counts_and_a_date_holds(self):
+    def test_a_restore_keeps_sessions_and_streams_and_counts_expired_messages(self):
+        node = self.cluster.add_node()
+        Machine(self.cluster, node).set(-21 * DAY)
+        node.start()
+        self.assertEqual(node.api("PUT", "/streams/s", {"topics": ["t/#"]}).status, 201)
+        names = [f"valve-{number}" for number in range(8)]
+        for name in names:
+            with node.connect(name, clean=False, session_expiry=300) as valve:
+                valve.subscribe("t/#")
+        with node.connect() as backend:
+            for topic, properties in [("t/old", {"message_expiry": DAY}), ("t/valid", {"message_expiry": 22 * DAY}),
+                                      ("t/plain", {})]:
+                self.assertEqual(backend.publish(topic, bytes(5000), retain=True, **properties), 0)
+        backup = self.cluster.directory / "backup"
+        self.assertEqual(node.ctl("backup", "create", backup).returncode, 0)
+        for flags, days in [([], {"t/valid": 1, "t/plain": 0}),
+                            (["--keep-expired"], {"t/old": 1, "t/valid": 22, "t/plain": 0})]:
+            restored = self.cluster.add_node()
+            Machine(self.cluster, restored).set_synchronized(True)
+            done = harness.apus("restore", backup, "--data", restored.data, *flags)
+            self.assertEqual("Expired messages: 10." in done.stdout, not flags, done)
+            restored.start()
+            readers = [self.enterContext(restored.connect(name, clean=False)) for name in [*names, "late", "replay"]]
+            readers[-2].subscribe("t/#")
+            readers[-1].subscribe("$replay/s/earliest/-/t/#")
+            for reader in readers:
+                messages = [reader.receive() for _ in days] + reader.pending()
+                left = {one.topic.rpartition("-/")[2]: one.properties.get("message_expiry", 0) for one in messages}
+                self.assertEqual({topic: round(seconds / DAY) for topic, seconds in left.items()}, days)
+
+    def test_a_date_holds_through_a_restore(self):
         node, _ = self.evening(True)
         backup = self.cluster.directory / "backup"
         self.assertEqual(node.ctl("backup", "create", backup).returncode, 0)
-        for is_synchronized, commands in [(True, [b"scheduled"]), (False, [b"old", b"scheduled"])]:
-            with self.subTest(is_synchronized=is_synchronized):
-                restored = self.cluster.add_node()
-                Machine(self.cluster, restored).set_synchronized(is_synchronized)
-                self.assertEqual(harness.apus("restore", backup, "--data", restored.data).returncode, 0)
-                restored.start()
-                self.expect_commands(restored, commands)
+        restored = self.cluster.add_node()
+        self.assertEqual(harness.apus("restore", backup, "--data", restored.data).returncode, 0)
+        restored.start()
+        self.expect_commands(restored, [b"scheduled"])
 
-    def test_a_cluster_counts_the_night_on_which_most_clocks_agree(self):
+    def test_an_orderly_stop_keeps_the_sessions_of_connected_clients(self):
+        node, machine = self.evening(True)
+        self.addCleanup(node.connect("pump", clean=False, session_expiry=3600).close)
+        node.stop()
+        machine.reboot()
+        machine.set(0)
+        node.start()
+        self.expect_commands(node, [b"scheduled"])
+        self.assertTrue(self.enterContext(node.connect("pump", clean=False)).session_present)
+
+    def test_a_clock_with_a_known_error_is_synchronized(self):
+        node, machine = self.evening(ONLY_ERROR_KNOWN)
+        node.stop()
+        machine.reboot()
+        machine.set(0)
+        node.start()
+        self.expect_commands(node, [b"scheduled"])
+
+    def test_a_node_serves_under_a_filter_that_kills_at_a_query_of_the_clock(self):
+        node, _ = self.evening(QUERY_KILLS)
+        self.assertTrue(node.is_ready())
+
+    def test_a_cluster_counts_the_night_by_its_earliest_synchronized_clock(self):
         nodes = self.cluster.start(3)
         machines = [Machine(self.cluster, node) for node in nodes]
+        for machine in machines:
+            machine.set_synchronized(True)
+        self.cluster.restart()
         with nodes[0].connect("valve", clean=False, session_expiry=DAY) as valve:
             valve.subscribe("valve")
         with nodes[0].connect() as backend:
             for payload, seconds in [("old", 3600), ("valid", DAY)]:
                 self.assertEqual(backend.publish("valve", payload, message_expiry=seconds), 0)
         for node in nodes:
-            # Its first byte says that it was written with cluster version 5.
-            wait_until(lambda path=node.data / "memory": path.exists() and path.read_bytes()[0] == 2)
+            # This byte says that the clock was synchronized.
+            wait_until(lambda path=node.data / "memory": path.exists() and path.read_bytes()[49] == 1)
         for node, machine, seconds in zip(nodes, machines, [9 * DAY, DAY // 2, DAY // 2], strict=True):
             node.kill()
             machine.reboot()
