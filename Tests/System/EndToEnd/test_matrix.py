@@ -225,10 +225,6 @@ class Rounds:
         self.wait_routed(lambda entrance: without(unwritable(entrance)))
         drops = {"noPubPermission": sum(len(unwritable(entrance)) for entrance in self.entrances),
                  "noSubPermission": sum(len(unreadable(row)) for _, row in self.cells if applies("counted drops", row))}
-        with self.subTest("a denied message takes no room in an offline queue"):
-            queued = self.tenant.api("GET", "/sessions/offline/queue", limit=1000)["items"]
-            self.assertTrue(queued)
-            self.assertEqual([item["topic"] for item in queued if item["payload"] == "secret"], [])
         self.check_received("access", lambda entrance, receiver: without(unwritable(entrance) + unreadable(receiver)))
         self.check_drops(**drops)
 

@@ -1,0 +1,61 @@
+"""Messages that the rules deny to an offline session."""
+
+import harness
+from mqtt_client import Message
+
+
+class DeniedMessageTests(harness.ClusterTest):
+    node_count = 3
+
+    @classmethod
+    def options(cls):
+        return {"loops": 2, "tenants.half.SessionInboxSize": 100, "tenants.essential.SessionInboxSize": 100,
+                "tenants.essential.EssentialSubscribers": "client:device-0",
+                "tenants.fleet.TotalPersistentSessionSpaceBytes": 1 << 20}
+
+    def sleep_and_deny(self, tenant, count=1):
+        """Returns a publisher. The devices are offline, and may not read `t/other`."""
+        self.user = f"{tenant}/ann"
+        for number in range(count):
+            with self.node.connect(f"device-{number}", user=self.user, clean=False) as device:
+                self.assertEqual(device.subscribe("t/#"), 1)
+        self.set_rules(tenant, "deny subscribe t/other\n", 0x87)
+        return self.connect(self.node, user=self.user)
+
+    def set_rules(self, tenant, text, code):
+        self.assertLess(self.node.api("PUT", f"/rules?tenant={tenant}", {"text": text + "default allow\n"}).status, 300)
+        for node in self.nodes:
+            with node.connect(user=self.user) as probe:
+                harness.wait_until(lambda probe=probe: probe.subscribe("t/other") == code)
+
+    def burst(self, publisher, topic, count):
+        publisher.publish_all([Message(topic, str(number), 1, False, {}) for number in range(count)])
+
+    def expect(self, topic, count):
+        device = self.connect(self.node, "device-0", user=self.user, clean=False)
+        messages = [device.receive() for _ in range(count)]
+        self.assertEqual([(one.topic, int(one.payload)) for one in messages], [(topic, n) for n in range(count)])
+
+    def test_messages_arrive_after_a_wrong_rule_is_undone(self):
+        self.burst(self.sleep_and_deny("undone"), "t/other", 20)
+        self.set_rules("undone", "", 1)
+        self.expect("t/other", 20)
+
+    def test_a_burst_of_denied_messages_takes_half_of_a_queue(self):
+        publisher = self.sleep_and_deny("half")
+        self.burst(publisher, "t/other", 150)
+        self.assertEqual(self.node.api("GET", "/sessions/device-0?tenant=half").json["queuedMessages"], 51)
+        self.burst(publisher, "t/own", 49)
+        self.expect("t/own", 49)
+
+    def test_an_essential_subscriber_keeps_all(self):
+        self.burst(self.sleep_and_deny("essential"), "t/other", 90)
+        self.set_rules("essential", "", 1)
+        self.expect("t/other", 90)
+
+    def test_the_denied_messages_of_a_fleet_leave_room_for_its_tenant(self):
+        publisher = self.sleep_and_deny("fleet", 100)
+        for _ in range(400):
+            publisher.publish("t/other", "stop")
+        self.burst(publisher, "t/own", 5)
+        self.expect("t/own", 5)
