@@ -1,9 +1,12 @@
 """Large messages, which the loops read and send without copying, and the values of `gatherEvents`."""
 
 import random
+import socket
+import time
 import unittest
 
 import harness
+from mqtt_client import PUBACK, PUBREC
 
 SIZES = [131_072, 131_072, 10, 32_767, 32_768, 40_000, 131_072, 0, 262_144, 700_000, 8_192, 131_072]
 
@@ -48,6 +51,34 @@ class LargeMessageTests(harness.ClusterTest):
             self.publisher.publish(self.id(), payload)
             for subscriber in subscribers:
                 self.expect(subscriber, payload)
+
+    def acknowledge_header(self, name, qos, image):
+        """Returns a persistent client that has acknowledged an image, and has read only its header."""
+        device = self.connect(self.node, name, version=4, clean=False)
+        device.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        device.subscribe(name, qos)
+        self.assertEqual(self.publisher.publish(name, image, qos=qos), 0)
+        device.send(PUBACK if qos == 1 else PUBREC, self.read(device, 9 + len(name))[-2:])
+        return device
+
+    def read(self, device, count):
+        data = bytearray()
+        while len(data) < count and (more := device.socket.recv(count - len(data))):
+            data += more
+        return bytes(data)
+
+    def is_empty(self, name):
+        return self.node.api("GET", f"/sessions/{name}").json["queuedMessages"] == 0
+
+    def test_a_slow_client_may_acknowledge_before_it_reads_the_payload(self):
+        image = random.Random(2).randbytes(6_000_000)
+        for qos in (1, 2):
+            device = self.acknowledge_header(f"early{qos}", qos, image)
+            time.sleep(1)  # The node drops its copy of a message whose client has stalled.
+            self.assertTrue(self.read(device, len(image)) == image)
+            self.publisher.publish(f"early{qos}", b"next", qos=qos)
+            self.expect(device, b"next")
+            harness.wait_until(lambda device=device, qos=qos: device.is_connected() and self.is_empty(f"early{qos}"))
 
 
 class EpollLargeMessageTests(LargeMessageTests):
