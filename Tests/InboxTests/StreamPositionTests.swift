@@ -246,6 +246,21 @@ struct StreamPositionTests {
         #expect(!trimmed.hasGap)
     }
 
+    @Test(
+        "trimming is a gap only for a filter that an unread message matches",
+        arguments: [
+            ("d/+/alarm", false), ("d/1/alarm", false), ("+/+/alarm/#", false), ("d/+/lost", true),
+            ("d/1/lost/#", true), ("+/+/+", true), ("d//#", false),
+        ])
+    func filterWithoutLoss(filter: String, hasGap: Bool) throws {
+        stream.append("d/1/alarm")
+        var reader = try stream.reader("latest", filter)
+        stream.append("d/1/lost")
+        stream.append("d/1", count: 200)
+        #expect(try stream.take(from: &reader).isEmpty)
+        #expect(reader.hasGap == hasGap)
+    }
+
     @Test("the position of a notice resumes only in its own stream")
     func noticeOfAnotherStream() throws {
         let partition = try #require(stream.layout.onlyKey(of: Array("d/1".utf8))?.partition)

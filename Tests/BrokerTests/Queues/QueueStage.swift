@@ -12,12 +12,13 @@ struct QueueStage {
     let stage: RigStage
     private let admin: RigAdminClient
 
-    init() throws {
+    init(change: (inout RigOptions) -> Void = { _ in }) throws {
         stage = try RigStage(workers: 3) {
             $0.nodes = 3
             $0.workers = 1
             $0.rangesPerStore = 2
             $0.versions = Array(repeating: .supported, count: 3)
+            change(&$0)
         }
         admin = RigAdminClient(stage.rig)
         stage.pass([], for: .milliseconds(500))

@@ -61,7 +61,7 @@ class OriginTests(unittest.TestCase):
 
         def expect(value, pattern):
             node.api("POST", "/publish", {"topic": "d/living room", "payload": value, "qos": 1})
-            bodies = wait_until(lambda: [one.body for one in web.requests if f"={value}".encode() in one.body])
+            bodies = wait_until(lambda: [one.body for one in web.accepted if f"={value}".encode() in one.body])
             self.assertRegex(bodies[0], pattern)
 
         store()
