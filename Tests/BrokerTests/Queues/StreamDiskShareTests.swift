@@ -12,9 +12,10 @@ struct StreamDiskShareTests {
     func largeStream() throws {
         var limits = NodeLimits()
         limits.queuedBytesMax = 8 << 20
-        limits.diskReserve = 256 << 20
+        limits.diskReserve = 0
+        let load = NodeLoad()
         let cluster = try QueueStage {
-            $0.measuresDisks = true
+            $0.load = load
             $0.limits = NodeLimitStore(limits)
         }
         let stage = cluster.stage
@@ -29,7 +30,7 @@ struct StreamDiskShareTests {
             return device.codes[packetID]
         }
         for _ in 0..<30 { #expect(publish("history", bytes: 100_000) == .success) }
-        stage.rig.fillDisks(leavingAboveReserve: 100_000)
+        load.recordDiskSpace(Directory.Space(available: 100_000, total: 1 << 30))
         stage.pass([device], for: .seconds(3))
         #expect(publish("state/1", bytes: 500_000, retain: true)?.isFailure == false)
         stage.pass([device], for: .seconds(3))
