@@ -1,4 +1,4 @@
-"""Reads the stream `log` in the data of d822905c, with its reader, its keyed group and a delayed message."""
+"""Reads the stream `log` in the data from d822905c on, with its reader, its keyed group and a delayed message."""
 
 from typing import Any
 

@@ -16,6 +16,7 @@ The folders differ as follows:
 - a44ef866 is from 0.5.0. It also has the paused sink `copy`, which republishes 50 messages to `copied/0` to `copied/4`.
 - d822905c is from 0.6.0. It also has 50 messages on `log/0` to `log/4`, both in the stream `log` and queued for the
   declared group `keyed`. The session `historian` has replayed half of them. A delayed message waits for `later/x`.
+- 4f4ba2b2 is from 0.7.0, with the same content as d822905c.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
@@ -55,8 +56,8 @@ from interface import Interface  # noqa: E402
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
 SINK_RELEASE = HERE / "a44ef866"
-STREAM_RELEASE = HERE / "d822905c"
-PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE, STREAM_RELEASE]
+STREAM_RELEASES = [HERE / "d822905c", HERE / "4f4ba2b2"]
+PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE, *STREAM_RELEASES]
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
@@ -105,9 +106,9 @@ def steps(cluster, release):
         yield "history", format4.drain(nodes[0])
     if format5.is_in(release):
         yield "definitions", format5.drain(nodes[0])
-    if release == STREAM_RELEASE:
+    if release in STREAM_RELEASES:
         yield "history", log_stream.drain(nodes)
-    if release in (SINK_RELEASE, STREAM_RELEASE):
+    if release in (SINK_RELEASE, *STREAM_RELEASES):
         yield "sink", content.resume_copying_sink(nodes[0])
     wait_until(lambda: not any(node.metric("apus_messages_stored") for node in nodes), "all queues are empty")
 
@@ -134,7 +135,7 @@ def inspect(nodes, step, release, marker_growth=0):
     tenant = "plant" if release in PLANT_RELEASES else None if release == FIRST_RELEASE else content.CONFIGURED_TENANT
     for node in nodes:
         found = content.inspect(node, marker_growth)
-        if release == STREAM_RELEASE:
+        if release in STREAM_RELEASES:
             found |= log_stream.inspect(node)
         yield step, found | (content.inspect_configuration(node, tenant) if tenant else {})
 
