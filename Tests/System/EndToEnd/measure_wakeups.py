@@ -20,7 +20,10 @@ from collections.abc import Callable, Iterator
 import harness
 
 MESSAGES = 100
-SECONDS_MAX = 8
+# A row above its ceiling is judged when it has this many quick messages, or this many messages of any speed.
+# These are counts and not a time, so that a stall of the machine does not use up the measurement.
+QUICK_MESSAGES_MAX = 2000
+MESSAGES_MAX = 4000
 # A message is quick if it ends a series of QUICK_SERIES, each acknowledged and counted within these times.
 QUICK_SERIES = 20
 ACKNOWLEDGE_SECONDS_MAX = 0.004
@@ -86,8 +89,7 @@ def is_within(title: str, ceiling: int, deliver: Callable[[], float], total: Cal
     counts: list[int] = []
     quick: list[int] = []
     series, before, start = 0, total(), time.monotonic()
-    end = start + SECONDS_MAX
-    while start < end:
+    while len(quick) < QUICK_MESSAGES_MAX and len(counts) < MESSAGES_MAX:
         is_prompt = deliver() < ACKNOWLEDGE_SECONDS_MAX
         after, now = total(), time.monotonic()
         series = series + 1 if is_prompt and now - start < COUNT_SECONDS_MAX else 0

@@ -1,7 +1,5 @@
 """Messages that hold a declared group up: limits on deliveries and time, `skip`, and dead letters."""
 
-import time
-
 import harness
 from group_consumers import POISON, Consumers
 from mqtt_client import DISCONNECT, PUBACK, SUBSCRIBE, UNSUBSCRIBE, Message, prefixed
@@ -96,8 +94,8 @@ class GroupFailureTests(harness.ClusterTest):
                 _, packet_id, payload = harness.wait_until(lambda: next(member.unacknowledged(), None))
                 member.send(PUBACK, packet_id)
                 done.add(bytes(payload))
-                # The next message is on its way when the member leaves.
-                time.sleep(0.05)
+                # The member leaves while it holds the next message.
+                harness.wait_until(lambda: len(done) == 20 or list(member.unacknowledged()))
                 member.send(DISCONNECT)
                 with self.assertRaises(ConnectionError):
                     harness.wait_until(lambda: list(member.unacknowledged()) is None)

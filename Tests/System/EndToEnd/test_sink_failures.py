@@ -2,7 +2,7 @@
 
 import itertools
 import json
-import time
+import threading
 import unittest
 
 import destinations
@@ -13,17 +13,25 @@ from test_connectors import NUMBERS, ConnectorTest
 
 class DestinationTests(ConnectorTest):
     def backlog(self, web, payloads, **http):
-        self.create(http={"url": web.url} | http)
-        self.node.api("POST", self.path + "/pause")
+        """The sink is paused from the start, because a later pause could reach its owner after the first message."""
+        self.name += "_"
+        self.use("sinks", self.name)
+        response = self.node.api("PUT", self.path + "?pause=true", {"topics": ["t/#"], "http": {"url": web.url} | http})
+        self.assertEqual(response.status, 201, response)
         self.publish(*payloads)
         self.node.api("POST", self.path + "/resume")
 
     def test_a_batch_that_times_out_shrinks(self):
+        test_ended = threading.Event()
+
         def respond(request):
-            time.sleep(3 if len(json.loads(request.body)) > 20 else 0)
+            if len(json.loads(request.body)) > 20:
+                test_ended.wait()
             return 200
 
-        self.backlog(running(self, Web(respond)), NUMBERS, timeout="1s")
+        web = running(self, Web(respond))
+        self.addCleanup(test_ended.set)
+        self.backlog(web, NUMBERS, timeout="1s")
         self.expect(backlog=0, deadLetters=0, delivered=30)
 
     def test_a_run_of_refusals_blocks_the_sink(self):
@@ -165,10 +173,10 @@ class OwnerTests(ConnectorTest):
         def owner():
             return self.node.api("GET", self.path).json["partitions"][0].get("owner")
 
-        first = wait_until(lambda: (owner() or "").startswith("node-") and owner())
+        first = wait_until(lambda: (name := owner() or "").startswith("node-") and name)
         self.node.ctl("node", "drain", first)
         wait_until(lambda: owner() not in (first, None))
         self.node.ctl("node", "undrain", first)
         wait_until(lambda: owner() == first and sum(
             value for node in self.nodes for name, value in node.metrics().items() if "sink_partitions{" in name) == 1)
-        wait_until(lambda: self.node.api("GET", "/retained/state").json["payload"] == "1")
+        wait_until(lambda: self.node.api("GET", "/retained/state").json.get("payload") == "1")

@@ -2,8 +2,13 @@
 
 import csv
 import json
+import os
 
 import harness
+
+# At full size, which the nightly run uses, two payloads grow to 40 MB when they are escaped. At a tenth of that, each
+# still exceeds the 1 MiB of an export's page and of an import's batch.
+LARGE_BYTES = 4_000_000 if os.environ.get("TRANSFER_FULL_SIZE") else 400_000
 
 
 class TransferTests(harness.ClusterTest):
@@ -21,7 +26,7 @@ class TransferTests(harness.ClusterTest):
         cls.old = cls.enterClassContext(harness.Cluster()).start(1, cls.options())[0]
 
     def ctl(self, node, *arguments, code=0, stdin=""):
-        # The import of 40 MB of escaped payloads takes much CPU, and shares the cores with other tests.
+        # At full size, the import of the escaped payloads takes much CPU.
         done = node.ctl(*arguments, stdin=stdin, timeout=4 * harness.PATIENCE_SECONDS)
         self.assertEqual(done.returncode, code, done.stderr)
         return done
@@ -114,8 +119,8 @@ class TransferTests(harness.ClusterTest):
         publisher.publish("r/a b\u00e9", bytes(range(256)) * 5000, retain=True, content_type="x", response_topic="y",
                           correlation_data=b"\xff", user_properties=[("k", "1"), ("k", "2")])
         publisher.publish("r/text", '\ufeff}"\\\n\0\u2028', retain=True, payload_format=1)
-        publisher.publish("r/controls", b"\1" * 4_000_000, retain=True)
-        publisher.publish("r/quotes", b'"' * 8_000_000, retain=True)
+        publisher.publish("r/controls", b"\1" * LARGE_BYTES, retain=True)
+        publisher.publish("r/quotes", b'"' * 2 * LARGE_BYTES, retain=True)
         self.assertEqual(self.round_trip("retained").count("\n"), 1104)
         self.assertEqual(watcher.pending(), [])
 
