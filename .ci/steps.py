@@ -79,6 +79,7 @@ def ci_steps() -> list[Step]:
     files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py")
                    if file.stem.removeprefix("test_") not in late)
     # The longest come first, so that the last ones end together.
+    files.sort(key=lambda file: file.stem not in ("test_budgets", "test_machines", "test_roles", "test_transfer"))
     system_tests = [
         system("cluster-slice"),
         system("compatibility"),
