@@ -37,6 +37,7 @@ class Accepted:
 
     test: str
     message: str
+    unless: str = ""
     corrected: str = ""
     internal: str = ""
 
@@ -45,7 +46,7 @@ class Accepted:
             raise ValueError(f"the accepted failure {self.test} needs `message`, and either `corrected` or `internal`")
 
     def covers(self, test: str, message: str) -> bool:
-        return test == self.test and self.message in message
+        return test == self.test and self.message in message and not (self.unless and self.unless in message)
 
     @property
     def reason(self) -> str:

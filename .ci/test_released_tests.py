@@ -41,6 +41,10 @@ class ReleasedTests(unittest.TestCase):
         accepted = [Accepted("test_a.Tests.test_b", f"{number} != 0", internal="a count") for number in (1, 2)]
         self.assertEqual([judge(outcomes, accepted[:count])[0] for count in range(3)], [False, False, True])
 
+    def test_an_entry_can_accept_additions_but_not_removals(self) -> None:
+        entry = Accepted("test", "added", unless="removed", internal="a list")
+        self.assertEqual([entry.covers("test", message) for message in ("added", "added, removed")], [True, False])
+
     def test_a_file_that_ends_without_an_outcome_fails(self) -> None:
         self.assertFalse(judge(self.outcomes("import os; os._exit(0)"), [])[0])
 
