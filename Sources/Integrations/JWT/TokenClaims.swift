@@ -10,6 +10,9 @@ struct TokenClaims {
     /// The claims that hold a list as words with spaces between them (RFC 8693, 4.2).
     private static let scopeClaims: [ExactName] = ["scope", "scp"]
 
+    /// Marks a logout token, whose `typ` may be plain `JWT` (OpenID Back-Channel Logout, 2.4).
+    private static let logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
+
     private let values: ExactJSON
 
     init(verified token: [UInt8]) throws(AuthenticationRefusal) {
@@ -20,6 +23,9 @@ struct TokenClaims {
     func identity(
         _ options: JWTConfiguration, now: WallTime
     ) throws(AuthenticationRefusal) -> ExternalIdentity {
+        guard values["events"]?[Self.logoutEvent] == nil else {
+            throw .badUserOrPassword("the token is a logout token, and was not issued for access")
+        }
         try checkAudience(options.audiences)
         let issuer = try claim("iss", \.text, "a string").map { ExactName($0) }
         guard options.issuers.isEmpty || issuer.map(options.issuers.contains) == true else {
@@ -48,16 +54,18 @@ struct TokenClaims {
     }
 
     private func checkRequired(_ required: [RequiredClaim]) throws(AuthenticationRefusal) {
-        for name in required.map(\.name) {
+        for item in required {
+            let name = item.name
             guard let found = values.value(at: name.text)?.nonNull else {
                 throw Self.refusal("the token's claim '\(name.text)' is missing", "requiredClaims")
             }
             let present = (found.items ?? [found]).compactMap(Self.text).flatMap {
                 Self.parts(of: $0, in: name)
             }
-            let isMet = required.contains {
-                $0.name == name
-                    && Self.parts(of: $0.value.text, in: name).allSatisfy(present.contains)
+            let choices =
+                item.isAdditional ? [item] : required.filter { $0.name == name && !$0.isAdditional }
+            let isMet = choices.contains {
+                Self.parts(of: $0.value.text, in: name).allSatisfy(present.contains)
             }
             guard isMet else {
                 throw Self.refusal(

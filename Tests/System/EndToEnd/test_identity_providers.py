@@ -165,10 +165,21 @@ class ProviderTests(ServiceTest):
         for item in ["client_id", "client_id=", "=app", "client_id = app"]:
             self.assert_check_fails("client_id=app", f"authentication.jwt.requiredClaims={item}")
 
+    def test_two_values_of_a_claim_can_both_be_required(self):
+        self.use(requiredClaims=["roles=a", "roles=b", "roles+=c", "roles+=d"])
+        for roles, code in {"acd": 0, "dcb": 0, "cd": BAD_PASSWORD, "abc": BAD_PASSWORD}.items():
+            self.assertEqual(self.login(password=token(roles=list(roles))), code, roles)
+
+    def test_emptied_required_claims_get_a_warning(self):
+        self.use(requiredClaims="")
+        self.assert_logged("authentication.jwt.requiredClaims: is empty")
+
     def test_a_logout_token_is_refused(self):
         self.use()
         for kind, code in {"at+jwt": 0, "logout+jwt": BAD_PASSWORD, "application/Logout+JWT": BAD_PASSWORD}.items():
             self.assertEqual(self.login(password=handmade({"alg": "HS256", "typ": kind}, {"sub": "ann"})), code, kind)
+        for event, code in {"http://schemas.openid.net/event/backchannel-logout": BAD_PASSWORD, "other": 0}.items():
+            self.assertEqual(self.login(password=token(events={event: {}})), code, event)
 
     def test_a_token_in_the_user_name(self):
         for place, codes in {"password": [BAD_PASSWORD, 0], "username": [0, BAD_PASSWORD], "either": [0, 0]}.items():

@@ -94,7 +94,8 @@ package struct JWTConfiguration: Equatable, Sendable {
         .list(
             "requiredClaims", \.requiredClaims, "items such as client_id=app", .reload,
             "Claims that a token must have, each as `name=value`. If a name is listed several "
-                + "times, one of its values is enough.", print: \.text,
+                + "times, one of its values is enough. Each `name+=value` is needed in addition.",
+            print: \.text,
             parse: { item($0).flatMap { RequiredClaim($0) } }),
         .duration(
             "leeway", \.leeway, .zero...(.seconds(3_600)), .reload,
