@@ -25,11 +25,16 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var external: ExternalAccess
         var rules: AccessTable?
         var listeners: [String]
+        var open: OpenListeners
+        var renames: ListenerRenames
 
         init(
-            _ configuration: Configuration, _ files: Files, _ passwords: PasswordAuthenticator,
-            _ store: ConfigurationStore
+            _ written: Configuration, _ open: OpenListeners, _ files: Files,
+            _ passwords: PasswordAuthenticator, _ store: ConfigurationStore
         ) {
+            self.open = open
+            renames = open.renames(in: written)
+            let configuration = open.applied(to: written)
             let chain = AccessControl.authenticator(configuration, passwords, store, files.external)
             rule = configuration.tenancy.rule
             authenticator =
@@ -46,7 +51,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 files.passwords.warnings(with: configuration.authentication).messages
                 + files.bans.warnings.messages
                 + (files.rules?.warnings.messages ?? [])
-            warnings += files.rules?.listenerWarnings(configuration) ?? []
+            warnings += files.rules?.listenerWarnings(written) ?? []
         }
     }
 
@@ -102,7 +107,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         passwords = PasswordAuthenticator(
             files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
             wallTime: wallTime, random: random)
-        parts = Guarded(Parts(configuration, files, passwords, store))
+        parts = Guarded(Parts(configuration, OpenListeners(configuration), files, passwords, store))
         store.recordRestriction(of: nil)
     }
 
@@ -117,6 +122,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             inspector.rule = parts.rule
             inspector.fileRules = parts.rules
             inspector.listeners = parts.listeners
+            inspector.listenerRenames = parts.renames
             inspector.fileBans = parts.bans
             inspector.hasExternalLogins = parts.logins.methods.contains {
                 $0 == .jwt || $0 == .http
@@ -131,17 +137,22 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     /// tenant settings, removed users, changed passwords and new bans take effect.
     package func reload(_ configuration: Configuration) throws(PolicyFileError) {
         tenants.replace { Self.table(configuration.tenancy, $0) }
+        var open = parts.withLock { $0.open }
+        open.reload(configuration)
         let files: Files
         do {
             files = try Files(configuration, loadExternal)
+            try open.requireDenials(
+                of: parts.withLock { $0.rules }, in: files.rules,
+                path: configuration.authorisation.file)
         } catch {
             applyRevocations(configuration.authentication)
             throw error
         }
-        let fresh = Parts(configuration, files, passwords, store)
+        let fresh = Parts(configuration, open, files, passwords, store)
         passwords.reload(files.passwords, rule: configuration.tenancy.rule)
         parts.withLock { $0 = fresh }
-        store.admitsUsers = configuration.loginMethods.contains(.store)
+        store.admitsUsers = fresh.logins.methods.contains(.store)
         store.recordRestriction(of: nil)
     }
 
@@ -188,14 +199,15 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
 
     package func permissions(for client: ClientIdentity) -> Permissions {
         if client.purpose == .queue {
-            return parts.withLock { $0.authoriser }.permissions(for: client)
+            let (authoriser, renames) = parts.withLock { ($0.authoriser, $0.renames) }
+            return authoriser.permissions(for: renames.applied(to: client))
         }
         if let source = bans(client) {
             return .compiled(source == .file ? Self.banned : Self.bannedInStore)
         }
         guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
-        let (authoriser, logins, external) = parts.withLock {
-            ($0.authoriser, $0.logins, $0.external)
+        let (authoriser, logins, external, renames) = parts.withLock {
+            ($0.authoriser, $0.logins, $0.external, $0.renames)
         }
         guard logins.holds(for: client) else { return .compiled(Self.revoked) }
         if let value = client.login?.tenantValue,
@@ -203,7 +215,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         {
             return .compiled(Self.tenantChanged)
         }
-        return external.restrict(authoriser.permissions(for: client), of: client)
+        return external.restrict(
+            authoriser.permissions(for: renames.applied(to: client)), of: client)
     }
 
     package func judge(
@@ -300,7 +313,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         if options.order.contains(.store) { return chain }
         return UnlistedStoreAuthenticator(
             inner: chain, passwords: passwords, users: stored, options: options,
-            isAnonymousOnly: configuration.isAnonymousOnly)
+            isAnonymousOnly: configuration.isAnonymousOnly,
+            isDefaultOrder: options.order == configuration.authentication.order)
     }
 
     private static func table(

@@ -19,10 +19,16 @@ extension Configuration {
         return all
     }
 
-    var clientListenerNames: [String] { listeners.filter(\.kind.isForClients).map(\.name) }
+    var clientListeners: [ListenerConfiguration] { listeners.filter(\.kind.isForClients) }
+    var clientListenerNames: [String] { clientListeners.map(\.name) }
 
     /// The options that apply to the clients of a listener.
     package func authentication(of listener: ListenerConfiguration) -> Authentication {
         listenerAuthentication[listener.name] ?? authentication
     }
+}
+
+extension Configuration.Authentication {
+    /// Whether `anonymous` is the only method.
+    var isOpen: Bool { !order.isEmpty && order.allSatisfy { $0 == .anonymous } }
 }

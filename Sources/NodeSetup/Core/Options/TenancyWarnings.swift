@@ -18,7 +18,30 @@ enum TenancyWarnings {
             "authentication.certificateUser",
             unless: configuration.authentication.certificateUser == .commonName
                 || order.contains(.certificate), needs: "certificate in authentication.order")
-        return warnings
+        for listener in configuration.listeners {
+            warn(
+                "listeners.\(listener.name).trustedForwarders",
+                unless: listener.trustedForwarders.isEmpty || listener.kind.isWebSocket,
+                needs: "the kind ws or wss")
+        }
+        return warnings + ignoredNames(configuration, origins)
+    }
+
+    /// The first listener with logins changes who the clients of the default listeners are.
+    private static func ignoredNames(
+        _ configuration: Configuration, _ origins: [String: OptionOrigin]
+    ) -> [OptionError] {
+        let listeners = configuration.clientListeners
+        guard configuration.authentication.isOpen,
+            let open = listeners.first(where: \.authentication.isEmpty),
+            let strict = listeners.first(where: { $0.authentication.contains { $0 != .anonymous } })
+        else { return [] }
+        let path = "listeners.\(strict.name).authentication"
+        guard let mark = origins[path] else { return [] }
+        let text =
+            "\(path): listener '\(open.name)' now ignores the user name and tenant that a client "
+            + "only claims; if intended, give it 'authentication: [anonymous]'"
+        return [OptionError(mark, text)]
     }
 
     /// Finds the checks that were set to `""`, as by an unset variable in a template.
@@ -29,6 +52,7 @@ enum TenancyWarnings {
         let (jwt, fields) = (options.jwt, options.http.fields)
         let checks: [(Configuration.AuthenticationMethod, String, Bool)] = [
             (.jwt, "issuer", jwt.issuers.isEmpty), (.jwt, "audience", jwt.audiences.isEmpty),
+            (.jwt, "requiredClaims", jwt.requiredClaims.isEmpty),
             (.jwt, "tenantClaim", jwt.claims.tenant.isEmpty),
             (.jwt, "rulesClaim", jwt.claims.rules.isEmpty),
             (.http, "userField", fields.user.isEmpty),

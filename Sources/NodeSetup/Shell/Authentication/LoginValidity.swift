@@ -35,13 +35,13 @@ final class LoginValidity: Sendable {
     private func acceptsCredentials(of client: ClientIdentity) -> Bool {
         switch client.login?.method ?? .anonymous {
         case .password(let fingerprint):
-            offers(.password, to: client)
+            (offers(.password, to: client) || methods.contains(.password) && isOpen(to: client))
                 && passwords.fingerprint(of: client.loginName) == fingerprint
         case .external(let grant):
             sources.contains(grant.source)
                 && (offers(.jwt, to: client) || offers(.http, to: client))
         case .storedPassword(let fingerprint):
-            (offers(.store, to: client) || admitsAnonymous(client))
+            (offers(.store, to: client) || isOpen(to: client))
                 && store.snapshot.fingerprint(of: client.user, in: client.tenant) == fingerprint
         case .certificate: offers(.certificate, to: client)
         case .anonymous: admitsAnonymous(client)
@@ -59,7 +59,18 @@ final class LoginValidity: Sendable {
     /// An unverified user name counts only if anonymous is the only method.
     private func admitsAnonymous(_ client: ClientIdentity) -> Bool {
         offers(.anonymous, to: client) && (client.loginName.isEmpty || methods.count == 1)
-            && (standard.anonymous == .everywhere || client.address?.isLoopback ?? true)
+            && mayBeAnonymous(from: client)
+    }
+
+    /// Whether `UnlistedStoreAuthenticator` checks passwords at the client's listener.
+    private func isOpen(to client: ClientIdentity) -> Bool {
+        let candidates =
+            client.listener.map { [byListener[$0] ?? standard] } ?? [standard] + byListener.values
+        return candidates.contains(where: \.isOpen) && mayBeAnonymous(from: client)
+    }
+
+    private func mayBeAnonymous(from client: ClientIdentity) -> Bool {
+        standard.anonymous == .everywhere || client.address?.isLoopback ?? true
     }
 
     /// Another node may have other login methods, and other salts in its password file.

@@ -1,10 +1,10 @@
 import Policy
 
-/// Handles the names of stored users on a node whose `authentication.order` lacks `store`.
+/// Handles the names of stored users at a listener whose login methods lack `store`.
 ///
-/// If `anonymous` is the only method, a client may claim any name. A stored user's name then needs
-/// its password, and is admitted from the same places as before. With any order, the log says why a
-/// stored user was refused. This never admits a client that `inner` would refuse.
+/// If `anonymous` is the listener's only method, a known user logs in with its password, from where
+/// anonymous clients may connect. With any order, the log says why a stored user was refused. This
+/// never admits a client that `inner` would refuse.
 struct UnlistedStoreAuthenticator: Authenticator {
     private static let hint =
         "; to let this stored user log in, add 'store' to authentication.order"
@@ -13,19 +13,42 @@ struct UnlistedStoreAuthenticator: Authenticator {
     let passwords: PasswordAuthenticator
     let users: PasswordMethod.StoredUsers
     let options: Configuration.Authentication
+    /// See `Configuration.isAnonymousOnly`.
     let isAnonymousOnly: Bool
+    /// Whether the listener has the methods of `authentication.order`.
+    let isDefaultOrder: Bool
 
     var methods: [String] { inner.methods }
 
     func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        guard isStoredUser(request) else { return inner.authenticate(request, completion) }
-        if isAnonymousOnly, options.anonymous == .everywhere || request.isLocal {
-            return PasswordMethod(passwords: passwords, stored: users)
+        let isStored = isStoredUser(request)
+        if checksPassword(of: request), isStored || isFileUser(request) {
+            return PasswordMethod(passwords: passwords, stored: isStored ? users : nil)
                 .authenticate(request, completion)
         }
+        guard isStored else { return inner.authenticate(request, completion) }
         return inner.authenticate(request) { completion(Self.explain($0)) }.map(Self.explain)
+    }
+
+    private func checksPassword(of request: AuthenticationRequest) -> Bool {
+        guard options.isOpen, options.anonymous == .everywhere || request.isLocal
+        else { return false }
+        // `inner` would believe the name.
+        if isAnonymousOnly { return true }
+        guard request.password != nil, let name = request.username else { return false }
+        // A listener that is exempt from logins ignores them, unless that would merge tenants.
+        return isDefaultOrder
+            || users.rule.principal(name, request).tenant
+                != users.rule.principal("", request).tenant
+    }
+
+    private func isFileUser(_ request: AuthenticationRequest) -> Bool {
+        guard !isAnonymousOnly, request.method == nil, let name = request.username else {
+            return false
+        }
+        return passwords.fingerprint(of: name) != nil
     }
 
     private func isStoredUser(_ request: AuthenticationRequest) -> Bool {

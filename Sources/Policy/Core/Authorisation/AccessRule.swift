@@ -82,6 +82,10 @@ package struct AccessRule: Equatable, Sendable {
 
     var gap: FilterPattern.Gap { isAllowing ? .nothing : .everythingBelow }
 
+    package func appliesAt(listener name: String) -> Bool {
+        listeners.isEmpty || listeners.contains { $0.matches(ExactName(name)) }
+    }
+
     /// Whether the rule applies to this client.
     func applies(to client: ClientIdentity, user: RuleUser) -> Bool {
         func holds(_ patterns: [NamePattern], _ name: String) -> Bool {
@@ -93,6 +97,7 @@ package struct AccessRule: Equatable, Sendable {
         // An unknown listener may be any, so it gets every denial and no permission.
         let isAtListener =
             listeners.isEmpty || client.listener.map { holds(listeners, $0) } ?? !isAllowing
+            || client.formerListener.map(appliesAt) == true
         if isMosquittoPattern {
             return isAtListener && patternApplies(clientID: client.clientID, user: user.name.text)
         }

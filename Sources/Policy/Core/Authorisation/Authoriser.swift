@@ -25,6 +25,8 @@ public struct ClientIdentity: Equatable, Sendable {
     /// The name of the client's listener. Nil if it was stored before `ClusterVersion.definitions`.
     /// Not compared by `==`.
     package var listener: String?
+    /// See `ListenerRenames`. Not stored, and not compared by `==`.
+    var formerListener: String?
     /// Not compared by `==`.
     package var purpose = Purpose.connection
 

@@ -12,6 +12,7 @@ package struct AccessInspector: Sendable {
     package var fileRules: AccessTable?
     /// The names of the node's listeners for clients.
     package var listeners: [String] = []
+    package var listenerRenames = ListenerRenames()
     package var fileBans = BanTable()
     /// Whether the password file has a user name.
     package var isInPasswordFile: @Sendable (String) -> Bool = { _ in false }
@@ -102,7 +103,7 @@ package struct AccessInspector: Sendable {
 
     /// The rules that are in force for a client.
     package func trial(of client: ClientIdentity) -> RuleTrial {
-        var trial = RuleTrial(client)
+        var trial = RuleTrial(listenerRenames.applied(to: client))
         let stored = store.ruleTables
         trial.tables[.file] = fileRules
         trial.tables[.cluster] = stored[nil]?.table

@@ -1,0 +1,96 @@
+"""The logins and rules of a listener, when the configuration adds, renames or removes listeners."""
+
+import contextlib
+import json
+import unittest
+
+import harness
+from destinations import Port
+from service_test import BAD_PASSWORD, NOT_AUTHORIZED
+
+
+class ListenerTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(harness.Cluster())
+        self.node = self.cluster.add_node()
+        port = self.enterContext(contextlib.closing(Port()))
+        self.plain = {"kind": "tcp", "address": port.address}
+        self.strict = self.plain | {"authentication": ["store"]}
+
+    def write(self, listeners, rules="", **sections):
+        sections["authorisation"] = {"file": self.cluster.write("rules", f"default allow\n{rules}\n")}
+        self.node.config.write_text(json.dumps(sections | {"listeners": listeners}, default=str))
+
+    def start(self, *arguments, **sections):
+        self.write(*arguments, **sections)
+        self.node.start()
+        for user in ("ann", "acme/bob"):
+            self.assertEqual(self.node.ctl("users", "set", user, stdin="secret\n").returncode, 0)
+
+    def reload(self, *arguments, **sections):
+        self.write(*arguments, **sections)
+        return self.node.api("POST", "/reload")
+
+    def connect(self, user, listener="public", password="secret"):
+        client = self.enterContext(self.node.connect(listener=listener, user=user, password=password))
+        self.assertEqual(client.code, 0)
+        return client
+
+
+class ReloadTests(ListenerTest):
+    def test_an_open_port_keeps_its_logins_and_its_clients(self):
+        self.start({"public": self.strict})
+        ann = self.connect("ann")
+        elsewhere = self.plain | {"address": "127.0.0.1:0"}
+        for listeners in [{"public": "off"}, {"other": elsewhere}, {"public": elsewhere}, {"outer": self.strict},
+                          {"outer": self.strict, "public": elsewhere}]:
+            self.assertEqual(self.reload(listeners).status, 200, listeners)
+            self.assertNotEqual(self.node.login(listener="public", user="acme/nobody"), 0, listeners)
+            self.assertLess(ann.publish("a"), 0x80)
+            self.connect("acme/bob")
+        self.reload({"public": self.plain})
+        self.connect("nobody")
+
+    def test_a_removed_listener_without_restrictions_serves_until_the_restart(self):
+        self.start({"public": self.plain})
+        self.assertEqual(self.reload({"public": "off"}).status, 200)
+        self.connect("nobody")
+
+    def test_rules_know_a_renamed_listener_by_both_names(self):
+        self.start({"public": self.plain}, "deny publish file listener=public")
+        ann = self.connect("ann")
+        self.assertEqual(self.reload({"outer": self.plain}, "deny publish file listener=outer").status, 200)
+        stored = "default allow\ndeny publish old listener=public\ndeny publish new listener=outer\n"
+        self.assertEqual(self.node.ctl("rules", "import", self.cluster.write("stored", stored)).returncode, 0)
+        for client in (ann, self.connect("ann")):
+            self.assertEqual([client.publish(topic) for topic in ("file", "old", "new")], [NOT_AUTHORIZED] * 3)
+            self.assertLess(client.publish("other"), 0x80)
+
+    def test_a_removed_listener_keeps_its_denials(self):
+        rule = "deny publish a listener=public"
+        self.start({"public": self.plain}, rule)
+        self.assertEqual(self.reload({"public": "off"}, "deny publish b\n" + rule).status, 200)
+        self.assertIn("open until a restart", self.reload({"public": "off"}).text)
+        self.assertEqual([self.connect("ann").publish(topic) for topic in "ab"], [NOT_AUTHORIZED] * 2)
+
+
+class OpenPortTests(ListenerTest):
+    RULES = "deny publish who user=ann\ndeny publish where tenant=acme"
+
+    def test_known_users_keep_their_name_and_tenant_beside_a_listener_with_logins(self):
+        passwords = self.cluster.write("passwords", "")
+        self.assertEqual(harness.apus("passwd", passwords, "acme/eve", stdin="secret\n").returncode, 0)
+        self.start({"public": self.plain | {"authentication": ["store", "password"]}}, self.RULES,
+                   authentication={"passwordFile": passwords})
+        for user, topic in {"ann": "who", "acme/bob": "where", "acme/eve": "where"}.items():
+            self.assertEqual(self.connect(user, "tcp").publish(topic), NOT_AUTHORIZED)
+            self.assertEqual(self.node.login(user=user, password="wrong"), BAD_PASSWORD)
+            self.assertLess(self.connect(user, "tcp", password=None).publish(topic), 0x80)
+        self.assertIn("listener 'tcp' now ignores the user name", self.node.log)
+
+    def test_an_exempt_listener_checks_only_the_users_of_other_tenants(self):
+        self.start({"public": self.plain | {"authentication": ["anonymous"]}}, self.RULES,
+                   authentication={"order": ["store"]})
+        for password in ("secret", "outdated"):
+            self.assertLess(self.connect("ann", password=password).publish("who"), 0x80)
+        self.assertEqual(self.connect("acme/bob").publish("where"), NOT_AUTHORIZED)
