@@ -151,6 +151,11 @@ final class ClientTrust {
         return true
     }
 
+    /// The CAs that a client may have sent, and that `prepareResumption` leaves out of its session.
+    var intermediates: [OpaquePointer] {
+        authorities.filter { X509_check_issued($0, $0) != X509_V_OK }
+    }
+
     /// Lists all CAs or none. Without a list, a client may send any certificate. With a part of
     /// the list, the clients of the other CAs would send none.
     private func announceAuthorities(in context: OpaquePointer) {

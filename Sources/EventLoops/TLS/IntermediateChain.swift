@@ -13,10 +13,7 @@ final class IntermediateChain {
     /// The chain of an established connection, resumed or not.
     convenience init(connection: OpaquePointer) {
         self.init(session: SSL_get_session(connection))
-        for certificate in Self.certificates(in: SSL_get_peer_cert_chain(connection)) {
-            X509_up_ref(certificate)
-            add(certificate)
-        }
+        include(Self.certificates(in: SSL_get_peer_cert_chain(connection)))
     }
 
     /// Reads the chain that `store` saved in a session.
@@ -42,6 +39,14 @@ final class IntermediateChain {
     deinit {
         for certificate in Self.certificates(in: stack) { X509_free(certificate) }
         OPENSSL_sk_free(stack)
+    }
+
+    /// Adds certificates that the caller keeps.
+    func include(_ certificates: [OpaquePointer]) {
+        for certificate in certificates {
+            X509_up_ref(certificate)
+            add(certificate)
+        }
     }
 
     /// Takes ownership of the caller's reference.

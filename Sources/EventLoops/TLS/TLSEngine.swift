@@ -576,8 +576,16 @@ package final class TLSEngine {
         guard let trust = current.trust,
             trust.digest != session.context.takeUnretainedValue().trust?.digest
         else { return .notNeeded }
+        let isResumed =
+            session.compact?.takeUnretainedValue().isResumed
+            ?? (session.ssl.map { SSL_session_reused($0) } == 1)
         func check(_ certificate: OpaquePointer, _ chain: IntermediateChain) -> Recheck {
-            let refusal = trust.refusal(of: certificate, chain, checksTime: false)
+            var refusal = trust.refusal(of: certificate, chain, checksTime: false)
+            if refusal != nil, isResumed, let former = session.context.takeUnretainedValue().trust {
+                // They can complete the chain, but only the current CAs are trusted.
+                chain.include(former.intermediates)
+                refusal = trust.refusal(of: certificate, chain, checksTime: false)
+            }
             return refusal.map { .refused("certificate refused after a reload: " + $0) }
                 ?? .accepted
         }

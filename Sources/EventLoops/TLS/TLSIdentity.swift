@@ -15,6 +15,8 @@ final class TLSIdentity {
     /// Never empty. The leaf certificate comes first.
     private var certificates: [OpaquePointer]
     private var key: OpaquePointer?
+    /// Whether `files.intermediates` was needed, and lacks the issuer of the leaf.
+    private var lacksIssuer = false
 
     private init(_ files: TLSCertificateFiles, _ certificates: [OpaquePointer]) {
         self.files = files
@@ -46,15 +48,20 @@ final class TLSIdentity {
         var unused = try TLSFile(path, remedy: "specify a PEM file with CA certificates")
             .certificates()
         defer { for certificate in unused { X509_free(certificate) } }
+        let leaf = certificates[0]
+        lacksIssuer = !(unused + [leaf]).contains { X509_check_issued($0, leaf) == X509_V_OK }
         while certificates.count < Self.chainLengthMax, let last = certificates.last {
             let issuers = unused.indices.filter {
                 X509_check_issued(unused[$0], last) == X509_V_OK
                     && X509_check_issued(unused[$0], unused[$0]) != X509_V_OK
             }
-            let current = issuers.first {
+            let unexpired = issuers.filter {
                 X509_cmp_current_time(X509_get0_notAfter(unused[$0])) > 0
             }
-            guard let index = current ?? issuers.first else { return }
+            let current = unexpired.first {
+                X509_cmp_current_time(X509_get0_notBefore(unused[$0])) < 0
+            }
+            guard let index = current ?? unexpired.first ?? issuers.first else { return }
             certificates.append(unused.remove(at: index))
         }
     }
@@ -94,6 +101,9 @@ final class TLSIdentity {
         }
         if X509_cmp_current_time(X509_get0_notBefore(certificates[0])) > 0 {
             warnings.append("\(files.chain): the certificate is not valid yet; check the clock")
+        }
+        if lacksIssuer, let path = files.intermediates {
+            warnings.append("\(path): has no issuer of \(files.chain), so no chain is sent; add it")
         }
         var status = stat()
         if stat(files.key, &status) == 0, status.st_mode & 0o004 != 0 {

@@ -4,7 +4,9 @@ import concurrent.futures
 import secrets
 import ssl
 import subprocess
+import unittest
 
+import certificates
 import harness
 import mqtt_client
 
@@ -83,3 +85,61 @@ class TLSTests(harness.ClusterTest):
         groups = ["X25519", "P-256", "ffdhe2048"]
         self.assertEqual([accepts("tls", group) for group in groups], [True, True, False])
         self.assertEqual([accepts("other", group) for group in groups], [False, True, True])
+
+
+class ChainTests(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(harness.Cluster())
+        self.root, self.stranger = (certificates.issue(self.cluster, name, "/CN=" + name) for name in ("root", "other"))
+        self.issuer = certificates.issue(self.cluster, "issuer", "/CN=issuer", issuer=self.root)
+        self.leaf = certificates.issue(self.cluster, "leaf", "/CN=leaf", "IP:127.0.0.1", self.issuer)
+
+    def bundle(self, name, *parts):
+        return self.cluster.write(name, "".join(part.chain.read_text() for part in parts))
+
+    def test_a_resumed_client_stays_for_as_long_as_its_root_is_trusted(self):
+        server = self.cluster.certificate()
+        [node] = self.cluster.start(1, certificates.listener(
+            "tls", server, clientCertificate="required", authorities=self.bundle("trusted", self.root)))
+
+        def connect(tls):
+            client = node.connect(listener="tls", tls=tls)
+            self.addCleanup(client.close)
+            return client
+
+        def trust(*authorities):
+            self.bundle("trusted", *authorities)
+            self.assertEqual(node.api("POST", "/reload").status, 200)
+        device = self.leaf._replace(chain=self.bundle("device", self.leaf, self.issuer))
+        context = certificates.presenting(device, server)
+        for authorities in [(self.root, self.issuer), (self.issuer,)]:
+            trust(*authorities)
+            first = connect(context)
+            resumed = connect(Resuming(context, first.socket.session))
+            self.assertTrue(resumed.socket.session_reused)
+            bare = connect(certificates.presenting(self.leaf, server))
+            trust(self.root)
+            harness.wait_until(lambda client=bare: not client.is_connected(), "the client without a chain is closed")
+            self.assertTrue(resumed.is_connected())
+            trust(self.stranger)
+            harness.wait_until(lambda client=resumed: not client.is_connected(), "the resumed client is closed")
+
+    def test_an_issuer_that_is_not_valid_yet_is_passed_over(self):
+        self.cluster.write("index", "")
+        self.cluster.write("ca.cnf", "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nnew_certs_dir=.\nserial=serial\n"
+                           "default_md=sha256\npolicy=any\n[any]\ncommonName=supplied\n")
+        command = ("openssl ca -batch -notext -config ca.cnf -cert root.crt -keyfile root.key -rand_serial "
+                   "-startdate 20900101000000Z -enddate 20910101000000Z -in early.csr -out early.crt")
+        for line in ("openssl req -new -key issuer.key -subj /CN=issuer -out early.csr", command):
+            subprocess.run(line.split(), cwd=self.cluster.directory, check=True, capture_output=True)
+        early = self.issuer._replace(chain=self.cluster.directory / "early.crt")
+        chain = self.bundle("chain", early, self.issuer)
+        [node] = self.cluster.start(1, certificates.listener("tls", self.leaf, intermediates=chain))
+        self.assertEqual(node.login(listener="tls", tls=harness.trusting(self.root)), 0)
+        self.assertNotIn("has no issuer", node.log)
+
+    def test_options_without_an_effect_get_a_warning(self):
+        [node] = self.cluster.start(1, certificates.listener(
+            "tls", self.leaf, intermediates=self.stranger.chain, trustedForwarders="192.0.2.0/24"))
+        for text in ("other.crt: has no issuer of", "trustedForwarders: has no effect"):
+            self.assertIn(text, node.log)

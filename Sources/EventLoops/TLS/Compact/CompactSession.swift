@@ -31,6 +31,7 @@ final class CompactSession {
     private var writing: TrafficKeys
     private let contentBytesMax: Int
     let suite: RecordSuite
+    let isResumed: Bool
     private var keyUpdates: UInt16 = 0
     private var emptyRecords: UInt8 = 0
     /// The bytes of a fragmented KeyUpdate that have arrived.
@@ -40,13 +41,14 @@ final class CompactSession {
 
     init(
         _ suite: RecordSuite, reading: consuming TrafficKeys, writing: consuming TrafficKeys,
-        contentBytesMax: Int, _ certificates: EncodedCertificates
+        contentBytesMax: Int, _ certificates: EncodedCertificates, isResumed: Bool
     ) {
         self.suite = suite
         self.reading = reading
         self.writing = writing
         self.contentBytesMax = contentBytesMax
         self.certificates = certificates
+        self.isResumed = isResumed
     }
 
     // MARK: Input

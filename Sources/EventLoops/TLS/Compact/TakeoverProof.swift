@@ -77,7 +77,8 @@ package final class TakeoverProof {
             return CompactSession(
                 suite, reading: exchange(&client, with: TrafficKeys()),
                 writing: exchange(&server, with: TrafficKeys()),
-                contentBytesMax: RecordSuite.contentBytesMax(of: ssl), certificates)
+                contentBytesMax: RecordSuite.contentBytesMax(of: ssl), certificates,
+                isResumed: SSL_session_reused(ssl) == 1)
         }
         return nil
     }
