@@ -67,6 +67,21 @@ final class PostgresConnection {
         guard call.consumeInput(handle) == 1 else { throw lastError }
     }
 
+    /// Makes a standby fail like a server that is down. libpq's `target_session_attrs` believes the
+    /// greeting, which a connection pool keeps repeating after a failover.
+    func requireWritable() throws(ConnectorFailure) {
+        // Outside a transaction, a proxy may send the query to a replica.
+        for command in ["BEGIN", "SHOW transaction_read_only", "ROLLBACK"] { queue(command) }
+        var isReadOnly = false
+        let refusal = try finish { result in
+            guard call.ntuples(result) == 1 else { return }
+            isReadOnly = String(nullable: call.getvalue(result, 0, 0)) == "on"
+        }
+        if let failure = refusal?.failure { throw ConnectorFailure(failure.kind, failure.reason) }
+        guard isReadOnly else { return }
+        throw ConnectorFailure(.temporary, "PostgreSQL at \(peer): session is read-only")
+    }
+
     /// Queues a command. It replaces the prepared statement.
     func queue(_ command: String, _ parameters: [String] = []) {
         bind([parameters.map { Array($0.utf8) }])

@@ -31,8 +31,7 @@ struct PostgresLogin {
         let tls = destination.tls
         serverName = tls?.serverName
         options = [
-            // A standby then fails like a server that is down, and the next one is tried.
-            "target_session_attrs": "read-write", "dbname": destination.database,
+            "dbname": destination.database,
             "user": destination.user, "application_name": application, "client_encoding": "UTF8",
             "sslmode": tls == nil ? "disable" : "verify-full", "gssencmode": "disable",
             "passfile": Self.noFile, "sslcrl": Self.noFile, "keepalives_idle": "30",

@@ -122,8 +122,10 @@ final class PostgresSink: SinkConnector {
         let deadline = Deadline(
             destination.timeout, for: "PostgreSQL at \(peer)", context.cancellation)
         return try deadline.connect(to: peer.host) { address throws(ConnectorFailure) in
-            try PostgresConnection(
+            let opened = try PostgresConnection(
                 call, login: login.text(for: peer, at: address), peer: peer, deadline.renewed)
+            try opened.requireWritable()
+            return opened
         }
     }
 

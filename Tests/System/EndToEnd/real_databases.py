@@ -103,3 +103,24 @@ class RecipeTests(ConnectorTest):
         rows = database.rows("SELECT name, unit, count(DISTINCT time), sum(value) FROM measurements GROUP BY 1, 2")
         self.assertCountEqual(
             rows, [("dev:7:current", "A", COUNT, 1.5 * COUNT), ("dev:7:voltage", "V", COUNT, 230 * COUNT)])
+
+    def test_a_sink_follows_a_failover_behind_two_pools(self):
+        def restart_as_standby(database):
+            database.stop()
+            (database.directory / "data/standby.signal").touch()
+            database.start()
+        old, new = databases = [self.enterContext(contextlib.closing(Postgres())) for _ in range(2)]
+        for database in databases:
+            database.start()
+            database.run("CREATE TABLE moved (v int)")
+        restart_as_standby(new)
+        self.cluster.write("postgres.secret", old.password)
+        pools = [running(self, PgBouncer(database)).address for database in (new, old)]
+        self.create(postgres=old.login() | {"address": pools, "table": "moved", "columns": {"v": "${payload}"}})
+        self.publish("1")
+        self.expect(backlog=0, delivered=1)
+        restart_as_standby(old)
+        new.run("SELECT pg_promote()")
+        self.publish("2")
+        self.expect(backlog=0, delivered=2, deadLetters=0)
+        self.assertEqual([one.rows("SELECT v FROM moved") for one in databases], [[(1,)], [(2,)]])
