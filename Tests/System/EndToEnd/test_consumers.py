@@ -184,3 +184,5 @@ class OutageTests(ConsumerTest):
                          [("group", "unavailable"), ("sink", "unavailable")])
         self.assertIn("persistent sessions may be missing", " ".join(found["warnings"]))
         wait_until(lambda: "unknown" in self.nodes[2].ctl("consumers", "--kind", "group").stdout)
+        sink = self.nodes[2].api("GET", "/sinks/lost").json
+        self.assertEqual([(one["state"], one["backlog"]) for one in (sink, *sink["partitions"])], [("unknown", 0)] * 2)

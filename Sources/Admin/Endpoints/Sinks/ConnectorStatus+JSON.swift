@@ -40,6 +40,7 @@ extension ConnectorStatus {
             ?? PartitionReport()
         let counts = reports.map(\.counts).reduce(SinkCounts(), +)
         let numbers: KeyValuePairs<String, Int> = [
+            "backlog": queues.map(\.messages).reduce(0, +),
             "backlogBytes": queues.map(\.bytes).reduce(0, +),
             "oldestAgeSeconds": queues.map { $0.ageSeconds(at: now) }.max() ?? 0,
             "delivered": counts.delivered, "retried": counts.retried, "dropped": counts.dropped,
@@ -51,12 +52,7 @@ extension ConnectorStatus {
             "lastErrorAt": JSONValue(worst.lastErrorAt),
             "lastConfirmedAt": JSONValue(reports.map(\.lastConfirmedAt).max() ?? .zero),
         ])
-        // A part of the backlog is shown, but an unknown one never as 0.
-        let backlog = queues.map(\.messages).reduce(0, +)
-        let isShown = backlog > 0 || queues.allSatisfy(\.isBacklogKnown)
-        let members =
-            [object, others].flatMap { $0.members ?? [] }
-            + [JSONMember("backlog", isShown ? .integer(backlog) : .null)]
+        let members = [object, others].flatMap { $0.members ?? [] }
         return .object(members + numbers.map { JSONMember($0, .integer($1)) })
     }
 }
