@@ -103,8 +103,9 @@ package struct SinkAdministration {
     }
 
     private func requireEmpty(_ record: StoredConnector) throws(QueueError) {
-        let queues = QueueState.read([record.deadLetterQueue] + record.queues, channel) { _ in false
-        }
+        // Unread messages are not measured, because they stay in their stream.
+        let names = [record.deadLetterQueue] + record.queues
+        let queues = QueueState.read(names, channel, measured: []) { _ in false }
         guard queues.allSatisfy({ $0.isBacklogKnown }) else { throw QueueError(.refused(.unknown)) }
         let backlog = queues.dropFirst().reduce(0) { $0 + $1.messages }
         guard backlog + queues[0].messages > 0 else { return }

@@ -180,11 +180,15 @@ class SinkTests(ReaderTest):
     def test_unread_messages_are_in_the_backlog_and_counted_when_from_is_removed(self):
         _, sink = self.start_sink("edited", partitions=2)
         self.assertEqual((self.sink("edited")["backlog"], self.backlog("edited", "edited")), (50, 50))
-        self.assertEqual(self.node.api("DELETE", "/sinks/edited").status, 409)
         self.assertEqual(self.node.api("PUT", "/sinks/edited", sink).status, 200)
         status = self.sink("edited")
         self.assertEqual(status["backlog"] + status["dropped"], 50)
         self.assertEqual(self.readers("edited"), {})
+
+    def test_deleting_a_sink_leaves_its_unread_messages_in_the_stream(self):
+        self.start_sink("left")
+        self.assertEqual(self.node.api("DELETE", "/sinks/left").status, 204)
+        self.assertEqual(self.node.api("GET", "/streams/left").json["messages"], 50)
 
     def test_a_running_sink_misses_nothing_when_it_moves_to_the_end_of_a_stream(self):
         web = Web()
