@@ -188,6 +188,21 @@ class ReplayTests(StreamTest):
                 self.assertIn("-gap/", client.receive().topic)
 
 
+class ShareTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        cls.cluster.add_key()
+        cls.own = cls.cluster.add_key("own", "--tenant", "acme")
+        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "limits.streamBytes": "100MiB"}
+
+    def test_a_tenant_leaves_room_only_if_another_has_a_key(self):
+        def reserve(size):
+            return self.node.api("PUT", "/streams/s", {"topics": ["a"], "keep": {"bytes": size}}, key=self.own).status
+        self.assertEqual(reserve("90MiB"), 201)
+        self.assertEqual(self.node.api("POST", "/keys", {"name": "k", "role": "admin", "tenant": "beta"}).status, 201)
+        self.assertEqual([reserve("95MiB"), reserve("90MiB")], [429, 200])
+
+
 class FailureTests(StreamTest):
     node_count = 3
     FILTER = "$replay/fleet/since=1h/+/fleet/7/#"

@@ -89,11 +89,21 @@ enum StreamEndpoint {
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
-        let isLimited = request.caller.tenant != nil
+        let isLimited = request.caller.tenant != nil && otherTenantHasKey(than: tenant, request)
         let (status, isNew) = try await run(request) {
             try $0.put(record, if: condition, isTenantsRequest: isLimited)
         }
         return .versioned(json(status), status.revision, status: isNew ? .created : .ok)
+    }
+
+    /// Without a key, a tenant cannot define a stream, so no room is kept for it.
+    private static func otherTenantHasKey(than tenant: TenantName, _ request: AdminRequest) -> Bool
+    {
+        let stored = request.configurationStore.snapshot
+        let own = stored.count(of: .apiKey, in: .only(tenant))
+        let ofCluster = stored.count(of: .apiKey, in: .only(nil))
+        return stored.count(of: .apiKey) > own + ofCluster
+            || (request.admin.keyTable.entries ?? []).contains { ($0.tenant ?? tenant) != tenant }
     }
 
     private static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {

@@ -7,7 +7,7 @@ package struct StreamQuota {
     /// 0 for no limit.
     let tenantBytes: Int
 
-    /// The tenant's own key asks. Without a quota, it must leave room for other tenants.
+    /// The tenant's own key asks, and other tenants have keys. Without a quota, it must leave room.
     let isTenantsRequest: Bool
 
     package init(clusterBytes: Int, tenantBytes: Int, isTenantsRequest: Bool = false) {
