@@ -42,14 +42,17 @@ package struct ConfigurationFile {
 
     /// Parses the bytes of a file. `path` is used in error messages.
     /// With `allowsNestedLists`, a list becomes a map whose names are empty.
-    package static func parse(_ bytes: [UInt8], path: String, allowsNestedLists: Bool = false)
-        throws(OptionError) -> OptionValue
-    {
+    /// With `dropsCommentLines`, a line that begins with `#` is a comment even inside a value. That
+    /// also holds for a file that is not YAML otherwise.
+    package static func parse(
+        _ bytes: [UInt8], path: String, allowsNestedLists: Bool = false,
+        dropsCommentLines: Bool = false
+    ) throws(OptionError) -> OptionValue {
         var file = ConfigurationFile(path: path)
         file.allowsNestedLists = allowsNestedLists
         let source: YAMLText
         do throws(PolicyFileError) {
-            source = try YAMLText(bytes, path: path)
+            source = try YAMLText(bytes, path: path, dropsCommentLines: dropsCommentLines)
         } catch {
             throw file.error(error.line ?? 1, "\(error.problem); \(error.remedy)")
         }
@@ -57,7 +60,9 @@ package struct ConfigurationFile {
         do {
             root = try YAMLParser.parse(source.text)
         } catch {
-            throw file.error(error.line, error.problem)
+            guard !dropsCommentLines else { throw file.error(error.line, error.problem) }
+            return try parse(
+                bytes, path: path, allowsNestedLists: allowsNestedLists, dropsCommentLines: true)
         }
         guard let root else { return .map([], file.mark(1)) }
         return try file.convert(root, line: 1)

@@ -8,10 +8,12 @@ struct YAMLText {
     /// The normalised lines, each with a line feed.
     let text: String
 
-    init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
+    /// `dropsCommentLines` empties each line that begins with `#`, even inside a value.
+    init(_ bytes: [UInt8], path: String, dropsCommentLines: Bool) throws(PolicyFileError) {
         let lines = try TextFile.lines(bytes, path: path)
         try Self.checkIndentation(lines)
-        text = lines.map { Self.normalise($0.text) }.joined(separator: "\n") + "\n"
+        let kept = lines.map { dropsCommentLines && Self.isBlankOrComment($0.text) ? "" : $0.text }
+        text = kept.map(Self.normalise).joined(separator: "\n") + "\n"
     }
 
     /// The width of a tab is unknown, so a file must not indent with both tabs and spaces.

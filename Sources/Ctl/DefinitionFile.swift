@@ -46,15 +46,44 @@ struct DefinitionFile {
             }
             return
         }
-        let json = try CtlError.reading {
-            try (try? JSONReader.decode(bytes))
-                ?? Self.json(ConfigurationFile.parse(bytes, path: path, allowsNestedLists: true))
+        func read(dropsCommentLines: Bool) throws(CtlError) -> JSONValue {
+            try CtlError.reading {
+                try (try? JSONReader.decode(bytes))
+                    ?? Self.json(
+                        ConfigurationFile.parse(
+                            bytes, path: path, allowsNestedLists: true,
+                            dropsCommentLines: dropsCommentLines))
+            }
         }
+        let written = try read(dropsCommentLines: false)
+        let bare = (try? read(dropsCommentLines: true)) ?? written
+        let json = Self.withoutCommentsInJSON(written, bare: bare)
         let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
             throw CtlError(.usage, "the definition has no name; add one, or give --name")
         }
-        try add(Entry(role: role, name: name, json: json), path: path)
+        let valid = [json, bare].first {
+            (try? ConnectorDefinition(role, name: name, json: $0.encoded)) != nil
+        }
+        if let valid, valid != written {
+            notes.append("note: \(path): lines that begin with # were taken as comments")
+        }
+        try add(Entry(role: role, name: name, json: valid ?? json), path: path)
+    }
+
+    /// Takes from `bare`, which lacks the lines that begin with `#`, each template that is JSON
+    /// only without them. A body that names its syntax stays as it is.
+    private static func withoutCommentsInJSON(_ written: JSONValue, bare: JSONValue) -> JSONValue {
+        guard written != bare, written["syntax"] == nil else { return written }
+        if let text = written.text, let rest = bare.text {
+            return Template.givesJSON(rest) && !Template.givesJSON(text) ? bare : written
+        }
+        guard let members = written.members else { return written }
+        return .object(
+            members.map {
+                JSONMember(
+                    $0.name, withoutCommentsInJSON($0.value, bare: bare[$0.name] ?? $0.value))
+            })
     }
 
     /// Takes an item of `export`, or the output of `show --json`.

@@ -33,6 +33,7 @@ struct YAMLFormTests {
             ("|\n  # TYPE a\n  a 1\n    #b\n# comment", "# TYPE a\na 1\n  #b\n"),
             ("|-\n\t#a\n\tb", "#a\nb"), ("\"a\n  #b\"", "a #b"),
             ("a\n\t# \u{1}\u{85}b: c\u{2028}d: e", "a"),
+            ("|\n  a\n# b\n  c", "a\n\nc\n"),
         ])
     func numberSigns(written: String, expected: String) throws {
         let quoted = expected.replacing("\n", with: "\\n")

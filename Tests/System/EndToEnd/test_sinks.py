@@ -1,5 +1,6 @@
 """The queues, ownership and operation of sinks, with an HTTP server as the destination."""
 
+import json
 import signal
 import tarfile
 import urllib.parse
@@ -213,6 +214,21 @@ class SingleNodeTests(SinkTest):
         # Both clusters now use the same sequence numbers, but never the same IDs.
         self.call(200, "POST", "/sinks/saved/resume")
         wait_until(lambda: len(server.payloads()) == 7)
+
+
+class ImportTests(SinkTest):
+    def test_a_line_with_a_number_sign_is_a_comment_where_it_cannot_be_content(self):
+        for lines, body in {
+                '    {"a": 1,\n#    "b": 2,\n    "c": 3}': '{"a": 1,\n\n"c": 3}\n',
+                '    {"a": 1,\n    # "b": 2,\n    "c": 3}': '{"a": 1,\n\n"c": 3}\n',
+                '    # why\n    {"a": ${payload}}': '\n{"a": ${payload}}\n',
+                "    # ${old\n    a b=${payload}": "\na b=${payload}\n",
+                "    # Title\n    ${payload}": "# Title\n${payload}\n",
+                "    # why\n    {}\n  syntax: text": "# why\n{}\n"}.items():
+            text = f"topics: [a]\nhttp:\n  url: http://localhost/\n  format: single\n  body: |\n{lines}\n"
+            done = self.node.ctl("sinks", "import", self.cluster.write("sink", text), "--dry-run", "--json")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual(json.loads(done.stdout)["items"][0]["definition"]["http"]["body"], body)
 
 
 class UpgradedNodeTests(SinkTest):
