@@ -64,6 +64,7 @@ package final class ScenarioRun {
         for (index, stage) in scenario.stages.enumerated() where !isStopping {
             try perform(stage, from: begin(index))
         }
+        if results.endedEarly != nil { try runSkippedCommands() }
         pass { undos.isEmpty && !commands.contains(where: \.process.isRunning) }
         var end = RunEnd()
         end.durationSeconds = (run.now - zero).seconds
@@ -143,11 +144,7 @@ package final class ScenarioRun {
                 (start + delay, .direct(opposite, group: group, clients: clients, perSecond: rate)))
         }
         for (group, rate) in stage.rates { setRate(rate, of: group) }
-        let command = run.plan.shard.position == 0 ? stage.command : nil
-        let process = try command.map {
-            try SpawnedProcess(["/bin/sh", "-c", $0], output: STDERR_FILENO)
-        }
-        if let process { commands.append((stage.name, process)) }
+        let process = try startCommand(of: stage)
         if let duration = stage.duration {
             ramp(to: stage.ramps, from: start, over: duration)
         } else {
@@ -160,6 +157,13 @@ package final class ScenarioRun {
             return
         }
         throw ScenarioError("no client has connected: \(failure.text)")
+    }
+
+    private func startCommand(of stage: Stage) throws -> SpawnedProcess? {
+        guard run.plan.shard.position == 0, let command = stage.command else { return nil }
+        let process = try SpawnedProcess(["/bin/sh", "-c", command], output: STDERR_FILENO)
+        commands.append((stage.name, process))
+        return process
     }
 
     private func ramp(to targets: [Int: Double], from start: Instant, over duration: Duration) {
@@ -236,6 +240,18 @@ package final class ScenarioRun {
         let mayRun = run.plan.shard.position > 0 && scenario.stages.contains { $0.command != nil }
         results.endedEarly = watch.reason(
             tallies, starved: starved, mayRecover: hasLaterCommand || mayRun, now: run.now)
+    }
+
+    /// A command may collect logs or clean up, so a run that ends early still runs it.
+    private func runSkippedCommands() throws {
+        for stage in scenario.stages[(current + 1)...] where !Interruption.hasOccurred {
+            guard let process = try startCommand(of: stage) else { continue }
+            observer.fault(RunFault(atSeconds: (run.now - zero).seconds, text: stage.name))
+            // A command that outlasts its stage may be waiting for the next one.
+            let end = stage.duration.map { run.now + $0 } ?? .distantFuture
+            pass(isCleanup: true) { !process.isRunning || run.now >= end }
+        }
+        pass(isCleanup: true) { !commands.contains(where: \.process.isRunning) }
     }
 
     private func directAll(_ action: ClientAction, _ groups: [Int]) {

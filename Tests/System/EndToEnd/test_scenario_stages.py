@@ -146,6 +146,8 @@ stages:
             (self.launch("silent", echo("1h", drain="1s"), address=silent), "for devices, but delivers none"),
             (self.launch("command", echo() + "  - run: exit 3\n  - duration: 1h\n"), "the stage 'run exit 3' failed"),
             (self.launch("going", echo() + "  - run: exit 3\n  - name: last\n", "--keep-going"), "-- last"),
+            (self.launch("final", echo("1h") + "  - {run: echo one >&2, duration: 1h}\n  - run: echo two >&2\n",
+                         address=strict), "\ntwo\n"),
             (self.launch("undo", echo() + "  - run: exit 3\n  - run: echo undone >&2\n"), "\nundone\n"),
         ]
         for run, words in runs:
