@@ -106,13 +106,13 @@ import Testing
         #expect(!output.yaml.contains("anonymous"))
     }
 
-    @Test("the version decides who may connect, and is demanded only where it does")
+    @Test("the version decides who may connect, and is demanded only if 2.0 admits nobody")
     func versions() throws {
         let files = ["passwd": "ann:\(Self.hash)\n"]
         for (header, options) in [("port 1883", ""), ("", "password_file /passwd")] {
-            Table.expectError("--mosquitto-version") {
-                try migrate(options, files: files, header: header, version: nil)
-            }
+            let assumed = try migrate(options, files: files, header: header, version: nil)
+            #expect((assumed.versionError == nil) == header.isEmpty)
+            #expect(assumed.output.shutOut.lines.contains { $0.contains("2.0 is assumed") })
             let old = try migrate(options, files: files, header: header, version: .v1).output
             let new = try migrate(options, files: files, header: header, version: .v2).output
             #expect(old.yaml.contains("anonymous") == options.isEmpty)

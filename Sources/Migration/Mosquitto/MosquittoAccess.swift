@@ -35,6 +35,12 @@ struct MosquittoAccess {
         for listener in listeners { try noteDifferences(of: listener, files, to: &output) }
     }
 
+    /// Set if the assumed version admits nobody at all, so that it cannot be the one in use.
+    var versionError: PolicyFileError? {
+        guard listeners.allSatisfy({ $0.methods == ["store"] }) else { return nil }
+        return listeners.filter { !$0.isLocalOnlyMode }.compactMap(\.versionDoubt).first
+    }
+
     /// If any listener verifies user names, Apus ignores those that a client only claims.
     func ignoresNames(at listener: MosquittoListener) -> Bool {
         listener.isOpen && !listeners.allSatisfy(\.isOpen)
@@ -140,6 +146,10 @@ struct MosquittoAccess {
             }
             output.shutOut.add(
                 option.omission("a client finds its session only if its ID is its user"))
+        }
+        if var doubt = listener.versionDoubt {
+            doubt.remedy = "2.0 is assumed; for another version, give --mosquitto-version"
+            output.shutOut.add(doubt)
         }
         if listener.isLocalOnlyMode {
             output.note(

@@ -32,12 +32,13 @@ struct MosquittoListener {
     let usesNameAsID: Bool
     /// Whether it is the loopback listener that mosquitto 2 opens if none is configured.
     let isLocalOnlyMode: Bool
+    /// Set if no version was given, and it decides who may connect. 2.0 is then assumed.
+    private(set) var versionDoubt: PolicyFileError?
     /// Its name in Apus.
     var name = ""
     private let hasTLS: Bool
     private let configuration: String
 
-    /// Throws if `version` is nil and decides who may connect.
     init(
         _ section: MosquittoSection, access: MosquittoSection, _ sources: MosquittoAccessFiles,
         _ files: MosquittoFiles, version: MosquittoVersion?
@@ -48,7 +49,7 @@ struct MosquittoListener {
         let given = try (section["listener_allow_anonymous"] ?? anonymous)?.flag()
         let isOpenInVersion1 = sources.passwords == nil && access.lacks("psk_file")
         if version == nil, header == nil || given == nil && isOpenInVersion1 && !usesIdentity {
-            throw PolicyFileError(
+            versionDoubt = PolicyFileError(
                 path: header?.line.path ?? files.configuration, line: header?.line.number,
                 problem: header == nil
                     ? "has no listener, so mosquitto 1 serves all hosts, and 2 only this one"

@@ -23,6 +23,8 @@ package struct MosquittoMigration {
     package private(set) var data: ImportedData
     /// The stored messages and subscriptions that mosquitto would have served, and Apus will not.
     package private(set) var losses: [String] = []
+    /// Set if the result must not be used, because it needs the version of mosquitto.
+    package private(set) var versionError: PolicyFileError?
     /// What was carried over.
     package private(set) var counts: KeyValuePairs<String, Int> = [:]
 
@@ -37,6 +39,7 @@ package struct MosquittoMigration {
         output.set("dataDirectory", file: "data")
         let broker = configuration.broker
         let access = try MosquittoAccess(configuration, files, version: version, to: &output)
+        versionError = access.versionError
         addAPI(besides: access.listeners)
         let database = try read(choice)
         let limits = try MosquittoLimits(broker, access.listeners, database, to: &output)

@@ -58,6 +58,7 @@ struct MigrateMosquittoCommand: ParsableCommand {
                 version: mosquittoVersion.flatMap { MosquittoVersion($0) }, to: output,
                 now: Clocks.wall)
             guard migration.losses.isEmpty || acceptLoss else {
+                if let error = migration.versionError { throw error }
                 reportHarm(migration)
                 throw FileError(
                     path: file,
@@ -80,6 +81,7 @@ struct MigrateMosquittoCommand: ParsableCommand {
             try Directory.create(output + "/secrets")
             for (name, bytes) in files { try FileBytes.replace(output + "/" + name, with: bytes) }
             try check(yaml)
+            if let error = migration.versionError { throw error }
             try migration.data.restore(
                 to: RestoreTarget(output + "/data"),
                 rangeCounts: RangeCounts(loops: LoopGroup.defaultWorkerCount), process: getpid(),

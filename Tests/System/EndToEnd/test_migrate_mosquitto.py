@@ -276,6 +276,13 @@ class AccessTests(MigrationTest):
         self.configure()
         self.assert_refused("give --mosquitto-version", "--no-database")
 
+    def test_without_a_listener_version_2_is_assumed(self):
+        done = harness.apus("migrate", "mosquitto", self.cluster.write("bare.conf", "persistence false\n"),
+                            "--output", self.output)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("2.0 is assumed", done.stdout)
+        self.assertIn("127.0.0.1:1883", (self.output / "apus.yaml").read_text())
+
     def test_a_container_is_found_below_the_root(self):
         self.write("config/passwd", passwords("app"))
         self.configure("password_file /config/passwd", "allow_anonymous true", "max_queued_messages 0",
