@@ -265,3 +265,14 @@ class CallbackTests(harness.ClusterTest):
         self.node.api("POST", "/publish", {"topic": "secret", "qos": 1})
         self.assertEqual(device.publish("$delayed/0/open"), 0)
         self.assertEqual(device.receive().topic, "open")
+
+
+class AutoSubscribeQuotaTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        return {"tenantDefaults.AutoSubscribe": "to/%c", "tenantDefaults.TotalTransientSubscriptions": 1,
+                "authorisation.file": cls.cluster.write("rules", "default allow\ndeny subscribe # client=sensor\n")}
+
+    def test_a_client_that_may_not_subscribe_needs_no_quota(self):
+        self.connect(self.node, "first")
+        self.assertEqual([self.node.login(name) for name in ("second", "sensor")], [0x97, 0])
