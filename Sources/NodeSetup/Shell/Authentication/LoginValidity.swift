@@ -24,9 +24,11 @@ final class LoginValidity: Sendable {
 
     func holds(for client: ClientIdentity) -> Bool {
         switch client.purpose {
-        case .connection where client.isFromOtherNode: acceptsRemoteCredentials(of: client)
-        case .connection: acceptsCredentials(of: client)
-        case .delayedMessage: hasUser(of: client)
+        case .delayedMessage where !store.tenants.settings(for: client.tenant).followsRelease6:
+            hasUser(of: client)
+        case .connection, .delayedMessage:
+            client.isFromOtherNode
+                ? acceptsRemoteCredentials(of: client) : acceptsCredentials(of: client)
         case .queue: true
         }
     }
