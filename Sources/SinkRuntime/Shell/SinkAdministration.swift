@@ -49,11 +49,15 @@ package struct SinkAdministration {
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
+        let mayOverride = try definition.sink != nil && channel.activeVersion() >= .retention
+        let followsRelease6 = channel.configuration.tenants.settings(for: new.tenant)
+            .followsRelease6
         var isNew = false
         let stored = try update(new.name, if: condition) { old, all throws(QueueError) in
             isNew = old == nil
             if isNew { try requireRoom(for: new, in: all) }
             var record = definition.record(replacing: old, number: new.number)
+            record.overridesOrigin = mayOverride && followsRelease6 != all.comesFromRelease6
             if pauses { record.isPaused = true }
             return record
         }

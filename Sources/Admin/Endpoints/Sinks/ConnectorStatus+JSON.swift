@@ -8,7 +8,8 @@ extension ConnectorStatus {
     /// times.
     func json(for request: AdminRequest) -> JSONValue {
         let now = request.wallTime
-        let definition = try? ConnectorDefinition(record)
+        let followsRelease6 = record.followsRelease6(in: request.configurationStore.snapshot)
+        let definition = try? ConnectorDefinition(record).following(release6: followsRelease6)
         let outline = definition?.outline
         let isAdministrator = request.caller.tenant == nil && request.caller.role == .admin
         let list = partitions.enumerated().map { number, partition in

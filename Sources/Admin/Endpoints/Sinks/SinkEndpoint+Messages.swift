@@ -48,11 +48,22 @@ extension SinkEndpoint {
             }
             message.appendUserProperty(name: name, value: value)
         }
-        let json =
-            if let text = sample.definition { Array(text.utf8) } else {
-                try find(request.parameters[0], request).record.definition
-            }
-        let body = try parse(json, request).sink?.preview(message) ?? []
+        let body = try previewed(sample.definition, request).sink?.preview(message) ?? []
         return APIResponse(status: .ok, contentType: "application/json", body: body)
+    }
+
+    /// The given definition as it would run, or else the stored one.
+    private func previewed(_ text: String?, _ request: AdminRequest) throws(Problem)
+        -> ConnectorDefinition
+    {
+        let store = request.configurationStore
+        guard let text else {
+            let record = try find(request.parameters[0], request).record
+            return try parse(record.definition, request)
+                .following(release6: record.followsRelease6(in: store.snapshot))
+        }
+        let definition = try parse(Array(text.utf8), request)
+        let settings = store.tenants.settings(for: definition.sink?.tenant ?? .standard)
+        return definition.following(release6: settings.followsRelease6)
     }
 }
