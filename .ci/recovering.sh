@@ -15,6 +15,7 @@ markers=.build-ci/unfinished/$folder
 marker=$markers/$(echo "$*" | tr -c 'a-z\n' -)
 mkdir -p "$markers"
 interrupted=$(ls "$markers")
+touch "$marker"
 
 status=0
 "$@" 2>&1 | tee "$marker" || status=$?
