@@ -27,7 +27,7 @@ package struct StoredConfiguration: Sendable {
     /// Indexes without values: `until u64 | key` of each ban, and `digest | key` of each API key.
     var banExpiries = SortedPairs()
     var keyDigests = SortedPairs()
-    /// Whether the cluster has been at the version of 0.6.0 under this or a later release. It is the
+    /// Whether the cluster is at the version of 0.6.0, or was upgraded from it directly. It is the
     /// default of `CompatibleWithRelease6`. See `ConfigurationRows.upgradeFromRelease6`.
     package var comesFromRelease6 = false
 

@@ -30,8 +30,8 @@ package struct BacklogAllowance: Equatable {
     package let hasDiskSpace: Bool
     private let used: Int
 
-    /// `used` is what the tenant has queued, of all its bytes `onDisk`. Those exclude streams, which
-    /// `limits.streamBytes` bounds. Quota 0 is unlimited.
+    /// `used` is what the tenant has queued, of all its bytes `onDisk`. Those exclude streams,
+    /// which `limits.streamBytes` bounds. Quota 0 is unlimited.
     package init(
         used: Int, quota: Int, _ space: NodeLoad.QueueSpace, onDisk: Int = 0,
         lacksMemory: Bool = false
