@@ -123,7 +123,7 @@ package final class NodeChannel: Sendable {
         (try? activeVersion()).map { $0 < version } ?? false
     }
 
-    func activeVersion() throws(QueueError) -> ClusterVersion {
+    package func activeVersion() throws(QueueError) -> ClusterVersion {
         let response = ask(.versions)
         guard case .versions(let versions) = response else { throw QueueError(response) }
         return versions.active

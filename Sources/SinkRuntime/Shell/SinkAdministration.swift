@@ -49,7 +49,7 @@ package struct SinkAdministration {
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
-        let mayOverride = try definition.sink != nil && channel.activeVersion() >= .retention
+        let mayOverride = try channel.activeVersion() >= .retention && definition.sink != nil
         let followsRelease6 = channel.configuration.tenants.settings(for: new.tenant)
             .followsRelease6
         var isNew = false
