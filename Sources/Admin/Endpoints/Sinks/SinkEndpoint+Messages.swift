@@ -2,6 +2,7 @@ import Base
 import JSONCoding
 import MQTT
 import NodeAPI
+import Queues
 import SinkRuntime
 import Sinks
 
