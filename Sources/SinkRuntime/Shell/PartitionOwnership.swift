@@ -55,7 +55,7 @@ final class PartitionOwnership {
             if isOwner == true { confirmedAt = now }
             if isOwner == false || now - confirmedAt > SinkLimits.unconfirmedOwnerTime {
                 stop(within: .zero)
-            } else if !isCandidate || run.record.definition != assignment.record.definition {
+            } else if !isCandidate || !run.record.runs(like: assignment.record) {
                 stop(within: SinkLimits.stopTime)
             }
             let isCutOff =
@@ -146,7 +146,7 @@ final class PartitionOwnership {
         run.order { $0.isPaused = record.isPaused }
         // A thread that is stopping still works with the earlier definition, and may move its
         // position. The change is in force only when the next run has settled that position.
-        let isRunCurrent = run.record.definition == record.definition
+        let isRunCurrent = run.record.runs(like: record)
         // The new source of messages begins before the earlier one ends, so that no message falls
         // between a sink's subscriptions and its position in a stream.
         if let sink = definition.sink, sink.source != nil {
@@ -193,5 +193,11 @@ final class PartitionOwnership {
         guard queue.channel.configuration.snapshot.revision(of: .stream) > 0 else { return }
         try AbandonedPosition(run, queue)?.settle(earlier: streamReader)
         streamReader = run.definition.sink?.source == nil ? nil : run.definition.sink
+    }
+}
+
+extension StoredConnector {
+    fileprivate func runs(like other: StoredConnector) -> Bool {
+        definition == other.definition && overridesOrigin == other.overridesOrigin
     }
 }
