@@ -56,6 +56,19 @@ class ReloadTests(ListenerTest):
         self.assertEqual(self.reload({"public": "off"}).status, 200)
         self.connect("nobody")
 
+    def test_a_removed_listener_is_no_longer_exempt_from_logins(self):
+        self.start({"public": self.plain | {"authentication": ["anonymous"]}}, authentication={"order": ["store"]})
+        guest = self.connect("nobody")
+        self.assertEqual(self.reload({"public": "off"}, authentication={"order": ["store"]}).status, 200)
+        self.assertNotEqual(self.node.login(listener="public"), 0)
+        self.assertEqual(guest.wait_closed(), NOT_AUTHORIZED)
+
+    def test_a_listener_that_is_removed_together_with_the_logins_keeps_them(self):
+        self.start({"public": self.plain}, authentication={"order": ["store"]})
+        self.assertEqual(self.reload({"public": "off"}).status, 200)
+        self.assertNotEqual(self.node.login(listener="public"), 0)
+        self.connect("ann")
+
     def test_rules_know_a_renamed_listener_by_both_names(self):
         self.start({"public": self.plain}, "deny publish file listener=public")
         ann = self.connect("ann")

@@ -3,7 +3,7 @@ import Policy
 /// The listeners for clients that a node has opened at its start. Until a restart, they keep their
 /// names and addresses, even if a reloaded configuration renames, moves or removes them.
 ///
-/// Invariant: a listener loses its own login methods or its `deny` rules only if the configuration
+/// Invariant: a port gains anonymous clients or loses `deny` rules only if the configuration
 /// still describes its address.
 struct OpenListeners {
     private struct Entry {
@@ -15,9 +15,12 @@ struct OpenListeners {
     }
 
     private var entries: [Entry]
+    /// `authentication.order` of the last configuration.
+    private var standardOrder: [Configuration.AuthenticationMethod]
 
     init(_ configuration: Configuration) {
         entries = configuration.clientListeners.map { Entry(listener: $0, configuredName: $0.name) }
+        standardOrder = configuration.authentication.order
     }
 
     mutating func reload(_ configuration: Configuration) {
@@ -29,12 +32,24 @@ struct OpenListeners {
             if let successor {
                 entries[index].configuredName = successor.name
                 entries[index].listener.authentication = successor.authentication
-            } else if let moved = configured.first(where: { $0.name == open.name }),
-                !configuration.authentication(of: moved).order.contains(.anonymous)
-            {
-                entries[index].listener.authentication = moved.authentication
+            } else {
+                entries[index].listener.authentication = methods(ofLeftover: open, configuration)
             }
         }
+        standardOrder = configuration.authentication.order
+    }
+
+    /// The methods of a port that the configuration no longer describes. It admits anonymous
+    /// clients only if both the old and the new configuration do. Empty stands for the standard.
+    private func methods(ofLeftover open: ListenerConfiguration, _ configuration: Configuration)
+        -> [Configuration.AuthenticationMethod]
+    {
+        let moved = configuration.clientListeners.first { $0.name == open.name }
+        let new = moved.map(configuration.authentication(of:)) ?? configuration.authentication
+        if new.order.contains(.anonymous) {
+            return open.authentication.isEmpty ? standardOrder : open.authentication
+        }
+        return moved?.authentication ?? open.authentication.filter { $0 != .anonymous }
     }
 
     /// Returns the configuration with the login methods of the open listeners, under their names.
