@@ -313,8 +313,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         if options.order.contains(.store) { return chain }
         return UnlistedStoreAuthenticator(
             inner: chain, passwords: passwords, users: stored, options: options,
-            isAnonymousOnly: configuration.isAnonymousOnly,
-            isDefaultOrder: options.order == configuration.authentication.order)
+            isAnonymousOnly: configuration.isAnonymousOnly)
     }
 
     private static func table(

@@ -95,10 +95,11 @@ class OpenPortTests(ListenerTest):
         self.assertEqual(harness.apus("passwd", passwords, "acme/eve", stdin="secret\n").returncode, 0)
         self.start({"public": self.plain | {"authentication": ["store", "password"]}}, self.RULES,
                    authentication={"passwordFile": passwords})
-        for user, topic in {"ann": "who", "acme/bob": "where", "acme/eve": "where"}.items():
+        for user, topic in {"acme/bob": "where", "acme/eve": "where"}.items():
             self.assertEqual(self.connect(user, "tcp").publish(topic), NOT_AUTHORIZED)
             self.assertEqual(self.node.login(user=user, password="wrong"), BAD_PASSWORD)
             self.assertLess(self.connect(user, "tcp", password=None).publish(topic), 0x80)
+        self.assertLess(self.connect("ann", "tcp").publish("who"), 0x80)
         self.assertIn("listener 'tcp' now ignores the user name", self.node.log)
 
     def test_an_exempt_listener_checks_only_the_users_of_other_tenants(self):

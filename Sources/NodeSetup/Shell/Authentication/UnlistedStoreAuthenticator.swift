@@ -15,8 +15,6 @@ struct UnlistedStoreAuthenticator: Authenticator {
     let options: Configuration.Authentication
     /// See `Configuration.isAnonymousOnly`.
     let isAnonymousOnly: Bool
-    /// Whether the listener has the methods of `authentication.order`.
-    let isDefaultOrder: Bool
 
     var methods: [String] { inner.methods }
 
@@ -38,10 +36,10 @@ struct UnlistedStoreAuthenticator: Authenticator {
         // `inner` would believe the name.
         if isAnonymousOnly { return true }
         guard request.password != nil, let name = request.username else { return false }
-        // A listener that is exempt from logins ignores them, unless that would merge tenants.
-        return isDefaultOrder
-            || users.rule.principal(name, request).tenant
-                != users.rule.principal("", request).tenant
+        // Ignoring a login must not merge tenants. Any other client stays without a name, because
+        // its session is bound to that.
+        return users.rule.principal(name, request).tenant
+            != users.rule.principal("", request).tenant
     }
 
     private func isFileUser(_ request: AuthenticationRequest) -> Bool {
