@@ -108,7 +108,8 @@ extension Codec {
         all["LoadUpdate"] = span({ try LoadUpdate($0) }, { $0.encode })
         all["OwnerResyncRequest"] = span({ try OwnerResyncRequest($0) }, { $0.encode })
         all["RangeReport"] = span(
-            { try RangeReport($0) }, { report in { report.encode(into: &$0) } })
+            { try RangeReport($0) },
+            { report in { report.encode(into: &$0, version: VersionRange.supported.newest) } })
         all["LinkReport"] = reader({ try LinkReport($0, reader: &$1) }, { $0.encode })
         all["SnapshotPartMessage"] = reader(
             { try SnapshotPartMessage($0, reader: &$1) }, { $0.encode })
