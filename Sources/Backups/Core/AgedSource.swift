@@ -1,7 +1,6 @@
 import Base
 import Inbox
 import KV
-import MQTT
 import Retain
 
 /// The rows of a backup, in which each message's own expiry ends at its original date. The restored
@@ -52,8 +51,11 @@ package final class AgedSource: RestoreSource {
         expiredRetained = 0
         try source.forEachRetainedRow { pair throws(StoreError) in
             var value = pair.value
-            if let deadline = RetainKeys.age(&value, by: expiry), expiry.hasPassed(deadline) {
-                expiredRetained += 1
+            if let deadline = expiry.age(recordAt: RetainKeys.valueHead, in: &value) {
+                // The head ends with the deadline.
+                let offset = RetainKeys.valueHead - MemoryLayout<UInt64>.size
+                RestoredExpiry.limit(deadlineAt: offset, in: &value, to: deadline)
+                if expiry.hasPassed(deadline) { expiredRetained += 1 }
             }
             try body((pair.key, value))
         }

@@ -236,7 +236,7 @@ package enum RetainResultDecoder {
 /// ```
 package enum RetainKeys {
     static let valueVersion: UInt8 = 1
-    static let valueHead = 17
+    package static let valueHead = 17
 
     /// Returns the full key of a topic. It also routes a command, or a query without wildcards, to
     /// its range.

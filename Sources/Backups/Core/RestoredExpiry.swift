@@ -1,10 +1,11 @@
 import Base
+import MQTT
 
 /// Makes the Message Expiry Interval of a restored message end at its original date.
 ///
 /// A restored node continues at the range time of its backup, so that sessions and streams do not
 /// age. A message with an expiry of its own must age all the same.
-package struct RestoredExpiry {
+struct RestoredExpiry {
     /// The position of the interval in a message record.
     private static var intervalOffset: Int { 4 }
 
@@ -12,16 +13,16 @@ package struct RestoredExpiry {
     private let wallTime: WallTime
 
     /// `rangeTime` is the time of the backup, and `wallTime` that of the restore.
-    package init(rangeTime: WallTime, wallTime: WallTime) {
+    init(rangeTime: WallTime, wallTime: WallTime) {
         self.rangeTime = rangeTime
         self.wallTime = wallTime
     }
 
-    package func hasPassed(_ deadline: WallTime) -> Bool { deadline <= rangeTime }
+    func hasPassed(_ deadline: WallTime) -> Bool { deadline <= rangeTime }
 
     /// Shortens the interval of the record that ends a row. Returns the new deadline in range time,
     /// or nil if the message does not expire.
-    package func age(recordAt start: Int, in row: inout [UInt8]) -> WallTime? {
+    func age(recordAt start: Int, in row: inout [UInt8]) -> WallTime? {
         let fields = row.dropFirst(start).withUnsafeBytes {
             try? MessageRecordView.decode(RawSpan(_unsafeBytes: $0)).fields
         }
@@ -35,7 +36,7 @@ package struct RestoredExpiry {
     }
 
     /// Brings forward a deadline that a row stores beside its record.
-    package static func limit(deadlineAt offset: Int, in row: inout [UInt8], to limit: WallTime) {
+    static func limit(deadlineAt offset: Int, in row: inout [UInt8], to limit: WallTime) {
         let stored = row.withUnsafeBytes {
             $0.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
         }

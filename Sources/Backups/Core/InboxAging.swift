@@ -1,11 +1,11 @@
 import Base
-import MQTT
+import Inbox
 
 /// Applies a `RestoredExpiry` to the messages of queues and streams.
 ///
 /// An entry may precede its shared body, so all bodies must pass once before the entries do. Its
 /// memory grows with the shared bodies that expire.
-package struct InboxAging {
+struct InboxAging {
     /// Positions in the values of rows. `InboxMachine.beginEntry` draws that of an entry.
     private static let bodyRecordOffset = 1
     private static let streamRecordOffset = 9
@@ -14,10 +14,10 @@ package struct InboxAging {
     private let expiry: RestoredExpiry
     private var bodyDeadlines: [InboxRowReader.SharedBody: WallTime] = [:]
 
-    package init(_ expiry: RestoredExpiry) { self.expiry = expiry }
+    init(_ expiry: RestoredExpiry) { self.expiry = expiry }
 
     /// Returns the new deadline if the row is a message that expires.
-    package mutating func age(_ row: InboxRowReader.Row, _ value: inout [UInt8]) -> WallTime? {
+    mutating func age(_ row: InboxRowReader.Row, _ value: inout [UInt8]) -> WallTime? {
         switch row {
         case .body(let body):
             bodyDeadlines[body] = expiry.age(recordAt: Self.bodyRecordOffset, in: &value)
