@@ -57,6 +57,9 @@ package final class TenantAccount: Sendable {
             + self[.otherDisk]
     }
 
+    /// Streams have a budget of their own, and take nothing of the tenant's share of the disk.
+    package var diskBytesWithoutStreams: Int { diskBytes - self[.streams] }
+
     package var stopped: Stops {
         get { Stops(rawValue: UInt8(truncatingIfNeeded: stops.load(0))) }
         set { stops.publish(0, UInt64(newValue.rawValue)) }

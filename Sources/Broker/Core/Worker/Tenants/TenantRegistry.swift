@@ -175,7 +175,7 @@ struct TenantRegistry: ~Copyable {
         return BacklogAllowance(
             used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
             quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space,
-            onDisk: record.pointee.account.diskBytes - record.pointee.account[.streams],
+            onDisk: record.pointee.account.diskBytesWithoutStreams,
             lacksMemory: record.pointee.account.stopped.contains(.offlineQueues))
     }
 
