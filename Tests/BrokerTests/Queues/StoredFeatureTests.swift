@@ -73,6 +73,14 @@ struct StoredFeatureTests {
         for syntax in ["text", "json", "lineProtocol", "prometheus", "csv", "tsv", "xml", "form"] {
             changes["sink http.syntax=" + syntax] = named
         }
+        var settings = TenantOverrides()
+        try settings.set("CompatibleWithRelease6", to: "false")
+        changes["setting 205 CompatibleWithRelease6"] = try StoredChange.put(
+            StoredTenant(name: .standard, settings: settings))
+        var record = try definition(#""topics": "a", "http": {"url": "http://a"}"#).record(
+            number: 1)
+        record.overridesOrigin = true
+        changes["StoredConnector overridesOrigin"] = try StoredChange.put(record)
         return changes
     }
 

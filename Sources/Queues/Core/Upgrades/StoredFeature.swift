@@ -32,7 +32,7 @@ package struct StoredFeature: Hashable, Sendable {
     /// Parses rules, so do not call it on an event loop.
     package static func all(in record: some StoredRecord) -> [StoredFeature] {
         switch type(of: record).kind {
-        case .tenant: []
+        case .tenant: (record as? StoredTenant).map(features) ?? []
         case .user: (record as? StoredUser).map(features) ?? []
         case .rules: (record as? StoredRules).map(features) ?? []
         case .ban: (record as? StoredBan).map(features) ?? []
@@ -41,6 +41,12 @@ package struct StoredFeature: Hashable, Sendable {
         case .stream: [Self("streams", .budgets)]
         case .group: (record as? StoredGroup).map(features) ?? []
         }
+    }
+
+    private static func features(of tenant: StoredTenant) -> [Self] {
+        let name = "CompatibleWithRelease6"
+        let isSet = tenant.settings.listing.contains { $0.row.name == name }
+        return isSet ? [Self("stored values of \(name)", .retention)] : []
     }
 
     private static func features(of user: StoredUser) -> [Self] {
@@ -71,7 +77,11 @@ package struct StoredFeature: Hashable, Sendable {
 
     private static func features(of record: StoredConnector) -> [Self] {
         let given = (try? ConnectorDefinition(record))?.terms.given ?? []
-        return [Self("sinks and sources", .isolation)]
+        var general = [Self("sinks and sources", .isolation)]
+        if record.overridesOrigin {
+            general.append(Self("sinks that follow CompatibleWithRelease6", .retention))
+        }
+        return general
             + given.sorted().compactMap { term in
                 terms[term].map { Self("\(record.role)s with \(term)", $0) }
             }
