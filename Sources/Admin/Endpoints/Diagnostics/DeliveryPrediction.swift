@@ -297,7 +297,8 @@ struct DeliveryPrediction {
         }
         add(
             "receiveDenied", .prevents,
-            "The access rules do not let the client read this topic with its last login.")
+            "The access rules do not let the client read this topic with its last login. "
+                + "A message that is queued is checked again when the client returns.")
         return true
     }
 
