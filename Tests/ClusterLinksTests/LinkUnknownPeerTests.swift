@@ -69,9 +69,9 @@ struct LinkUnknownPeerTests {
         let rig = try rig(poller)
         let own = NodeID(1)
         var newer = LinkHello(identity(), to: own)
-        (newer.version, newer.compatibleFrom) = (9, 8)
+        (newer.version, newer.compatibleFrom) = (99, 98)
         var compatible = LinkHello(identity(), to: own)
-        compatible.version = 9
+        compatible.version = 99
         let foreign = identity(cluster: ClusterID(high: 7, low: 8))
         let cases: [(LinkHello, LinkVerdict)] = [
             (LinkHello(identity(), to: own), .welcome), (compatible, .welcome),
