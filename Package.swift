@@ -99,7 +99,7 @@ var targets: [Target] = [
     module("NodeAPI", ["Base", "MQTT", "KV", "Inbox", "Policy"]),
     module("NodeSetup", ["Base", "Policy"]),
     module("Backups", ["Base", "MQTT", "KV", "Inbox", "Retain", "Policy"]),
-    module("NodeServices", ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
+    module("NodeServices", ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "CLinux"]),
     module(
         "Broker",
         [
@@ -118,14 +118,14 @@ var targets: [Target] = [
         "Queues",
         [
             "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "Sinks",
-            "NodeServices", "CLinux",
+            "NodeServices",
         ]),
     module(
         "SinkRuntime",
         [
             "Queues",
             "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup", "Sinks",
-            "NodeServices", "CLinux",
+            "NodeServices",
         ]),
 
     .target(

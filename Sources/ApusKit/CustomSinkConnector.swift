@@ -1,5 +1,6 @@
 import Base
 import EventLoops
+import NodeServices
 import Queues
 import Sinks
 
@@ -12,7 +13,7 @@ final class CustomSinkConnector: SinkConnector {
     private let sink: SinkDefinition
     private let options: [String: String]
     private let context: ConnectorContext
-    private let wakeup = Wakeup()
+    private let wakeup = SystemWakeup()
     /// Set once the latest task has ended.
     private let result = Guarded<SendResult?>(SendResult(handled: 0))
 

@@ -5,6 +5,8 @@ enum CallRules {
         let token: String
         /// The path prefixes under which the token is allowed.
         var allowed: [String] = []
+        /// The ban applies only under these path prefixes.
+        var within = [""]
         /// The ban applies only to layers below this one.
         var belowLayer = Int.max
         /// Whether the token is banned in Tests and Perf too.
@@ -40,7 +42,8 @@ enum CallRules {
         "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
-        "Sources/Queues/Shell/",
+        "Sources/Queues/Shell/", "Sources/NodeServices/Shell/SystemWakeup",
+        "Sources/NodeServices/Shell/SearchTurns",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/NodeRuntime/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.
@@ -54,7 +57,7 @@ enum CallRules {
     static let realTimeTests = ["Tests/Conformance/"]
 
     static let bans: [Ban] =
-        printing + forcing + concurrency + locks + clocks + randomness + waiting
+        printing + forcing + concurrency + locks + clocks + randomness + waiting + services
 
     private static let printing = ["print(", "debugPrint(", "dump(", "NSLog("].map {
         Ban(token: $0, allowed: printers, remedy: "log through Base, or return a value")
@@ -118,6 +121,18 @@ enum CallRules {
                 remedy: "use a timer of the loop; in tests wait for the event itself, with a bound")
         }
 
+    /// `ReplyRouter` makes topics that nobody may guess, which a seed must never decide.
+    private static let services = [
+        "EventLoop.clock", "Clocks", "ThreadPause", "DetachedThread", "SecureRandom",
+        "SystemWakeup",
+    ].map {
+        Ban(
+            token: $0,
+            allowed: $0 == "SecureRandom" ? ["Sources/SinkRuntime/Shell/Replies/ReplyRouter"] : [],
+            within: ["Sources/Queues/", "Sources/SinkRuntime/"],
+            remedy: "use the channel's ServiceRuntime, so that the simulator can run this code")
+    }
+
     static let all: [Rule] = [banned, unseededRandom, unchecked]
 
     static let banned = Rule.perFile(
@@ -132,6 +147,7 @@ enum CallRules {
 
     private static func applies(_ ban: Ban, to file: SourceFile) -> Bool {
         if ban.allowed.contains(where: file.path.hasPrefix) { return false }
+        guard ban.within.contains(where: file.path.hasPrefix) else { return false }
         guard file.isInSources else { return ban.inTests }
         let layer = file.module.flatMap(Layers.row)?.layer ?? 0
         return layer < ban.belowLayer

@@ -37,7 +37,7 @@ enum Layers {
             ]),
         Row(
             module: "NodeServices", layer: 8,
-            imports: ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup"]),
+            imports: ["Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "CLinux"]),
         Row(
             module: "NodeRuntime", layer: 9,
             imports: [
@@ -48,14 +48,14 @@ enum Layers {
             module: "Queues", layer: 10,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "Sinks",
-                "NodeServices", "CLinux",
+                "NodeServices",
             ]),
         Row(
             module: "SinkRuntime", layer: 11,
             imports: [
                 "Queues",
                 "Base", "MQTT", "EventLoops", "KV", "Inbox", "Policy", "NodeAPI", "NodeSetup",
-                "Sinks", "NodeServices", "CLinux",
+                "Sinks", "NodeServices",
             ]),
         Row(
             module: "Integrations", layer: 10,

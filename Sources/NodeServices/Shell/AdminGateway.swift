@@ -41,7 +41,7 @@ package final class AdminGateway: Sendable {
         var open: [UInt64: Open] = [:]
         var byteCount = 0
         var nextTicket: UInt64 = 1
-        var handles: [LoopHandle] = []
+        var handles: [any RequestMailbox] = []
         var node = NodeID(0)
         /// The number of loops that have a worker.
         var workers = 0
@@ -66,17 +66,25 @@ package final class AdminGateway: Sendable {
     /// The metrics of the node's services.
     package let serviceMetrics = ServiceMetricRegistry(reservedNames: MetricFamily.builtInNames)
     /// Carries the requests of sinks and sources.
-    package let connectors = ConnectorGateway()
+    package let connectors: ConnectorGateway
+    package let runtime: any ServiceRuntime
+    /// The turns of searches in streams, and those of scans for the longest queues.
+    package let searchTurns, scanTurns: SearchTurns
 
     /// This node's view of the replicated configuration.
     package var configuration: ConfigurationStore { table.withLock { $0.configuration } }
 
     /// `configuration` stands in until the node connects its own.
     package init(
-        configuration: ConfigurationStore = ConfigurationStore(), access: AccessControl? = nil
+        configuration: ConfigurationStore = ConfigurationStore(), access: AccessControl? = nil,
+        runtime: any ServiceRuntime = SystemRuntime()
     ) {
         table = Guarded(Table(configuration: configuration))
         self.access = access
+        self.runtime = runtime
+        connectors = ConnectorGateway(seed: runtime.random())
+        searchTurns = SearchTurns(runtime)
+        scanTurns = SearchTurns(runtime)
     }
 
     package var inspector: AccessInspector {
@@ -94,7 +102,8 @@ package final class AdminGateway: Sendable {
 
     /// Sets the loops' handles, once the loops are running.
     package func connect(
-        _ loops: [LoopHandle], node: NodeID, workers: Int, _ configuration: ConfigurationStore
+        _ loops: [any RequestMailbox], node: NodeID, workers: Int,
+        _ configuration: ConfigurationStore
     ) {
         refuseInit()
         connectors.connect(loops.filter { Int($0.worker.rawValue) < workers }, node: node)
@@ -151,7 +160,7 @@ package final class AdminGateway: Sendable {
     private struct Envelope {
         var ticket: UInt64
         var bytes: [UInt8]
-        var handle: LoopHandle
+        var handle: any RequestMailbox
     }
 
     private func admit(

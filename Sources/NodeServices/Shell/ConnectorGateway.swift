@@ -11,11 +11,11 @@ package final class ConnectorGateway: Sendable {
     package typealias Receiver = @Sendable (UInt32, [UInt8]) -> Void
 
     private struct Table {
-        var loops: [LoopHandle] = []
+        var loops: [any RequestMailbox] = []
         var node = NodeID(0)
         var receivers: [UInt32: Receiver] = [:]
         /// Starts at random, so that nothing that was sent to an earlier process finds a channel.
-        var lastChannel = UInt32(truncatingIfNeeded: SecureRandom.uint64())
+        var lastChannel: UInt32
         /// What the readers on this node have last reported, by queue ID.
         var reports: [[UInt8]: [UInt8]] = [:]
         var drainDeadline: Instant?
@@ -24,10 +24,12 @@ package final class ConnectorGateway: Sendable {
 
     /// How long a stopping node waits for its sinks to confirm what they have sent.
     package static let drainTime = Duration.seconds(5)
-    private let table = Guarded(Table())
+    private let table: Guarded<Table>
+
+    init(seed: UInt64) { table = Guarded(Table(lastChannel: UInt32(truncatingIfNeeded: seed))) }
 
     /// `loops` are those with a worker, and none once they have stopped.
-    func connect(_ loops: [LoopHandle], node: NodeID) {
+    func connect(_ loops: [any RequestMailbox], node: NodeID) {
         table.withLock { ($0.loops, $0.node) = (loops, node) }
     }
 

@@ -148,7 +148,7 @@ package struct ManagedQueue {
             let results = try append(open.map { messages[$0] }, creatingWith: .unbounded)
             for (index, result) in zip(open, results) { isDone[index] = result }
             guard isDone.contains(false), try summary().limits != .unbounded else { break }
-        } while EventLoop.clock < deadline
+        } while channel.now < deadline
         return isDone
     }
 

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeAPI
 import Policy
 
@@ -24,7 +23,9 @@ extension NodeChannel {
             throw response == .refused(.unknown) ? unknown : QueueError(response)
         }
         switch outcome {
-        case .conflict: return nil
+        case .conflict:
+            CoverageMark.definitionConflict.reach()
+            return nil
         case .full:
             let most = configuration.snapshot.count(of: Record.kind)
             throw QueueError(
@@ -32,10 +33,10 @@ extension NodeChannel {
                 "the cluster has no room for \(record.subject) beside \(most) of its kind; delete "
                     + "some, or finalize the upgrade")
         case .applied(let revision, _):
-            let deadline = EventLoop.clock + ManagementLimits.requestTime
+            let deadline = now + ManagementLimits.requestTime
             while configuration.snapshot.revision < revision {
-                guard EventLoop.clock < deadline, !isClosed else { throw unknown }
-                ThreadPause.wait(for: ManagementLimits.applyPause)
+                guard now < deadline, !isClosed else { throw unknown }
+                runtime.wait(for: ManagementLimits.applyPause)
             }
             return revision
         }
@@ -65,7 +66,7 @@ extension NodeChannel {
             if let revision = try put(new, replacing: old?.revision) {
                 return (old?.record, new, revision)
             }
-        } while EventLoop.clock < deadline
+        } while now < deadline
         throw QueueError(.conflict, "\(subject) keeps changing; retry")
     }
 
@@ -97,7 +98,7 @@ extension NodeChannel {
 
     /// The configuration with every change that was made on any node before this call.
     package func currentConfiguration() throws(QueueError) -> StoredConfiguration {
-        let barrier = complete(ConfigurationBarrier(), until: EventLoop.clock + Self.systemTime)
+        let barrier = complete(ConfigurationBarrier(), until: now + Self.systemTime)
         guard let current = barrier?.current else {
             throw QueueError(.refused(isClosed ? .stopped : .unknown))
         }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeAPI
 import NodeServices
 import Policy
@@ -31,7 +30,9 @@ package final class NodeChannel: Sendable {
     package let address: WorkerAddress
     package let configuration: ConfigurationStore
     /// Signalled for everything that arrives.
-    package let wakeup: Wakeup
+    package let wakeup: any Wakeup
+    package let runtime: any ServiceRuntime
+    let searchTurns, scanTurns: SearchTurns
     package let cancellation = Cancellation()
     private let gateway: ConnectorGateway
     private let clock: NodeClock
@@ -39,7 +40,7 @@ package final class NodeChannel: Sendable {
     private let mail: Guarded<Mail>
 
     package init(_ node: AdminGateway) throws(QueueError) {
-        let (mail, wakeup) = (Guarded(Mail()), Wakeup())
+        let (mail, wakeup) = (Guarded(Mail()), node.runtime.makeWakeup())
         let opened = node.connectors.open { number, bytes in
             let isExpected = mail.withLock { mail in
                 if number == 0 {
@@ -54,7 +55,10 @@ package final class NodeChannel: Sendable {
         (id, address) = (opened.0, opened.1)
         (gateway, configuration) = (node.connectors, node.configuration)
         (self.mail, self.wakeup) = (mail, wakeup)
-        clock = node.clock ?? NodeClock(Clocks.wall, at: EventLoop.clock)
+        runtime = node.runtime
+        searchTurns = node.searchTurns
+        scanTurns = node.scanTurns
+        clock = node.clock ?? NodeClock(node.runtime.wallTime, at: node.runtime.now)
     }
 
     deinit { gateway.close(id) }
@@ -65,7 +69,7 @@ package final class NodeChannel: Sendable {
     ) async throws(QueueError) -> Value {
         let channel = try NodeChannel(gateway)
         let result: Result<Value, any Error> = await withCheckedContinuation { continuation in
-            let hasStarted = DetachedThread.start(name: "apus-sinks") {
+            let hasStarted = channel.runtime.start(name: "apus-sinks") {
                 continuation.resume(returning: Result { try body(channel) })
             }
             if !hasStarted { continuation.resume(returning: .failure(QueueError(.refused(.busy)))) }
@@ -73,8 +77,9 @@ package final class NodeChannel: Sendable {
         return try result.mapError { $0 as? QueueError ?? QueueError(.unavailable, "\($0)") }.get()
     }
 
-    package var wallTime: WallTime { clock.plausible(Clocks.wall, at: EventLoop.clock) }
-    package var messageTime: WallTime { clock.messageTime(at: EventLoop.clock) }
+    package var now: Instant { runtime.now }
+    package var wallTime: WallTime { clock.plausible(runtime.wallTime, at: now) }
+    package var messageTime: WallTime { clock.messageTime(at: now) }
 
     /// The connection token with which this channel attaches to a queue.
     package var token: UInt64 { ConnectorTicket.make(channel: id, number: 0) }
@@ -154,7 +159,7 @@ package final class NodeChannel: Sendable {
     /// Waits for a response, which is `unknown` after the deadline.
     package func wait(for number: UInt32, until deadline: Instant) -> AdminResponse {
         while true {
-            let (seen, now) = (wakeup.count, EventLoop.clock)
+            let (seen, now) = (wakeup.count, runtime.now)
             if let response = take(number) { return response }
             guard now < deadline, !isClosed else {
                 forget(number)
@@ -166,14 +171,14 @@ package final class NodeChannel: Sendable {
 
     /// Waits for several responses, with one timeout for all.
     package func wait(for numbers: [UInt32?]) -> [AdminResponse?] {
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = now + ManagementLimits.requestTime
         return numbers.map { $0.map { wait(for: $0, until: deadline) } }
     }
 
     package func ask(_ request: NodeRequest, within span: Duration = ManagementLimits.requestTime)
         -> AdminResponse
     {
-        wait(for: send(request), until: EventLoop.clock + span)
+        wait(for: send(request), until: now + span)
     }
 
     // MARK: The cluster
@@ -194,9 +199,9 @@ extension NodeChannel: RequestPort {
     package func complete<Work: Procedure>(_ work: Work, until deadline: Instant) -> Work? {
         var run = ProcedureRun(work)
         defer { run.cancel(self) }
-        while EventLoop.clock < deadline, !isClosed {
+        while now < deadline, !isClosed {
             let seen = wakeup.count
-            let now = EventLoop.clock
+            let now = runtime.now
             guard let due = run.poll(self, configuration.snapshot, now: now) else {
                 return run.work
             }

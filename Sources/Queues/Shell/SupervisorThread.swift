@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeServices
 import Policy
 
@@ -24,7 +23,7 @@ package final class SupervisorThread: Sendable {
 
     /// `onRepair` is called while a repair is pending, which needs the readers of sinks.
     package func start(onRepair: @escaping @Sendable () -> Void) -> Bool {
-        DetachedThread.start(name: "apus-queues") { [self] in
+        gateway.runtime.start(name: "apus-queues") { [self] in
             while !stopped.isCancelled {
                 // The gateway gets its configuration and its workers together, after its channels.
                 if gateway.workers > 0, gateway.configuration.isCurrent,
@@ -32,7 +31,7 @@ package final class SupervisorThread: Sendable {
                 {
                     return supervise(channel, onRepair)
                 }
-                ThreadPause.wait(for: Self.startInterval)
+                gateway.runtime.wait(for: Self.startInterval)
             }
         }
     }
@@ -48,15 +47,15 @@ package final class SupervisorThread: Sendable {
         while !isStopping {
             let seen = channel.wakeup.count
             let due = supervisor.poll(
-                channel, channel.configuration.snapshot, now: EventLoop.clock,
+                channel, channel.configuration.snapshot, now: gateway.runtime.now,
                 wallTime: channel.wallTime)
             if supervisor.status.pending != nil { onRepair() }
             isSupervisor.withLock { $0 = supervisor.status.isSupervisor }
             if !measures, channel.configuration.snapshot.count(of: .stream) > 0 {
-                measures = DetachedThread.start(name: "apus-streams") { self.measure() }
+                measures = gateway.runtime.start(name: "apus-streams") { self.measure() }
             }
             if !watchesConsumers, measures || channel.configuration.snapshot.count(of: .group) > 0 {
-                watchesConsumers = DetachedThread.start(name: "apus-consumers") {
+                watchesConsumers = gateway.runtime.start(name: "apus-consumers") {
                     self.measureConsumers()
                 }
             }
@@ -72,7 +71,7 @@ package final class SupervisorThread: Sendable {
                 isSupervisor.withLock { $0 } ? channel.configuration.snapshot.streams() : []
             let all = StreamAdministration(channel: channel).status(of: streams)
             metrics.report(all, to: gateway, at: channel.wallTime)
-            ThreadPause.wait(for: Self.metricsInterval)
+            gateway.runtime.wait(for: Self.metricsInterval)
         }
     }
 
@@ -81,17 +80,17 @@ package final class SupervisorThread: Sendable {
         let survey = ConsumerSurvey(ConsumerSelection(tenant: nil, limit: .max), channel)
         var metrics = ConsumerMetrics()
         while !isStopping {
-            let start = EventLoop.clock
+            let start = gateway.runtime.now
             let reports = isSupervisor.withLock { $0 }
             metrics.report(
                 groups: reports ? survey.declaredGroups() : [],
                 readers: reports ? survey.readersOfEveryTenant() : [],
                 to: gateway.serviceMetrics)
-            let pause = (EventLoop.clock - start) * ConsumerLimits.pauseFactor
+            let pause = (gateway.runtime.now - start) * ConsumerLimits.pauseFactor
             let end = start + min(max(pause, ConsumerLimits.pauseMin), ConsumerLimits.pauseMax)
             repeat {
-                ThreadPause.wait(for: Self.metricsInterval)
-            } while !isStopping && EventLoop.clock < end
+                gateway.runtime.wait(for: Self.metricsInterval)
+            } while !isStopping && gateway.runtime.now < end
         }
     }
 }

@@ -30,6 +30,7 @@ struct AbandonedPosition {
         else { return }
         let configuration = try queue.channel.currentConfiguration()
         guard isAbandoned(cursor, configuration) else { return }
+        CoverageMark.streamPositionAbandoned.reach()
         let reader = earlier.map { SinkPosition($0, partition: run.partition) } ?? position
         let count = try unread(from: cursor, by: reader, configuration)
         let name = cursor.layout.name

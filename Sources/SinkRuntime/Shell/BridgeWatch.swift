@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Queues
@@ -30,10 +29,10 @@ struct BridgeWatch {
             response = nil
             if case .refused = result {
                 published = nil
-                retryAt = EventLoop.clock + SinkLimits.reviewInterval
+                retryAt = run.channel.now + SinkLimits.reviewInterval
             }
         }
-        if response == nil, EventLoop.clock >= retryAt {
+        if response == nil, run.channel.now >= retryAt {
             publish(state.isConnected, to: state.topic)
         }
     }
@@ -50,7 +49,7 @@ struct BridgeWatch {
         guard let queue = try? ManagedQueue(run.queue.name, channel).summary(),
             queue.ownerEpoch == run.epoch || !queue.isStored
         else {
-            retryAt = EventLoop.clock + SinkLimits.reviewInterval
+            retryAt = run.channel.now + SinkLimits.reviewInterval
             return
         }
         var message = AdminMessage(topic: topic)

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Policy
 import Queues
 import Sinks
@@ -74,11 +73,11 @@ struct ConnectorResend {
 
     private func publish(_ messages: [SinkMessage]) throws(QueueError) -> SendResult {
         var publish = LocalPublish(messages[...], by: record, channel)
-        while EventLoop.clock < deadline + ManagementLimits.requestTime, !channel.isClosed {
+        while channel.now < deadline + ManagementLimits.requestTime, !channel.isClosed {
             let signals = channel.wakeup.count
             if let result = publish.result() { return result }
             channel.wakeup.wait(
-                after: signals, until: EventLoop.clock + ManagementLimits.waitSlice)
+                after: signals, until: channel.now + ManagementLimits.waitSlice)
         }
         throw QueueError(.refused(.unknown))
     }

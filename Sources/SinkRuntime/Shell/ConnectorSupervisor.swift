@@ -1,5 +1,5 @@
 import Base
-import EventLoops
+import NodeServices
 import Inbox
 import Policy
 import Queues
@@ -12,7 +12,7 @@ final class ConnectorSupervisor {
     /// The first revision that this node has seen. Name, number and partitions never change.
     private let record: StoredConnector
     private let environment: SinkEnvironment
-    private let wakeup: Wakeup
+    private let wakeup: any Wakeup
     private let channel: NodeChannel
     private let partitions: [PartitionOwnership]
     private let metrics: SinkMetrics
@@ -23,13 +23,13 @@ final class ConnectorSupervisor {
     private var unreadable: UInt64?
 
     /// `wakeup` must be signalled when the records change or the node stops.
-    init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: Wakeup)
+    init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: any Wakeup)
         throws(QueueError)
     {
         let channel = try NodeChannel(environment.gateway)
         (self.record, self.environment) = (record, environment)
         (self.wakeup, self.channel) = (wakeup, channel)
-        let probe = ReachabilityProbe()
+        let probe = ReachabilityProbe(channel.runtime)
         partitions = (0..<record.partitions).map {
             PartitionOwnership(record, number: $0, channel, environment, probe, supervisor: wakeup)
         }
@@ -50,7 +50,7 @@ final class ConnectorSupervisor {
             } catch {
                 // The status shows that a partition has no owner, or that its range is silent.
             }
-            wakeup.wait(after: seen, until: EventLoop.clock + pause)
+            wakeup.wait(after: seen, until: channel.now + pause)
         }
     }
 
@@ -115,7 +115,7 @@ final class ConnectorSupervisor {
             replay = RetainedReplay(assignment, channel)
         }
         if let lost { replay?.includesReceived = lost.isPersistent && lost.connections > 1 }
-        if try replay?.advance(until: EventLoop.clock + SinkLimits.reviewInterval) == true {
+        if try replay?.advance(until: channel.now + SinkLimits.reviewInterval) == true {
             replay = nil
         }
         return true
@@ -147,7 +147,7 @@ final class ConnectorSupervisor {
                 partition.collect(detaching: true)
             }
             guard partitions.contains(where: { $0.run != nil }) else { return }
-            wakeup.wait(after: seen, until: EventLoop.clock + ManagementLimits.waitSlice)
+            wakeup.wait(after: seen, until: channel.now + ManagementLimits.waitSlice)
         }
     }
 
@@ -155,7 +155,7 @@ final class ConnectorSupervisor {
     /// again before it learned of the deletion.
     private func remove() throws(QueueError) {
         stopPartitions(within: .zero)
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = channel.now + ManagementLimits.requestTime
         guard channel.complete(Reconciler(cleaningUpAfter: record), until: deadline) != nil else {
             throw QueueError(.refused(.unknown))
         }

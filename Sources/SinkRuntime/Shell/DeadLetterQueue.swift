@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import NodeServices
@@ -22,7 +21,7 @@ package struct DeadLetterQueue {
     private let queue: ManagedQueue
     private let deadline: Instant
 
-    init(of owner: Owner, _ channel: NodeChannel, deadline: Instant) {
+    package init(of owner: Owner, _ channel: NodeChannel, deadline: Instant) {
         self.owner = owner
         self.deadline = deadline
         switch owner {
@@ -40,7 +39,7 @@ package struct DeadLetterQueue {
         _ body: @escaping @Sendable (DeadLetterQueue) throws -> Value
     ) async throws(QueueError) -> Value {
         try await NodeChannel.run(on: gateway) { channel in
-            let deadline = EventLoop.clock + ManagementLimits.operationTime
+            let deadline = channel.now + ManagementLimits.operationTime
             return try body(DeadLetterQueue(of: owner, channel, deadline: deadline))
         }
     }
@@ -61,7 +60,7 @@ package struct DeadLetterQueue {
         try queue.channel.require(.budgets, for: "single dead letters")
         var first: UInt64 = 0
         repeat {
-            guard EventLoop.clock < deadline else { throw QueueError(.refused(.busy)) }
+            guard queue.channel.now < deadline else { throw QueueError(.refused(.busy)) }
             let page = try queue.read(from: first, limit: InboxLimits.listPageMax)
             for (_, message) in page.entries {
                 let letter = DeadLetter(message)

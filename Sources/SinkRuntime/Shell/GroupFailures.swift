@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import NodeServices
@@ -30,7 +29,7 @@ package struct GroupFailures {
 
     private func skip(_ wanted: UInt64?) throws(QueueError) {
         try queue.channel.require(.definitions, for: "the dead letters of groups")
-        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        let deadline = queue.channel.now + ManagementLimits.operationTime
         guard let state = GroupState.decode(try queue.query(.groupState(queue.session))) else {
             throw QueueError(.refused(.busy))
         }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -34,7 +33,7 @@ struct GroupLetterThread {
     /// Returns false if the thread could not be started.
     static func start(_ environment: SinkEnvironment) -> Bool {
         guard let channel = try? NodeChannel(environment.gateway) else { return false }
-        return DetachedThread.start(name: "apus-groups") {
+        return channel.runtime.start(name: "apus-groups") {
             var thread = GroupLetterThread(environment: environment, channel: channel)
             thread.run()
         }
@@ -48,7 +47,7 @@ struct GroupLetterThread {
             }
             let part = Array(rest.prefix(Self.groupsAtOnce))
             rest = rest.dropFirst(part.count)
-            if !serve(part) { ThreadPause.wait(for: Self.interval) }
+            if !serve(part) { channel.runtime.wait(for: Self.interval) }
         }
     }
 
@@ -66,6 +65,7 @@ struct GroupLetterThread {
             guard let state = response?.bytes.flatMap(GroupState.decode), !state.failed.isEmpty,
                 let letter = try? GroupFailures(group, channel).storeLetters(for: state).first
             else { continue }
+            CoverageMark.groupDeadLetter.reach()
             hasStored = true
             log(letter, of: group)
         }

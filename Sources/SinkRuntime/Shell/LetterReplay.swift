@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import Policy
 import Queues
@@ -74,7 +73,7 @@ struct LetterReplay {
         defer { queue.detach(epoch) }
         let reader = QueueReader(
             queue, epoch, window: (ManagementLimits.writeMessages, ManagementLimits.writeBytes))
-        while EventLoop.clock < deadline, !channel.isClosed {
+        while queue.channel.now < deadline, !channel.isClosed {
             let signals = channel.wakeup.count
             var entries: [Entry] = []
             try reader.read { entries.append(($0, $1)) }
@@ -85,17 +84,17 @@ struct LetterReplay {
 
     /// Waits for another request that is making progress. Replacing it would repeat its letters.
     private func attach() throws(QueueError) -> OwnerEpoch {
-        var last = (oldest: UInt64?.none, at: EventLoop.clock)
-        while EventLoop.clock < deadline {
+        var last = (oldest: UInt64?.none, at: queue.channel.now)
+        while queue.channel.now < deadline {
             let seen = try queue.summary()
             let oldest = try queue.progress()?.oldestSequence
-            if oldest != last.oldest { last = (oldest, EventLoop.clock) }
-            if !seen.isAttached || EventLoop.clock - last.at > ManagementLimits.requestTime,
+            if oldest != last.oldest { last = (oldest, queue.channel.now) }
+            if !seen.isAttached || queue.channel.now - last.at > ManagementLimits.requestTime,
                 let attachment = try? queue.attach(after: seen, limits: seen.limits)
             {
                 return attachment.epoch
             }
-            ThreadPause.wait(for: ManagementLimits.waitSlice)
+            queue.channel.runtime.wait(for: ManagementLimits.waitSlice)
         }
         throw QueueError(.conflict, "another request works on the dead letters; retry")
     }

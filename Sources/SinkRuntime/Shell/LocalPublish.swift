@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import MQTT
 import NodeAPI
 import Policy
@@ -26,7 +25,7 @@ struct LocalPublish {
         .tooLarge: "the payload exceeds the tenant's MaxUserPayloadBytes",
     ]
 
-    let startedAt = EventLoop.clock
+    let startedAt: Instant
     private let channel: NodeChannel
     private var requests: [Request] = []
     private var responded = 0
@@ -38,6 +37,7 @@ struct LocalPublish {
         _ channel: NodeChannel
     ) {
         self.channel = channel
+        startedAt = channel.now
         let publisher = record.publisher
         channel.beginBatch()
         for original in batch {

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -24,19 +23,20 @@ package final class LocalSubscription: Sendable {
         _ administration: SinkAdministration
     ) throws(QueueError) {
         try administration.channel.require(.isolation, for: "sinks and sources")
-        let origin = SinkQueueID.origin(name: "$subscription", number: SecureRandom.uint64())
+        let origin = SinkQueueID.origin(
+            name: "$subscription", number: administration.channel.runtime.random())
         let id = SinkQueueID.partition(0, of: 1, origin: origin)
         queue = ManagedQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)
         let limits = QueueLimits(bytes: queueBytes, .dropOldest)
         // The queue expires when the end of this node's epoch has detached it.
         let epoch = try queue.attach(after: SessionSummary(), limits: limits, expirySeconds: 1)
             .epoch
-        for filter in Set(filters) {
+        for filter in Set(filters).sorted() {
             let subscription = StoredSubscription(sinkFilter: filter, .dropOldest)
             let response = queue.channel.ask(queue.request(subscription.request(as: epoch)))
             if case .refused = response { throw QueueError(response) }
         }
-        let hasStarted = DetachedThread.start(name: "apus-subscriber") { [queue, waiting] in
+        let hasStarted = queue.channel.runtime.start(name: "apus-subscriber") { [queue, waiting] in
             try? Self.serve(queue, epoch, waiting)
             for completion in waiting.withLock({ $0.take() }) ?? [] { completion([]) }
         }
@@ -73,7 +73,7 @@ package final class LocalSubscription: Sendable {
                 reader.finish(exchange(&receipts, with: []))
                 continue
             }
-            let deadline = min(reader.deadline, EventLoop.clock + SinkLimits.silenceTime)
+            let deadline = min(reader.deadline, queue.channel.now + SinkLimits.silenceTime)
             queue.channel.wakeup.wait(after: seen, until: deadline)
         }
     }

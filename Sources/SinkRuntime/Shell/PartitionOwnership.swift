@@ -1,5 +1,5 @@
 import Base
-import EventLoops
+import NodeServices
 import Inbox
 import KV
 import Policy
@@ -20,7 +20,7 @@ final class PartitionOwnership {
     private let number: Int
     private let queue: ManagedQueue
     private let environment: SinkEnvironment
-    private let supervisor: Wakeup
+    private let supervisor: any Wakeup
     private var election: OwnerElection
     /// When the queue's range last named this node as the owner.
     private var confirmedAt = Instant.zero
@@ -33,7 +33,7 @@ final class PartitionOwnership {
 
     init(
         _ record: StoredConnector, number: Int, _ channel: NodeChannel,
-        _ environment: SinkEnvironment, _ probe: ReachabilityProbe, supervisor: Wakeup
+        _ environment: SinkEnvironment, _ probe: ReachabilityProbe, supervisor: any Wakeup
     ) {
         self.probe = probe
         queue = ManagedQueue(record.queues[number], channel)
@@ -48,7 +48,7 @@ final class PartitionOwnership {
     )
         throws(QueueError)
     {
-        let now = EventLoop.clock
+        let now = queue.channel.now
         let isCandidate = candidates.contains(queue.channel.address.node)
         if let run {
             let isOwner = summary.map { $0.isAttached && $0.ownerEpoch == run.epoch }
@@ -74,7 +74,7 @@ final class PartitionOwnership {
     /// Tells the thread to stop. Later calls cancel it once the time is over.
     func stop(within span: Duration) {
         guard let run else { return }
-        let now = EventLoop.clock
+        let now = queue.channel.now
         let deadline = min(run.orders.stopBy ?? .distantFuture, now + span)
         run.order { $0.stopBy = deadline }
         if now >= deadline { run.channel.cancel() }
@@ -99,7 +99,7 @@ final class PartitionOwnership {
             connector?.close()
             return connector != nil
         }
-        let now = EventLoop.clock
+        let now = queue.channel.now
         let addresses = assignment.definition.addresses
         let isCutOff = !addresses.isEmpty && isOwnerCutOff(summary)
         let owner = summary.owner.map {
@@ -112,11 +112,13 @@ final class PartitionOwnership {
         }
         guard isDue else { return }
         cutOffAt = nil
+        invariant(self.run == nil, "a partition is started while its thread runs")
         let own = ManagedQueue(queue.name, try NodeChannel(environment.gateway))
         let attachment = try own.attach(
             after: summary, limits: assignment.definition.queueLimits, isAble: isAble())
         let run = PartitionRun(assignment, partition: number, own, attachment, monitor, environment)
-        (self.run, confirmedAt) = (run, EventLoop.clock)
+        (self.run, confirmedAt) = (run, queue.channel.now)
+        if summary.isAttached { CoverageMark.sinkTakeover.reach() }
         monitor.setOwner(true)
         PartitionThread.start(run, supervisor: supervisor)
     }
@@ -154,7 +156,9 @@ final class PartitionOwnership {
             try settlePosition(of: run)
             do {
                 _ = try StreamFeeder.open(sink, queue, run.epoch)
-                guard try mayRemoveSubscriptions(of: record) else { return }
+                guard try mayRemoveSubscriptions(of: record) else {
+                    return CoverageMark.sinkAwaitsOtherPositions.reach()
+                }
             } catch {
                 guard error.kind == .definitionInvalid else { throw error }
             }
@@ -183,7 +187,7 @@ final class PartitionOwnership {
     {
         let reconciler = Reconciler(
             (assignment.record, assignment.revision), reader: (number, run.epoch))
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = queue.channel.now + ManagementLimits.requestTime
         guard queue.channel.complete(reconciler, until: deadline)?.isSuperseded == false else {
             throw .lost
         }

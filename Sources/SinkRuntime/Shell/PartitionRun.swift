@@ -64,6 +64,7 @@ final class PartitionRun: Sendable {
 
     /// Stores dead letters, and returns the arguments of `SinkMachine.stored`.
     func store(_ letters: [SinkMessage]) -> (isStored: [Bool], failure: ConnectorFailure?) {
+        CoverageMark.sinkDeadLetter.reach()
         do {
             let isStored = try ManagedQueue(record.deadLetterQueue, channel)
                 .append(letters, creatingWith: definition.deadLetterLimits)

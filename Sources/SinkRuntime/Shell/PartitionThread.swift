@@ -1,5 +1,5 @@
 import Base
-import EventLoops
+import NodeServices
 import Queues
 import Sinks
 
@@ -11,17 +11,17 @@ struct PartitionThread {
     private var intake: SourceIntake?
     private var feeder: StreamFeeder?
     /// For failures of `Connector.maintain`.
-    private var upkeep = Backoff(seed: SecureRandom.uint64())
+    private var upkeep: Backoff
     private var maintainedAt = Instant.zero
 
     /// Opens `run.ended` and signals the supervisor when the thread has ended or cannot start.
-    static func start(_ run: PartitionRun, supervisor: Wakeup) {
+    static func start(_ run: PartitionRun, supervisor: any Wakeup) {
         run.environment.countRunning(1)
         let end: @Sendable () -> Void = {
             run.environment.countRunning(-1)
             run.ended.open()
         }
-        let hasStarted = DetachedThread.start(name: "apus-sink") {
+        let hasStarted = run.channel.runtime.start(name: "apus-sink") {
             if let connector = makeConnector(run) {
                 var thread = PartitionThread(run, connector)
                 // After a takeover, the new owner repeats what is not acknowledged.
@@ -47,13 +47,14 @@ struct PartitionThread {
             } catch {
                 run.monitor.setFailure(error)
             }
-            run.channel.wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.reviewInterval)
+            run.channel.wakeup.wait(after: seen, until: run.channel.now + SinkLimits.reviewInterval)
         }
     }
 
     private init(_ run: PartitionRun, _ connector: any Connector) {
         self.run = run
         self.connector = connector
+        upkeep = Backoff(seed: run.channel.runtime.random())
         if let sink = run.definition.sink, let sender = connector as? any SinkConnector {
             delivery = SinkDelivery(run, sink, sender)
             if sink.source != nil { feeder = StreamFeeder(run, sink) }
@@ -116,15 +117,15 @@ struct PartitionThread {
         // The source has reconnected by itself.
         if let intake, intake.isBusy || intake.awaitedInput != nil { upkeep.retryNow() }
         let due = max(maintainedAt + SinkLimits.reviewInterval, upkeep.retryAt)
-        guard EventLoop.clock >= due else { return due }
+        guard run.channel.now >= due else { return due }
         do {
             try connector.maintain()
             if upkeep.failure != nil { retryNow() }
             upkeep.succeed()
         } catch {
-            upkeep.fail(error, now: EventLoop.clock)
+            upkeep.fail(error, now: run.channel.now)
         }
-        maintainedAt = EventLoop.clock
+        maintainedAt = run.channel.now
         return maintainedAt + SinkLimits.reviewInterval
     }
 }

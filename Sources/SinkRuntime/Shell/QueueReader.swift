@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Queues
@@ -34,7 +33,7 @@ final class QueueReader {
     /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are
     /// due. Throws if another reader has attached.
     func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(QueueError) {
-        let now = EventLoop.clock
+        let now = queue.channel.now
         var damaged: [QueueReceipt] = []
         for block in queue.channel.takePushes() {
             credit.receive(block, now: now) { message, receipt in
@@ -46,27 +45,27 @@ final class QueueReader {
         try acknowledge()
         grant()
         guard inFlight == nil, now >= credit.checkAt else { return }
-        credit.check(credit.isUsedUp ? nil : try? queue.progress(), now: EventLoop.clock)
+        credit.check(credit.isUsedUp ? nil : try? queue.progress(), now: queue.channel.now)
         grant()
     }
 
     /// Waits until all finished entries are removed from the queue.
     func flush() throws(QueueError) {
         let wakeup = queue.channel.wakeup
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = queue.channel.now + ManagementLimits.requestTime
         while true {
             let seen = wakeup.count
             try acknowledge()
             if inFlight == nil { return }
-            guard EventLoop.clock < deadline, !queue.channel.isClosed else {
+            guard queue.channel.now < deadline, !queue.channel.isClosed else {
                 throw QueueError(.refused(.unknown))
             }
-            wakeup.wait(after: seen, until: EventLoop.clock + ManagementLimits.waitSlice)
+            wakeup.wait(after: seen, until: queue.channel.now + ManagementLimits.waitSlice)
         }
     }
 
     private func grant() {
-        guard let message = credit.grant(now: EventLoop.clock) else { return }
+        guard let message = credit.grant(now: queue.channel.now) else { return }
         var writer = ByteWriter(capacity: 128)
         message.encode(into: &writer)
         queue.channel.send(queue.request(.credit(writer.array)), isExpected: false)
@@ -76,7 +75,8 @@ final class QueueReader {
         if let (number, request) = inFlight {
             guard let response = queue.channel.take(number) else { return }
             guard let bytes = response.bytes else {
-                ThreadPause.wait(for: ManagementLimits.waitSlice)
+                CoverageMark.sinkAcknowledgementRetry.reach()
+                queue.channel.runtime.wait(for: ManagementLimits.waitSlice)
                 return inFlight = (queue.channel.send(request), request)
             }
             inFlight = nil

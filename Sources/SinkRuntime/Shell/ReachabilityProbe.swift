@@ -1,4 +1,5 @@
 import Base
+import NodeServices
 import EventLoops
 import Sinks
 
@@ -14,15 +15,18 @@ final class ReachabilityProbe: Sendable {
     private static let resultLifetime = SinkLimits.probeTime * 3
 
     private let state = Guarded(State())
+    private let runtime: any ServiceRuntime
+
+    init(_ runtime: any ServiceRuntime) { self.runtime = runtime }
 
     /// Nil until there is a recent result.
     func reaches(_ addresses: [RemoteAddress]) -> Bool? {
         guard !addresses.isEmpty else { return nil }
         return state.withLock { state in
             let last = state.last?.addresses == addresses ? state.last : nil
-            let age = last.map { EventLoop.clock - $0.at } ?? SinkLimits.probeTime
+            let age = last.map { runtime.now - $0.at } ?? SinkLimits.probeTime
             if age >= SinkLimits.probeTime, !state.isRunning {
-                state.isRunning = DetachedThread.start(name: "apus-probe") { self.probe(addresses) }
+                state.isRunning = runtime.start(name: "apus-probe") { self.probe(addresses) }
                 if age > Self.resultLifetime { state.last = nil }
             }
             return state.last == nil ? nil : last?.isReachable
@@ -33,6 +37,6 @@ final class ReachabilityProbe: Sendable {
         let isReachable = addresses.contains {
             HostLookup.accepts($0.host, port: $0.port, within: SinkLimits.probeTime)
         }
-        state.withLock { $0 = State(last: (addresses, isReachable, EventLoop.clock)) }
+        state.withLock { $0 = State(last: (addresses, isReachable, runtime.now)) }
     }
 }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Policy
 import Queues
 import Sinks
@@ -25,7 +24,7 @@ final class RepublishConnector: SinkConnector {
         while !channel.isClosed {
             let seen = channel.wakeup.count
             if let result = publish.result() { return result }
-            channel.wakeup.wait(after: seen, until: EventLoop.clock + SinkLimits.reviewInterval)
+            channel.wakeup.wait(after: seen, until: channel.now + SinkLimits.reviewInterval)
         }
         return SendResult(handled: 0, failure: ConnectorFailure(.temporary, "the sink has stopped"))
     }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import MQTT
 import NodeAPI
 import Policy
@@ -33,7 +32,7 @@ struct RetainedReplay {
             throw .lost
         }
         while position.filter < filters.count {
-            guard EventLoop.clock < deadline else { return false }
+            guard channel.now < deadline else { return false }
             var list = AdminList(tenant: record.tenant)
             (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
             list.limit = SinkLimits.retainedPage

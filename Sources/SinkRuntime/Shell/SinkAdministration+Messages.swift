@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import MQTT
 import Policy
@@ -34,8 +33,8 @@ extension SinkAdministration {
         guard try queue.progress()?.oldestSequence != oldest else { throw .lost }
         // The owner still has the message in memory, so it must attach again.
         queue.detach(seen.ownerEpoch)
-        while EventLoop.clock < deadline, try queue.summary().ownerEpoch == seen.ownerEpoch {
-            ThreadPause.wait(for: ManagementLimits.waitSlice)
+        while channel.now < deadline, try queue.summary().ownerEpoch == seen.ownerEpoch {
+            channel.runtime.wait(for: ManagementLimits.waitSlice)
         }
     }
 

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeServices
 import Policy
 import Queues
@@ -11,7 +10,13 @@ import Sinks
 package struct SinkAdministration {
     let role: StoredConnector.Role
     let channel: NodeChannel
-    let deadline = EventLoop.clock + ManagementLimits.operationTime
+    let deadline: Instant
+
+    package init(role: StoredConnector.Role, channel: NodeChannel) {
+        self.role = role
+        self.channel = channel
+        deadline = channel.now + ManagementLimits.operationTime
+    }
 
     package static func run<Value: Sendable>(
         _ role: StoredConnector.Role, on gateway: AdminGateway,
@@ -44,7 +49,7 @@ package struct SinkAdministration {
     )
         throws(QueueError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        let new = definition.record(number: SecureRandom.uint64() >> 16)
+        let new = definition.record(number: channel.runtime.random() >> 16)
         if let problem = new.problem { throw QueueError(.definitionInvalid, problem) }
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
@@ -138,12 +143,12 @@ package struct SinkAdministration {
     {
         var pause = Duration.milliseconds(5)
         repeat {
-            ThreadPause.wait(for: pause)
+            channel.runtime.wait(for: pause)
             pause = min(pause * 2, ManagementLimits.waitSlice)
             if let status = try? ConnectorStatus.read([stored], channel)[0], status.isInForce {
                 return status
             }
-        } while EventLoop.clock < deadline && !channel.isClosed
+        } while channel.now < deadline && !channel.isClosed
         throw .notInForce(stored.record.subject)
     }
 }

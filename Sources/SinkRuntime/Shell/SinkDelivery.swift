@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Queues
 import Sinks
 
@@ -35,7 +34,7 @@ final class SinkDelivery {
             case .kafka, .republish: LoopGuard(run.record)
             case .http, .postgres, .custom: nil
             }
-        machine = SinkMachine(sink, loopGuard: loopGuard, seed: SecureRandom.uint64())
+        machine = SinkMachine(sink, loopGuard: loopGuard, seed: run.channel.runtime.random())
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure }
@@ -57,7 +56,7 @@ final class SinkDelivery {
 
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner.
     func step(isPaused: Bool, isFeederFull: Bool) throws(QueueError) -> Instant {
-        let now = EventLoop.clock
+        let now = run.channel.now
         reader.setWindow(window(isPaused: isPaused))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
         let clock = run.environment.clock
@@ -75,7 +74,7 @@ final class SinkDelivery {
             orders.isPaused || orders.stopBy != nil
             ? .distantFuture : act(now: now, isFeederFull: isFeederFull)
         let finished = machine.takeFinished()
-        if !finished.isEmpty { finishedAt = EventLoop.clock }
+        if !finished.isEmpty { finishedAt = run.channel.now }
         reader.finish(finished)
         run.account(machine.takeCounts())
         return finished.isEmpty ? min(deadline, reader.deadline) : .zero
@@ -92,14 +91,14 @@ final class SinkDelivery {
         case .wait(let deadline): return machine.isSearching == wasSearching ? deadline : .zero
         case .send(let batch):
             let result = connector.send(batch)
-            if result.handled > 0 { confirmedAt = EventLoop.clock }
-            machine.sent(batch.count, result, now: EventLoop.clock)
+            if result.handled > 0 { confirmedAt = run.channel.now }
+            machine.sent(batch.count, result, now: run.channel.now)
         case .dryRun(let batch):
             let result = connector.dryRun(batch)
-            machine.sent(batch.count, result, now: EventLoop.clock)
+            machine.sent(batch.count, result, now: run.channel.now)
         case .deadLetter(let letters):
             let (isStored, failure) = run.store(letters)
-            machine.stored(isStored, failure: failure, now: EventLoop.clock)
+            machine.stored(isStored, failure: failure, now: run.channel.now)
         }
         return .zero
     }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeServices
 import NodeSetup
 import Policy
@@ -31,7 +30,7 @@ package final class SinkEnvironment: Sendable {
         gateway.configuration.connectorsMax = options.countMax
     }
 
-    var clock: NodeClock { gateway.clock ?? NodeClock(node.wallTime(), at: EventLoop.clock) }
+    var clock: NodeClock { gateway.clock ?? NodeClock(node.wallTime(), at: gateway.runtime.now) }
 
     var isStopping: Bool {
         stopped.isCancelled || !gateway.connectors.isConnected || gateway.connectors.isDraining
@@ -40,7 +39,10 @@ package final class SinkEnvironment: Sendable {
     /// Each running partition's share of `SinkLimits.nodeCreditBytes`.
     var creditShare: Int { SinkLimits.nodeCreditBytes / max(Int(running.load(0)), 1) }
 
-    func countRunning(_ change: Int) { running.add(0, UInt64(truncatingIfNeeded: change)) }
+    func countRunning(_ change: Int) {
+        let before = running.add(0, UInt64(truncatingIfNeeded: change))
+        invariant(Int(before) + change >= 0, "more partitions have ended than have started")
+    }
 
     func makeConnector(
         _ record: StoredConnector, _ definition: ConnectorDefinition, partition: Int,

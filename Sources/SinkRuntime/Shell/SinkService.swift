@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeServices
 import NodeSetup
 import Policy
@@ -19,45 +18,50 @@ package final class SinkService: NodeService, Sendable {
 
     package let reloadSubject = "sinks"
     private let environment: SinkEnvironment
-    private let wakeup = Wakeup()
-    private let supervisors = Guarded<[StoredKey: Wakeup]>([:])
-    private let started = Latch()
+    private let runtime: any ServiceRuntime
+    private let wakeup: any Wakeup
+    private let supervisors = Guarded<[StoredKey: any Wakeup]>([:])
+    /// Signalled when the sinks may begin.
+    private let started: any Wakeup
 
     package init(_ environment: SinkEnvironment) {
         self.environment = environment
+        runtime = environment.gateway.runtime
+        wakeup = runtime.makeWakeup()
+        started = runtime.makeWakeup()
     }
 
     package func start() throws(NodeStartError) {
         environment.gateway.connectors.onDrain { [supervisors] in Self.wake(supervisors) }
         let definitions = SupervisorThread(environment.gateway, stopped: environment.stopped)
-        guard definitions.start(onRepair: { [started] in started.open() }),
-            DetachedThread.start(name: "apus-sinks", { self.run() })
+        guard definitions.start(onRepair: { [started] in started.signal() }),
+            runtime.start(name: "apus-sinks", { self.run() })
         else {
             throw NodeStartError(isInConfiguration: false, description: "cannot start a thread")
         }
     }
 
-    package func nodeStarted() { started.open() }
+    package func nodeStarted() { started.signal() }
 
     package func reload(_ configuration: Configuration) -> ServiceReload { .unused }
 
     package func stop() {
         environment.stopped.cancel()
-        started.open()
+        started.signal()
         wakeup.signal()
         Self.wake(supervisors)
-        let deadline = EventLoop.clock + Self.closeTime
-        while supervisors.withLock({ !$0.isEmpty }), EventLoop.clock < deadline {
-            ThreadPause.wait(for: .milliseconds(5))
+        let deadline = runtime.now + Self.closeTime
+        while supervisors.withLock({ !$0.isEmpty }), runtime.now < deadline {
+            runtime.wait(for: .milliseconds(5))
         }
     }
 
-    private static func wake(_ supervisors: Guarded<[StoredKey: Wakeup]>) {
+    private static func wake(_ supervisors: Guarded<[StoredKey: any Wakeup]>) {
         for supervisor in supervisors.withLock({ $0 }).values { supervisor.signal() }
     }
 
     private func run() {
-        started.wait()
+        while started.count == 0 { started.wait(after: 0, until: .distantFuture) }
         let store = environment.gateway.configuration
         var known = (revision: UInt64(0), records: [StoredConnector]())
         var watched: UInt64?
@@ -74,7 +78,7 @@ package final class SinkService: NodeService, Sendable {
             let isComplete =
                 known.records.allSatisfy(supervise) && watched == revision
                 && (servesGroups || !needsThread)
-            let retryAt = EventLoop.clock + SinkLimits.reviewInterval
+            let retryAt = runtime.now + SinkLimits.reviewInterval
             wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
         }
     }
@@ -96,9 +100,9 @@ package final class SinkService: NodeService, Sendable {
         guard !record.isDeleted, supervisors.withLock({ $0[record.key] == nil }) else {
             return true
         }
-        let own = Wakeup()
+        let own = runtime.makeWakeup()
         supervisors.withLock { $0[record.key] = own }
-        let hasStarted = DetachedThread.start(name: "apus-sinks") { [self] in
+        let hasStarted = runtime.start(name: "apus-sinks") { [self] in
             try? ConnectorSupervisor(record, environment, own).run()
             supervisors.withLock { $0[record.key] = nil }
             wakeup.signal()

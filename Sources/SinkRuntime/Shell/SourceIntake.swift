@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Queues
 import Sinks
 
@@ -13,9 +12,9 @@ import Sinks
 final class SourceIntake {
     private let run: PartitionRun
     private let connector: any SourceConnector
-    private var machine = SinkMachine(seed: SecureRandom.uint64())
+    private var machine: SinkMachine
     /// For failures of the connector.
-    private var backoff = Backoff(seed: SecureRandom.uint64())
+    private var backoff: Backoff
     private var publish: LocalPublish?
     /// Whether a batch was received and is not committed.
     private(set) var isBusy = false
@@ -25,10 +24,12 @@ final class SourceIntake {
     init(_ run: PartitionRun, _ connector: any SourceConnector) {
         self.run = run
         self.connector = connector
+        machine = SinkMachine(seed: run.channel.runtime.random())
+        backoff = Backoff(seed: run.channel.runtime.random())
     }
 
     var failure: ConnectorFailure? {
-        if let publish, EventLoop.clock - publish.startedAt > ManagementLimits.requestTime {
+        if let publish, run.channel.now - publish.startedAt > ManagementLimits.requestTime {
             return ConnectorFailure(
                 .temporary, "publishing waits for a full sink, a slow subscriber or a quorum")
         }
@@ -47,21 +48,21 @@ final class SourceIntake {
             // After a failed commit, the connector receives the batch again.
             if exchange(&isBusy, with: false) { try connector.commit() }
             guard !orders.isPaused, orders.stopBy == nil else { return .distantFuture }
-            guard EventLoop.clock >= backoff.retryAt else { return backoff.retryAt }
+            guard run.channel.now >= backoff.retryAt else { return backoff.retryAt }
             let waits = connector.descriptor == nil
             let batch = try connector.receive(waiting: waits ? ManagementLimits.waitSlice : .zero)
             backoff.succeed()
             if batch.isEmpty { awaitedInput = connector.descriptor } else { add(batch, orders) }
             return awaitedInput == nil ? .zero : .distantFuture
         } catch {
-            backoff.fail(error, now: EventLoop.clock)
+            backoff.fail(error, now: run.channel.now)
             return backoff.retryAt
         }
     }
 
     private func add(_ batch: SourceBatch, _ orders: PartitionRun.Orders) {
         isBusy = true
-        let (now, wallTime) = (EventLoop.clock, run.environment.node.wallTime())
+        let (now, wallTime) = (run.channel.now, run.environment.node.wallTime())
         let guards = orders.pairedSinks + [LoopGuard(run.record, allowsReplies: true)]
         // A circle through Kafka always has a sink, which marks the message.
         let marks = connector.bridge == nil ? [] : guards
@@ -89,10 +90,10 @@ final class SourceIntake {
         if let count = publish?.count {
             guard let result = publish?.result() else { return .distantFuture }
             publish = nil
-            machine.sent(count, result, now: EventLoop.clock)
+            machine.sent(count, result, now: run.channel.now)
             return .zero
         }
-        switch machine.next(now: EventLoop.clock, wallTime: run.environment.node.wallTime()) {
+        switch machine.next(now: run.channel.now, wallTime: run.environment.node.wallTime()) {
         case .wait(let deadline): return machine.isEmpty ? .zero : deadline
         case .send(let batch): publish = LocalPublish(batch, by: run.record, run.channel)
         case .dryRun: invariant(false, "a source has no progress mark")
@@ -101,7 +102,7 @@ final class SourceIntake {
                 $0.asInboundLetter(of: run.record, within: run.definition.deadLetterLimits)
             }
             let (isStored, failure) = run.store(letters)
-            machine.stored(isStored, failure: failure, now: EventLoop.clock)
+            machine.stored(isStored, failure: failure, now: run.channel.now)
         }
         return .zero
     }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import KV
 import MQTT
@@ -116,7 +115,7 @@ final class StreamFeeder {
     /// `searchWindow`, if that is more than usual and the cluster version allows it. `lastRemoval`
     /// is when a message last left the queue.
     func step(searchWindow: ReaderCredit.Amount, lastRemoval: Instant) -> Instant {
-        let now = EventLoop.clock
+        let now = run.channel.now
         guard now >= due else { return due }
         // The response to the query wakes this thread for another step. With a queue that stays
         // full, that would be a busy loop. The pause therefore grows with the time since a removal.
@@ -143,12 +142,12 @@ final class StreamFeeder {
             }
             state = current
             failure = nil
-            return hasRoom ? due : EventLoop.clock + Self.pollInterval
+            return hasRoom ? due : run.channel.now + Self.pollInterval
         } catch {
             failure = ConnectorFailure(
                 error.kind == .unavailable ? .temporary : .configuration,
                 "cannot read the stream: \(error)")
-            due = EventLoop.clock + SinkLimits.reviewInterval
+            due = run.channel.now + SinkLimits.reviewInterval
             return due
         }
     }
@@ -167,14 +166,14 @@ final class StreamFeeder {
         }
         return State(
             partitions: StreamPartitions(record, run.channel), reader: reader, stored: cursor,
-            excusedUntil: EventLoop.clock + StreamReader.excuseTime)
+            excusedUntil: run.channel.now + StreamReader.excuseTime)
     }
 
     private func feed(_ state: inout State, bytesMax: Int) throws(QueueError) {
-        if EventLoop.clock > state.excusedUntil { state.reader.excuseTrimming(before: []) }
+        if run.channel.now > state.excusedUntil { state.reader.excuseTrimming(before: []) }
         guard var read = state.reader.nextRead(now: run.channel.messageTime) else {
             for partition in state.reader.partitions { state.reader.resume(partition) }
-            due = EventLoop.clock + Self.pollInterval
+            due = run.channel.now + Self.pollInterval
             return
         }
         read.bytesMax = bytesMax

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import NodeServices
@@ -150,7 +149,8 @@ package struct DelayedMessages {
     /// Returns how many of them were still waiting.
     package func cancel(_ ids: [ID]) throws(QueueError) -> Int {
         var count = 0
-        for (shard, part) in Dictionary(grouping: ids, by: \.shard) {
+        for (shard, part) in Dictionary(grouping: ids, by: \.shard).sorted(by: { $0.key < $1.key })
+        {
             let result = try self[shard].propose(
                 .cancelDelayed(self[shard].session, part.map(\.inShard)))
             count += BatchResult.decode(result)?.statuses.count { $0 == .ok } ?? 0
@@ -162,14 +162,14 @@ package struct DelayedMessages {
     package func cancel(_ wanted: Selection, from start: ID?) throws(QueueError) -> (
         count: Int, next: ID?
     ) {
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = channel.now + ManagementLimits.requestTime
         var count = 0
         var next = start
         repeat {
             let page = try list(wanted, from: next, limit: .max)
             count += try cancel(page.items.map(\.id))
             next = page.next
-        } while next != nil && EventLoop.clock < deadline
+        } while next != nil && channel.now < deadline
         return (count, next)
     }
 }

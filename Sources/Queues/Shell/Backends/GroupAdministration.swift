@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import NodeServices
@@ -16,16 +15,22 @@ package enum GroupAdministration {
     )
         async throws(QueueError) -> (revision: UInt64, isNew: Bool)
     {
-        try await NodeChannel.run(on: gateway) { channel in
-            try channel.require(.budgets, for: "declared groups")
-            if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
-            let deadline = EventLoop.clock + ManagementLimits.operationTime
-            let (old, stored, revision) = try channel.update(
-                new.key, new.subject, if: condition, until: deadline
-            ) { (old: StoredGroup?, _) in new.isDeleted ? old?.tombstone ?? new : new }
-            try channel.enforce((stored, revision), until: deadline)
-            return (revision, old == nil)
-        }
+        try await NodeChannel.run(on: gateway) { try put(new, if: condition, purges: purges, $0) }
+    }
+
+    /// The same, on the caller's thread.
+    package static func put(
+        _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool,
+        _ channel: NodeChannel
+    ) throws(QueueError) -> (revision: UInt64, isNew: Bool) {
+        try channel.require(.budgets, for: "declared groups")
+        if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
+        let deadline = channel.now + ManagementLimits.operationTime
+        let (old, stored, revision) = try channel.update(
+            new.key, new.subject, if: condition, until: deadline
+        ) { (old: StoredGroup?, _) in new.isDeleted ? old?.tombstone ?? new : new }
+        try channel.enforce((stored, revision), until: deadline)
+        return (revision, old == nil)
     }
 
     private static func requireNoLetters(of group: StoredGroup, _ channel: NodeChannel)

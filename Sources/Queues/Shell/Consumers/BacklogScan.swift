@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import KV
 import NodeAPI
@@ -7,11 +6,10 @@ import Policy
 
 /// Finds the longest queues in all ranges of the inbox store. It blocks its thread.
 ///
-/// A range examines a bounded number of records for each query, and the scans of a process take
+/// A range examines a bounded number of records for each query, and the scans of a node take
 /// turns, so that together they use at most one processor. A scan keeps only the longest queues so
 /// far, and ends after `ConsumerLimits.scanTime`.
 struct BacklogScan {
-    private static let turns = SearchTurns()
 
     /// The longest first.
     private var entries: [BacklogPage.Entry] = []
@@ -47,11 +45,11 @@ struct BacklogScan {
         _ first: BacklogQuery, for tenant: TenantName, _ ranges: [AdminRange],
         _ channel: NodeChannel
     ) {
-        let deadline = EventLoop.clock + ConsumerLimits.scanTime
+        let deadline = channel.now + ConsumerLimits.scanTime
         var query = first
         var next: UInt16? = 0
         while let bucket = next {
-            guard EventLoop.clock < deadline else { return warn("the search took too long") }
+            guard channel.now < deadline else { return warn("the search took too long") }
             query.firstBucket = bucket
             let range = ranges.first {
                 $0.id.store == .inbox && InboxKeys.buckets(in: $0.bounds).contains(Int(bucket))
@@ -74,7 +72,7 @@ struct BacklogScan {
         let request = DataRequest.inboxQuery(
             key: InboxKeys.bucketStart(query.firstBucket), query: InboxQuery.backlogs(query).encoded
         )
-        let response = turns.take(for: tenant) { channel.ask(.data(request)) }
+        let response = channel.scanTurns.take(for: tenant) { channel.ask(.data(request)) }
         return response.bytes.flatMap(BacklogPage.decode)
     }
 

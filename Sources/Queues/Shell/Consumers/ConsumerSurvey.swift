@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import MQTT
 import NodeAPI
@@ -23,7 +22,7 @@ package struct ConsumerSurvey {
         var list = first
         list.trim(to: selection.limit)
         guard list.needsRates else { return list }
-        ThreadPause.wait(for: ConsumerLimits.rateWindow)
+        channel.runtime.wait(for: ConsumerLimits.rateWindow)
         let later = read(list.consumers.filter { $0.progress != nil })
         list.measure(until: later)
         return list
@@ -83,7 +82,7 @@ package struct ConsumerSurvey {
         let queues = ids.map {
             AdminSessionName(tenant: $0.tenant, clientID: QueueRole.group.clientID($0.name.utf8))
         }
-        let instant = EventLoop.clock
+        let instant = channel.now
         let statuses = GroupStatus.read(queues, channel)
         let now = channel.wallTime
         return zip(ids, statuses).map { Consumer(group: $0, $1, at: instant, now: now) }
@@ -134,10 +133,10 @@ package struct ConsumerSurvey {
     }
 
     private func addAges(to sessions: inout [Consumer]) {
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = channel.now + ManagementLimits.requestTime
         let known = sessions.indices.filter { sessions[$0].backlog != nil }
         for start in stride(from: 0, to: known.count, by: ConsumerLimits.peeksMax)
-        where EventLoop.clock < deadline {
+        where channel.now < deadline {
             let indices = known[start...].prefix(ConsumerLimits.peeksMax)
             let requests: [UInt32?] = indices.map { queue(of: sessions[$0]) }.map {
                 $0.send(.peek($0.session, from: 0, limit: 1))
@@ -151,7 +150,7 @@ package struct ConsumerSurvey {
     }
 
     private func addingProgress(to sessions: [Consumer]) -> [Consumer] {
-        let instant = EventLoop.clock
+        let instant = channel.now
         let requests = sessions.map { session -> UInt32? in
             guard session.blocker == nil else { return nil }
             let queue = queue(of: session)
@@ -173,10 +172,10 @@ package struct ConsumerSurvey {
 
     /// Without sinks, whose own backlog includes what they have not read.
     package func readers() -> ConsumerList {
-        let deadline = EventLoop.clock + ConsumerLimits.scanTime
+        let deadline = channel.now + ConsumerLimits.scanTime
         var list = ConsumerList()
         for tenant in selection.tenant.map({ [$0] }) ?? tenantsWithStreams {
-            guard EventLoop.clock < deadline else {
+            guard channel.now < deadline else {
                 list.warnings.append("readers may be missing: the search took too long")
                 break
             }
@@ -184,9 +183,11 @@ package struct ConsumerSurvey {
             list.trim(to: selection.limit)
         }
         // A slow search is not repeated, so that the request ends in time.
-        guard EventLoop.clock < deadline else { return list }
+        guard channel.now < deadline else { return list }
         return measuring(list) { first in
-            Set(first.map(\.id.tenant)).flatMap { readers(in: $0, includingSinks: false).consumers }
+            Set(first.map(\.id.tenant)).sorted().flatMap {
+                readers(in: $0, includingSinks: false).consumers
+            }
         }
     }
 
@@ -200,7 +201,7 @@ package struct ConsumerSurvey {
     }
 
     private func readers(in tenant: TenantName, includingSinks: Bool) -> ConsumerList {
-        let instant = EventLoop.clock
+        let instant = channel.now
         let found = StreamReaderSurvey.readers(in: tenant, of: selection.stream, channel)
         let readers = found.items.filter {
             (includingSinks || $0.kind != .sink) && [nil, $0.name].contains(selection.name)

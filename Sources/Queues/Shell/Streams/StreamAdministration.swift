@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import NodeServices
@@ -11,9 +10,12 @@ import Policy
 /// definition, a `DefinitionSupervisor` completes the change.
 package struct StreamAdministration {
     let channel: NodeChannel
-    private let deadline = EventLoop.clock + ManagementLimits.operationTime
+    private let deadline: Instant
 
-    init(channel: NodeChannel) { self.channel = channel }
+    package init(channel: NodeChannel) {
+        self.channel = channel
+        deadline = channel.now + ManagementLimits.operationTime
+    }
 
     package static func run<Value: Sendable>(
         on gateway: AdminGateway, _ body: @escaping @Sendable (StreamAdministration) throws -> Value

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -14,12 +13,13 @@ package struct StreamBacklogs {
 
     private let channel: NodeChannel
     private let pagesMax: Int
-    private let deadline = EventLoop.clock + ManagementLimits.requestTime
+    private let deadline: Instant
     private var counters: [StreamLayout: BacklogCounter] = [:]
 
     package init(_ channel: NodeChannel, pagesMax: Int = StreamBacklogs.pagesMax) {
         self.channel = channel
         self.pagesMax = pagesMax
+        deadline = channel.now + ManagementLimits.requestTime
     }
 
     /// Returns nil if a partition that the reader needs is unavailable.
@@ -32,7 +32,7 @@ package struct StreamBacklogs {
         counters[stream.layout] = counter
         let end = deadline
         return counter.count(from: cursor, filters: filters, isOwn: isOwn) { read in
-            EventLoop.clock < end ? try? partitions.read(read) : nil
+            partitions.channel.now < end ? try? partitions.read(read) : nil
         }
     }
 

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -67,24 +66,24 @@ package struct StreamPartitions {
     package func read(_ read: StreamRead) throws(QueueError) -> StreamPage {
         let queue = ManagedQueue(
             AdminSessionName(tenant: record.tenant, clientID: read.partition.clientID), channel)
-        let deadline = EventLoop.clock + ManagementLimits.requestTime
+        let deadline = channel.now + ManagementLimits.requestTime
         repeat {
             let bytes = try queue.query(.streamRead(read))
             if let page = StreamPage.decode(bytes) { return page }
             guard InboxResult.status(of: bytes) == .crowded else {
                 throw QueueError(.notFound, "\(record.subject) was deleted")
             }
-            ThreadPause.wait(for: ManagementLimits.crowdedPause)
-        } while EventLoop.clock < deadline
+            channel.runtime.wait(for: ManagementLimits.crowdedPause)
+        } while channel.now < deadline
         throw QueueError(.refused(.busy))
     }
 
     /// Finds the start of a cursor that has a search.
     package func seek(_ cursor: StreamCursor, filter: [UInt8]) throws(QueueError) -> StreamCursor {
         var reader = StreamReader(cursor, tenant: record.tenant.bytes, filter: filter)
-        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        let deadline = channel.now + ManagementLimits.operationTime
         while reader.isSeeking, let next = reader.nextRead(now: channel.messageTime) {
-            guard EventLoop.clock < deadline else {
+            guard channel.now < deadline else {
                 throw QueueError(
                     .unavailable,
                     "the start was not found in time; name one key in the filter, or "

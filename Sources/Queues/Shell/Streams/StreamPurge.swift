@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -44,12 +43,13 @@ package struct StreamPurge {
     /// Nil for messages of any time.
     private let time: WallTime?
     private let filter: [UInt8]?
-    private let deadline = EventLoop.clock + Self.workTime
+    private let deadline: Instant
 
     init(_ partitions: StreamPartitions, before time: WallTime?, filter: [UInt8]?) {
         self.partitions = partitions
         self.time = time
         self.filter = filter
+        deadline = partitions.channel.now + Self.workTime
     }
 
     /// When it is complete, no later read or backup has the messages.
@@ -93,7 +93,7 @@ package struct StreamPurge {
         var outcome = Outcome()
         var place = start
         while place.partition < partitions.record.partitions {
-            guard EventLoop.clock < deadline else {
+            guard partitions.channel.now < deadline else {
                 outcome.next = place
                 break
             }
@@ -134,8 +134,8 @@ package struct StreamPurge {
     private func waitForDeletion() throws(QueueError) -> Bool {
         let firsts = try partitions.states().map(\.first)
         while zip(try partitions.states(), firsts).contains(where: { $0.deletingAt < $1 }) {
-            guard EventLoop.clock < deadline else { return false }
-            ThreadPause.wait(for: ManagementLimits.waitSlice)
+            guard partitions.channel.now < deadline else { return false }
+            partitions.channel.runtime.wait(for: ManagementLimits.waitSlice)
         }
         return true
     }

@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import MQTT
 import NodeAPI
@@ -20,7 +19,7 @@ package struct StreamReaderSurvey {
     private let stream: String?
     private let channel: NodeChannel
     private let configuration: StoredConfiguration
-    private let deadline = EventLoop.clock + ManagementLimits.requestTime
+    private let deadline: Instant
     /// By client ID and filter.
     private var found: [[[UInt8]]: Reader] = [:]
     private var isComplete = true
@@ -43,10 +42,11 @@ package struct StreamReaderSurvey {
         self.tenant = tenant
         self.stream = stream
         self.channel = channel
+        deadline = channel.now + ManagementLimits.requestTime
         configuration = channel.configuration.snapshot
     }
 
-    private var mayContinue: Bool { found.count < Self.readersMax && EventLoop.clock < deadline }
+    private var mayContinue: Bool { found.count < Self.readersMax && channel.now < deadline }
 
     // MARK: Positions
 
@@ -113,7 +113,9 @@ package struct StreamReaderSurvey {
         var backlogs = StreamBacklogs(channel)
         var items: [StreamReaderStatus] = []
         var sinks: [String: [(SinkPosition, Reader)]] = [:]
-        for reader in found.values {
+        for (_, reader) in found.sorted(by: {
+            $0.key.joined().lexicographicallyPrecedes($1.key.joined())
+        }) {
             let queue = AdminSessionName(tenant: tenant, clientID: reader.clientID)
             if QueueRole(reader.clientID).isClient {
                 items.append(status(ofClient: reader, &backlogs))
@@ -121,7 +123,9 @@ package struct StreamReaderSurvey {
                 sinks[position.sink.name, default: []].append((position, reader))
             }
         }
-        for partitions in sinks.values { items.append(status(ofSink: partitions, &backlogs)) }
+        for (_, partitions) in sinks.sorted(by: { $0.key < $1.key }) {
+            items.append(status(ofSink: partitions, &backlogs))
+        }
         return items.sorted {
             ($1.lag ?? .max, $0.name, $0.filter) < ($0.lag ?? .max, $1.name, $1.filter)
         }

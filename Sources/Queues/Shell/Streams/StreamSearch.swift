@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -61,7 +60,7 @@ package struct StreamSearch {
         self.query = query
         tag = key?.tag
         if let cursor = query.cursor { try resume(cursor) } else { try begin(only: key?.partition) }
-        deadline = EventLoop.clock + Self.timeMax
+        deadline = partitions.channel.now + Self.timeMax
     }
 
     private mutating func begin(only partition: Int?) throws(QueueError) {
@@ -119,8 +118,8 @@ package struct StreamSearch {
         var best: (number: Int, time: WallTime)?
         for number in lanes.indices {
             while lanes[number].page.isEmpty, !lanes[number].span.isEmpty {
-                guard EventLoop.clock < deadline else { return nil }
-                try SearchTurns.shared.take(for: partitions.record.tenant) {
+                guard partitions.channel.now < deadline else { return nil }
+                try partitions.channel.searchTurns.take(for: partitions.record.tenant) {
                     () throws(QueueError) in try fill(number)
                 }
             }

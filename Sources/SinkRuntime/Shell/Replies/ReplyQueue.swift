@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import Inbox
 import NodeAPI
 import Policy
@@ -32,7 +31,7 @@ final class ReplyQueue {
     /// Blocks until the queue exists. Without `partition`, it takes every topic of its filters.
     init(_ tenant: TenantName, partition: Int?, _ channel: NodeChannel) throws(QueueError) {
         try channel.require(.isolation, for: "requests")
-        let origin = SinkQueueID.origin(name: "$subscription", number: SecureRandom.uint64())
+        let origin = SinkQueueID.origin(name: "$subscription", number: channel.runtime.random())
         let count = partition == nil ? 1 : ReplyLimits.partitions
         let id = SinkQueueID.partition(partition ?? 0, of: count, origin: origin)
         let queue = ManagedQueue(AdminSessionName(tenant: tenant, clientID: id), channel)
@@ -60,7 +59,7 @@ final class ReplyQueue {
 
     /// When to call the methods again, unless the channel's wakeup is signalled first.
     var deadline: Instant {
-        let now = EventLoop.clock
+        let now = queue.channel.now
         return min(reader.deadline, retryAt > now ? retryAt : now + SinkLimits.silenceTime)
     }
 
@@ -77,7 +76,7 @@ final class ReplyQueue {
 
     // MARK: Filters
 
-    var changeRoom: Int { EventLoop.clock < retryAt ? 0 : ReplyLimits.changesMax - changes.count }
+    var changeRoom: Int { queue.channel.now < retryAt ? 0 : ReplyLimits.changesMax - changes.count }
 
     func start(_ change: ReplyTable.Change) {
         // With QoS 0, a full queue drops its oldest messages and never holds a publisher.
@@ -85,7 +84,7 @@ final class ReplyQueue {
         let action: ConnectorRequest.Action =
             change.subscribes
             ? wanted.request(as: epoch) : .unsubscribe(epoch, filter: change.filter)
-        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        let deadline = queue.channel.now + ManagementLimits.operationTime
         changes[queue.channel.send(queue.request(action))] = (change, deadline)
     }
 
@@ -98,7 +97,7 @@ final class ReplyQueue {
             if case .refused(let failure) = response {
                 isDone = !open.change.subscribes && failure == .notFound
             }
-            if !isDone { retryAt = EventLoop.clock + ReplyLimits.retryDelay }
+            if !isDone { retryAt = queue.channel.now + ReplyLimits.retryDelay }
             changed.append((open.change, isDone))
         }
         return changed
@@ -106,14 +105,14 @@ final class ReplyQueue {
 
     // MARK: Checks
 
-    var mayCheck: Bool { check == nil && EventLoop.clock >= retryAt }
+    var mayCheck: Bool { check == nil && queue.channel.now >= retryAt }
 
     func startCheck() {
         let progress = InboxQuery.progress(ProgressQuery(session: queue.session))
         check = Check(
             summaryNumber: queue.send(.show(queue.session)),
             progressNumber: reusesTopics ? queue.send(progress) : nil,
-            deadline: EventLoop.clock + ManagementLimits.requestTime)
+            deadline: queue.channel.now + ManagementLimits.requestTime)
     }
 
     /// `newestSequence` is nil unless the check has ended and succeeded.
@@ -129,7 +128,7 @@ final class ReplyQueue {
         }
         check = nil
         guard let bytes = summary.bytes, newest != nil else {
-            retryAt = EventLoop.clock + ReplyLimits.retryDelay
+            retryAt = queue.channel.now + ReplyLimits.retryDelay
             return (true, nil)
         }
         guard let found = SessionSummary.decode(bytes), found.isAttached, found.ownerEpoch == epoch
@@ -139,7 +138,7 @@ final class ReplyQueue {
 
     private func take(_ number: UInt32, by deadline: Instant) -> AdminResponse? {
         if let response = queue.channel.take(number) { return response }
-        guard EventLoop.clock >= deadline else { return nil }
+        guard queue.channel.now >= deadline else { return nil }
         queue.channel.forget(number)
         return .refused(.unknown)
     }

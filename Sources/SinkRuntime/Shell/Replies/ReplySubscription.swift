@@ -1,5 +1,4 @@
 import Base
-import EventLoops
 import NodeAPI
 import NodeServices
 import Policy
@@ -25,8 +24,8 @@ final class ReplySubscription: Sendable {
         var hasEnded = false
 
         /// The waiters of the requests that the table has removed or is to remove.
-        mutating func take(_ ids: [UInt64]) -> [Waiter] {
-            if !ids.isEmpty { lastUse = EventLoop.clock }
+        mutating func take(_ ids: [UInt64], now: Instant) -> [Waiter] {
+            if !ids.isEmpty { lastUse = now }
             for id in ids { table.remove(id) }
             return ids.compactMap { waiters.removeValue(forKey: $0)?.waiter }
         }
@@ -44,14 +43,14 @@ final class ReplySubscription: Sendable {
         state = Guarded(State(table: ReplyTable(wildcard: wildcard)))
     }
 
-    func start() -> Bool { DetachedThread.start(name: "apus-replies") { self.run() } }
+    func start() -> Bool { gateway.runtime.start(name: "apus-replies") { self.run() } }
 
     var hasEnded: Bool { state.withLock { $0.hasEnded } }
     var queueName: AdminSessionName? { state.withLock { $0.queueName } }
 
     /// Returns nil if the subscription has ended.
     func add(_ waiter: ReplyRouter.Waiter) -> UInt64? {
-        let deadline = EventLoop.clock + ManagementLimits.operationTime
+        let deadline = gateway.runtime.now + ManagementLimits.operationTime
         return state.withLock { state -> UInt64? in
             guard !state.hasEnded else { return nil }
             state.lastID += 1
@@ -64,7 +63,7 @@ final class ReplySubscription: Sendable {
 
     func remove(_ id: UInt64) {
         state.withLock { state in
-            _ = state.take([id])
+            _ = state.take([id], now: gateway.runtime.now)
             if state.table.needsChange { state.channel?.wakeup.signal() }
         }
     }
@@ -72,7 +71,7 @@ final class ReplySubscription: Sendable {
     /// Returns whether the subscription has ended.
     func end(ifIdleFor span: Duration) -> Bool {
         state.withLock { state in
-            if state.waiters.isEmpty, EventLoop.clock >= state.lastUse + span {
+            if state.waiters.isEmpty, gateway.runtime.now >= state.lastUse + span {
                 state.hasEnded = true
                 state.channel?.cancel()
             }
@@ -84,7 +83,7 @@ final class ReplySubscription: Sendable {
         let waiters = state.withLock { state in
             state.hasEnded = true
             state.channel?.cancel()
-            return state.take(Array(state.waiters.keys))
+            return state.take(Array(state.waiters.keys), now: gateway.runtime.now)
         }
         for waiter in waiters { waiter.fail(QueueError(.refused(.stopped))) }
     }
@@ -111,7 +110,7 @@ final class ReplySubscription: Sendable {
                 state.table.restart()
             }
             if !gateway.connectors.isConnected { return stop() }
-            ThreadPause.wait(for: ManagementLimits.waitSlice)
+            gateway.runtime.wait(for: ManagementLimits.waitSlice)
         }
     }
 
@@ -119,7 +118,7 @@ final class ReplySubscription: Sendable {
         var deliveries: ArraySlice<Delivery> = []
         var reviewAt = Instant.zero
         while !channel.isClosed, !end(ifIdleFor: ReplyLimits.idleTime) {
-            let (seen, now) = (channel.wakeup.count, EventLoop.clock)
+            let (seen, now) = (channel.wakeup.count, gateway.runtime.now)
             let isReviewDue = now >= reviewAt
             if isReviewDue {
                 reviewAt = now + ReplyLimits.checkInterval
@@ -145,7 +144,7 @@ final class ReplySubscription: Sendable {
         let waiters = state.withLock { state in
             let ids = state.table.takeRequests(
                 topic: message.topic, correlation: correlation, sequence: message.id.sequence)
-            return state.take(ids)
+            return state.take(ids, now: gateway.runtime.now)
         }
         return waiters.map { (waiter: $0, reply: message) }
     }
@@ -179,7 +178,7 @@ final class ReplySubscription: Sendable {
             let late = state.table.unconfirmed.filter {
                 (state.waiters[$0]?.deadline ?? time) <= time
             }
-            return state.take(late)
+            return state.take(late, now: gateway.runtime.now)
         }
         for waiter in waiters { waiter.fail(error) }
     }

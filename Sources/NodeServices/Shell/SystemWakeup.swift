@@ -3,11 +3,8 @@ import CLinux
 import EventLoops
 import Glibc
 
-/// Lets one thread wait for a signal from other threads, a descriptor or a deadline.
-///
-/// The waiter reads `count`, looks for work, and passes that count to `wait`. No signal in between
-/// is lost. A signal costs a system call only if the thread is waiting.
-package final class Wakeup: Sendable {
+/// The `Wakeup` of a real process. A signal costs a system call only if the thread is waiting.
+package final class SystemWakeup: Wakeup {
     private let descriptor = apus_eventfd()
     private let state = Guarded((count: UInt64(0), isWaiting: false))
 
@@ -25,8 +22,7 @@ package final class Wakeup: Sendable {
         if wasWaiting, descriptor >= 0 { _ = apus_eventfd_signal(descriptor) }
     }
 
-    /// May return early.
-    package func wait(after seen: UInt64, until deadline: Instant, orInput other: Int32? = nil) {
+    package func wait(after seen: UInt64, until deadline: Instant, orInput other: Int32?) {
         let left = deadline.nanoseconds(since: EventLoop.clock)
         let waits = state.withLock { state in
             state.isWaiting = state.count == seen && left > 0

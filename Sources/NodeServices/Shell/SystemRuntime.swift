@@ -1,0 +1,20 @@
+import Base
+import EventLoops
+
+/// The `ServiceRuntime` of a real process.
+package struct SystemRuntime: ServiceRuntime {
+    package init() {}
+
+    package var now: Instant { EventLoop.clock }
+    package var wallTime: WallTime { Clocks.wall }
+
+    package func random() -> UInt64 { SecureRandom.uint64() }
+
+    package func start(name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
+        DetachedThread.start(name: name, body)
+    }
+
+    package func wait(for span: Duration) { ThreadPause.wait(for: span) }
+
+    package func makeWakeup() -> any Wakeup { SystemWakeup() }
+}
