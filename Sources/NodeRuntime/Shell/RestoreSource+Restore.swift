@@ -23,22 +23,28 @@ extension RestoreSource {
             clock: ClockRecord(restoring: position.time, at: Clocks.wall), process: process,
             now: now
         ) { loader throws(StoreError) in
-            let origins = try loadConfiguration(loader)
-            let inbox = ranges.filter { $0.id.store == .inbox }.map(\.bounds)
-            try loadSessions(inbox, sinks: origins, loader)
-            try forEachRetainedRow { pair throws(StoreError) in
-                try loader.put(.retain, key: pair.key, value: pair.value)
-            }
-            return ranges.map {
-                AppliedState(restoring: $0, time: position.time, term: position.term)
-            }
+            try load(ranges, with: loader, seed: SecureRandom.uint64())
         }
     }
 
+    /// Writes the rows of a new node with these ranges, and returns the states of the ranges.
+    package func load(_ ranges: [RangeDescriptor], with loader: StateLoader, seed: UInt64)
+        throws(StoreError) -> [AppliedState]
+    {
+        let origins = try loadConfiguration(loader, seed: seed)
+        let inbox = ranges.filter { $0.id.store == .inbox }.map(\.bounds)
+        try loadSessions(inbox, sinks: origins, loader)
+        try forEachRetainedRow { pair throws(StoreError) in
+            try loader.put(.retain, key: pair.key, value: pair.value)
+        }
+        return ranges.map { AppliedState(restoring: $0, time: position.time, term: position.term) }
+    }
+
     /// Returns the origins of the sinks, sources, streams and groups; see `SinkQueueID`.
-    private func loadConfiguration(_ loader: StateLoader) throws(StoreError) -> Set<
+    private func loadConfiguration(_ loader: StateLoader, seed: UInt64) throws(StoreError) -> Set<
         ArraySlice<UInt8>
     > {
+        var random = SeededRandom(seed: seed)
         var origins: Set<ArraySlice<UInt8>> = []
         try forEachConfigurationRow { pair throws(StoreError) in
             var value = pair.value
@@ -46,7 +52,7 @@ extension RestoreSource {
                 StoredConnector.self, key: pair.key, value: value)
             {
                 origins.insert(SinkQueueID.origin(name: record.name, number: record.number)[...])
-                record.idOffset &+= 1 + SecureRandom.uint64() >> 32
+                record.idOffset &+= 1 + random.next() >> 32
                 value = value.dropLast(record.value.count) + record.value
             }
             if let stream = ConfigurationRows.record(StoredStream.self, key: pair.key, value: value)

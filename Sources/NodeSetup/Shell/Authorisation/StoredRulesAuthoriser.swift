@@ -6,7 +6,7 @@ import Policy
 ///
 /// Shared by all loops, and replaced on reload. It caches at most `FileAuthoriser.sharedMax`
 /// compiled sets, so that clients with the same rules share one.
-final class StoredRulesAuthoriser: Authoriser {
+package final class StoredRulesAuthoriser: Authoriser {
     /// Everything that a compiled set depends on, within one revision of the rules.
     private struct Key: Hashable {
         /// The cached value keeps this object alive, so its identity is not reused.
@@ -27,14 +27,14 @@ final class StoredRulesAuthoriser: Authoriser {
     private let cache = Guarded(Cache())
 
     /// `file` must not return `ask`.
-    init(within file: any Authoriser, store: ConfigurationStore) {
+    package init(within file: any Authoriser, store: ConfigurationStore) {
         self.file = file
         self.store = store
     }
 
-    var epoch: UInt64 { file.epoch &+ store.restrictionCount }
+    package var epoch: UInt64 { file.epoch &+ store.restrictionCount }
 
-    func permissions(for client: ClientIdentity) -> Permissions {
+    package func permissions(for client: ClientIdentity) -> Permissions {
         let permissions = file.permissions(for: client)
         let tables = store.ruleTables
         guard !tables.isEmpty, !client.isSuperuser else { return permissions }
@@ -47,7 +47,7 @@ final class StoredRulesAuthoriser: Authoriser {
         return compiled.map { .compiled($0) } ?? permissions
     }
 
-    func judge(
+    package func judge(
         _ action: AccessAction, of client: ClientIdentity, _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
         guard case .compiled(let compiled) = permissions(for: client) else {
