@@ -13,4 +13,6 @@ package protocol ServiceRuntime: Sendable {
     func start(name: String, _ body: @escaping @Sendable () -> Void) -> Bool
     func wait(for span: Duration)
     func makeWakeup() -> any Wakeup
+    /// Waits until a TCP connection to another system is accepted, and closes it.
+    func reaches(_ host: String, port: UInt16, within span: Duration) -> Bool
 }

@@ -17,4 +17,8 @@ package struct SystemRuntime: ServiceRuntime {
     package func wait(for span: Duration) { ThreadPause.wait(for: span) }
 
     package func makeWakeup() -> any Wakeup { SystemWakeup() }
+
+    package func reaches(_ host: String, port: UInt16, within span: Duration) -> Bool {
+        HostLookup.accepts(host, port: port, within: span)
+    }
 }

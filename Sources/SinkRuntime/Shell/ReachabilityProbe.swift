@@ -1,6 +1,5 @@
 import Base
 import NodeServices
-import EventLoops
 import Sinks
 
 /// Finds out whether this node can connect to the other system of a sink or source, without making
@@ -35,7 +34,7 @@ final class ReachabilityProbe: Sendable {
 
     private func probe(_ addresses: [RemoteAddress]) {
         let isReachable = addresses.contains {
-            HostLookup.accepts($0.host, port: $0.port, within: SinkLimits.probeTime)
+            runtime.reaches($0.host, port: $0.port, within: SinkLimits.probeTime)
         }
         state.withLock { $0 = State(last: (addresses, isReachable, runtime.now)) }
     }
