@@ -97,7 +97,7 @@ extension Worker {
             connectAuthorizationCompleted(authorization, session)
         } else if session.pointee.pause.isPaused {
             // As during a login, the socket is read to notice that the client has given up.
-            port.resumeInput(session.pointee.connection)
+            watchForClose(session)
         }
     }
 
@@ -223,7 +223,7 @@ extension Worker {
             switch purpose {
             case .connect:
                 if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
-                    port.pauseInput(session.pointee.connection)
+                    stopWatchingForClose(session)
                 }
                 connectAuthorizationCompleted(authorization, session)
             case .standing: reauthorizationCompleted(authorization, session)

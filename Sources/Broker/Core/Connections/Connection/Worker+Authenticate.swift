@@ -14,7 +14,7 @@ extension Worker {
         }
         authorizations.requests.wait(session.index)
         // Only a socket that is read reports that the client has given up. Its packets still wait.
-        port.resumeInput(session.pointee.connection)
+        watchForClose(session)
     }
 
     /// Handles an asynchronous response from an authenticator.
@@ -22,7 +22,7 @@ extension Worker {
         withSession(SessionRef(token: token)) { session in
             if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
                 authorizations.requests.end(session.index)
-                port.pauseInput(session.pointee.connection)
+                stopWatchingForClose(session)
             }
             authenticated(result, session)
         }

@@ -138,7 +138,7 @@ extension Worker {
         session.pointee.transition(.claimSent)
         pauseInput(session, for: .controlPacket)
         // Only a read shows that the client has given up.
-        port.resumeInput(session.pointee.connection)
+        watchForClose(session)
         connecting.wait(session, now: now)
     }
 
@@ -220,7 +220,7 @@ extension Worker {
         // If the client gives up and moves to another node, this will must not be published. Only
         // a read shows that, so the connection is read until more input arrives.
         if host.isClustered, session.pointee.flags.contains(.hasWill) {
-            port.resumeInput(session.pointee.connection)
+            watchForClose(session)
         }
         let name = sessionName(session)
         if draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
@@ -264,7 +264,7 @@ extension Worker {
             // A stalled node or link may have held this CONNECT until its client gave up, and the
             // owner may be its next attempt. Reading shows whether the connection is still open.
             coldState(session).handshake.isTakeover = true
-            port.resumeInput(session.pointee.connection)
+            watchForClose(session)
             return evictions.append(claimant: session.ref)
         case .repeated:
             // The query was resent, and the earlier copy is waiting for the current owner to leave.

@@ -22,6 +22,15 @@ extension Worker {
         }
     }
 
+    /// Reads from a paused connection, because only a read shows that its client has closed it.
+    /// The pause reasons stay, so no packet is handled, and reading stops when input arrives.
+    func watchForClose(_ session: SessionHandle) { port.resumeInput(session.pointee.connection) }
+
+    /// The connection must still be paused.
+    func stopWatchingForClose(_ session: SessionHandle) {
+        port.pauseInput(session.pointee.connection)
+    }
+
     // MARK: Yielding
 
     /// Pauses a live connection for `yield`. Returns false if it is not live or has yielded

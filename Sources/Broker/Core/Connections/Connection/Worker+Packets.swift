@@ -51,7 +51,7 @@ extension Worker {
         var last = 0
         while offset < bytes.count {
             if session.pointee.pause.isPaused || session.pointee.phase == .closing {
-                // During a takeover, a paused connection is read until more input arrives.
+                // After `watchForClose`, a paused connection is read until more input arrives.
                 if session.pointee.phase != .closing { port.pauseInput(session.pointee.connection) }
                 break
             }
