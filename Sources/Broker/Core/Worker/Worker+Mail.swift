@@ -106,7 +106,7 @@ extension Worker {
         guard isBehind, let reading = input.reading else { return }
         let session = sessions[reading]
         if input.mail.add(size, by: session, to: block.address, inTransit: inTransit, now: now) {
-            pauseInput(session, for: .yield)
+            pauseInput(session, for: .mailBacklog)
         }
     }
 

@@ -13,8 +13,8 @@ struct InputPause {
 
 /// Decides which connections a worker reads, and how much work each may cause in one turn.
 ///
-/// Owned by one worker. A connection is in at most one of the waiting lists, and has the pause
-/// reason `yield` while it is there.
+/// Owned by one worker. A connection is in at most one of the waiting lists, and has one of
+/// `PauseReasons.endsWithTurn` while it is there.
 package struct InputScheduler {
     /// The deliveries that one connection's input may cause in one turn.
     private(set) var quantum: UInt64

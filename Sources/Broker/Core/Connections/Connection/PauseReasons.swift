@@ -1,7 +1,7 @@
 /// The reasons why a worker does not read from a connection. Reading is paused while the set is not
 /// empty, and each reason is removed only by the code that added it.
 struct PauseReasons: OptionSet {
-    let rawValue: UInt8
+    let rawValue: UInt16
 
     /// A CONNECT, AUTH, SUBSCRIBE or UNSUBSCRIBE is in progress. Later packets must not overtake
     /// it.
@@ -16,11 +16,35 @@ struct PauseReasons: OptionSet {
     static let outputBacklog = PauseReasons(rawValue: 1 << 4)
     /// The connection or its tenant has used up its inbound bandwidth.
     static let bandwidth = PauseReasons(rawValue: 1 << 5)
-    /// The connection has used its share of the turn, or waits for a shared resource: route
-    /// lookups, room in an inbox range or in the mail, or memory for a large packet.
-    static let yield = PauseReasons(rawValue: 1 << 6)
     /// The PUBLISH at the head of the input waits for the will of an earlier connection.
-    static let earlierWill = PauseReasons(rawValue: 1 << 7)
+    static let earlierWill = PauseReasons(rawValue: 1 << 6)
+
+    /// The connection has used its share of the turn. Owned by `InputScheduler`.
+    static let turnShare = PauseReasons(rawValue: 1 << 9)
+    /// Too many publishes wait for route lookups. Owned by `InputScheduler`.
+    static let routeLookups = PauseReasons(rawValue: 1 << 10)
+    /// An inbox range has too many pending commands. Owned by `PausedPublishers`.
+    static let congestedRange = PauseReasons(rawValue: 1 << 11)
+    /// Another loop or node is behind with this worker's mail. Owned by `MailBackpressure`.
+    static let mailBacklog = PauseReasons(rawValue: 1 << 12)
+    /// The tenant's window of inserts is full, or a message is inserted in slices. Owned by
+    /// `StoredFanOuts`.
+    static let storedFanOut = PauseReasons(rawValue: 1 << 13)
+    /// A SUBSCRIBE or UNSUBSCRIBE waits in `Worker.subscribing` or in `PacketOrder`. Owned by
+    /// `Worker+InputGates`.
+    static let subscriptionChange = PauseReasons(rawValue: 1 << 14)
+    /// A large packet waits in `Uploads` or in `LargePacketGate`. Owned by `Worker+InputGates`.
+    static let largePacket = PauseReasons(rawValue: 1 << 15)
+
+    /// The reasons that their owners end with `InputScheduler.waitForTurn`.
+    @inline(__always)
+    static var endsWithTurn: PauseReasons {
+        turnShare.union(routeLookups).union(congestedRange).union(mailBacklog).union(storedFanOut)
+    }
+
+    /// The waits for a resource that connections share. A connection has at most one of them.
+    @inline(__always)
+    static var yield: PauseReasons { endsWithTurn.union(subscriptionChange).union(largePacket) }
 
     /// The reasons for which a packet stays in the input, to be handled again.
     static var repeatsPacket: PauseReasons { authorization.union(earlierWill) }

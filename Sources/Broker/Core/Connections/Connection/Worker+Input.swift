@@ -33,25 +33,25 @@ extension Worker {
 
     // MARK: Yielding
 
-    /// Pauses a live connection for `yield`. Returns false if it is not live or has yielded
-    /// already.
-    func beginYield(_ session: SessionHandle) -> Bool {
+    /// Pauses a live connection for one of `PauseReasons.yield`. Returns false if it is not live
+    /// or has yielded already.
+    func beginYield(_ session: SessionHandle, for reason: PauseReasons) -> Bool {
         guard session.pointee.phase == .live, !session.pointee.pause.isFor(.yield) else {
             return false
         }
-        pauseInput(session, for: .yield)
+        pauseInput(session, for: reason)
         return true
     }
 
     /// Leaves the rest of the connection's input for the next turn.
     @inline(never)
     func yieldInput(_ session: SessionHandle) {
-        if beginYield(session) { input.waitForTurn(session.ref) }
+        if beginYield(session, for: .turnShare) { input.waitForTurn(session.ref) }
     }
 
     /// Leaves the rest of the connection's input until fewer publishes wait for route lookups.
     func yieldToRoutes(_ session: SessionHandle) {
-        if beginYield(session) { input.waitForRoutes(session.ref) }
+        if beginYield(session, for: .routeLookups) { input.waitForRoutes(session.ref) }
     }
 
     /// Whether connections wait for route lookups although there is room again.
@@ -74,7 +74,7 @@ extension Worker {
         let waiting = input.takeWaitingForTurn()
         metrics.inputsYielded &+= UInt64(waiting.count)
         for publisher in waiting {
-            withSession(publisher) { session in resumeInput(session, from: .yield) }
+            withSession(publisher) { session in resumeInput(session, from: .endsWithTurn) }
         }
     }
 }

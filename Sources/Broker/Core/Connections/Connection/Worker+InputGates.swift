@@ -19,7 +19,7 @@ extension Worker {
         }
         let isCharged = uploads.admit(
             session, size: size, received: received, tenants, limits, now: now)
-        return isCharged && received < size || !beginYield(session)
+        return isCharged && received < size || !beginYield(session, for: .largePacket)
     }
 
     /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection, or
@@ -27,11 +27,15 @@ extension Worker {
     @inline(never)
     func delaysSubscriptionChange(_ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
-        if session.pointee.phase == .live, !subscribing.hasRoom(tenant), beginYield(session) {
+        if session.pointee.phase == .live, !subscribing.hasRoom(tenant),
+            beginYield(session, for: .subscriptionChange)
+        {
             subscribing.wait(.packet(session.ref), of: tenant, now: now)
             return true
         }
-        guard hasUnroutedPublishes(session.pointee.publisherHash), beginYield(session) else {
+        guard hasUnroutedPublishes(session.pointee.publisherHash),
+            beginYield(session, for: .subscriptionChange)
+        else {
             return false
         }
         packetOrder.wait(session.ref)
@@ -47,7 +51,7 @@ extension Worker {
             switch next {
             case .packet(let ref):
                 left -= 1
-                withSession(ref) { session in resumeInput(session, from: .yield) }
+                withSession(ref) { session in resumeInput(session, from: .subscriptionChange) }
             case .removal(let vacated): if !removeRoute(vacated) { left -= 1 }
             }
         }
@@ -61,7 +65,7 @@ extension Worker {
             if hasUnroutedPublishes(session.pointee.publisherHash) {
                 packetOrder.wait(waiting)
             } else {
-                resumeInput(session, from: .yield)
+                resumeInput(session, from: .subscriptionChange)
             }
         }
     }
@@ -76,13 +80,13 @@ extension Worker {
                     || hasUnroutedPublishes(session.pointee.publisherHash)
             })
         for waiting in resumed {
-            withSession(waiting) { session in resumeInput(session, from: .yield) }
+            withSession(waiting) { session in resumeInput(session, from: .largePacket) }
         }
     }
 
     private func reviewUploads() {
         for admitted in uploads.admitWaiting(tenants, limits, now: now) {
-            withSession(admitted) { session in resumeInput(session, from: .yield) }
+            withSession(admitted) { session in resumeInput(session, from: .largePacket) }
         }
         for sender in uploads.silentSenders(now: now) {
             withSession(sender) { session in

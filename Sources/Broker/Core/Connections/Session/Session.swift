@@ -19,7 +19,6 @@ struct Session: ~Copyable {
     var packetSizeMax: UInt32 = .max
     private(set) var phase = SessionPhase.awaitsConnect
     var pause = InputPause()
-    let listener: UInt16
     let generation: UInt32
     /// Since the connection was accepted.
     var traffic = Traffic()
@@ -38,6 +37,8 @@ struct Session: ~Copyable {
     var peerPort: UInt16 = 0
     /// Seconds; 0 when keep alive is off.
     var keepAlive: UInt16 = 0
+    /// Declared here to use the padding before `optionalState`.
+    let listener: UInt16
 
     /// Read through `cold` and `stored`; changed only by `LocalSessionTable`.
     var optionalState = OptionalSessionState.none

@@ -55,7 +55,7 @@ extension Worker {
     func pauseIfRangeCongested(_ batch: InsertBatches.Batch) {
         guard let reading = input.reading,
             !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
-            beginYield(sessions[reading])
+            beginYield(sessions[reading], for: .congestedRange)
         else { return }
         pausedPublishers.add(sessions[reading].ref, waitingFor: batch)
     }

@@ -78,7 +78,7 @@ extension Worker {
         plan.retain()
         if progress.waits { _ = track(&progress) }
         let task = StoredFanOut(&message, plan, receivers, progress)
-        if let reading = input.reading, beginYield(sessions[reading]) {
+        if let reading = input.reading, beginYield(sessions[reading], for: .storedFanOut) {
             task.publisher = sessions[reading].ref
         }
         let queue = fanOuts.stored.append(task, key, now: now)

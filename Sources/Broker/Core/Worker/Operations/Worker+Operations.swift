@@ -42,7 +42,7 @@ extension Worker {
     func chargeStored(_ weight: Int, to tenant: TenantSlot) -> WindowCharge {
         let charge = fanOuts.stored.windows.charge(weight, to: tenant)
         if !fanOuts.stored.windows.hasRoom(tenant), let reading = input.reading,
-            beginYield(sessions[reading])
+            beginYield(sessions[reading], for: .storedFanOut)
         {
             let publisher = sessions[reading].ref
             fanOuts.stored.windows.wait(.publisher(publisher), of: tenant, now: now)
