@@ -6,8 +6,9 @@ struct PauseReasons: OptionSet {
     /// A CONNECT, AUTH, SUBSCRIBE or UNSUBSCRIBE is in progress. Later packets must not overtake
     /// it.
     static let controlPacket = PauseReasons(rawValue: 1 << 0)
-    /// The client has too many unfinished publishes. Reading resumes when one of them finishes.
-    static let openPublishes = PauseReasons(rawValue: 1 << 1)
+    /// The client's window of unacknowledged publishes is full. `completePublish` resumes reading,
+    /// or `readAhead` if the client's own acknowledgements are needed first.
+    static let publishWindow = PauseReasons(rawValue: 1 << 1)
     /// The packet at the head of the input is waiting for the authorizer.
     static let authorization = PauseReasons(rawValue: 1 << 2)
     /// The client publishes while the node is short of memory.
@@ -18,6 +19,10 @@ struct PauseReasons: OptionSet {
     static let bandwidth = PauseReasons(rawValue: 1 << 5)
     /// The PUBLISH at the head of the input waits for the will of an earlier connection.
     static let earlierWill = PauseReasons(rawValue: 1 << 6)
+    /// Too many of the client's publishes wait for commits or routes. Owned by `PublishLines`.
+    static let publishLine = PauseReasons(rawValue: 1 << 7)
+    /// The client is far ahead of a fan-out in slices. Owned by `FanOutQueue`.
+    static let fanOutQueue = PauseReasons(rawValue: 1 << 8)
 
     /// The connection has used its share of the turn. Owned by `InputScheduler`.
     static let turnShare = PauseReasons(rawValue: 1 << 9)
@@ -46,6 +51,9 @@ struct PauseReasons: OptionSet {
     @inline(__always)
     static var yield: PauseReasons { endsWithTurn.union(subscriptionChange).union(largePacket) }
 
+    /// The reasons that end when earlier publishes of the connection make progress.
+    static var openPublishes: PauseReasons { publishWindow.union(publishLine).union(fanOutQueue) }
+
     /// The reasons for which a packet stays in the input, to be handled again.
     static var repeatsPacket: PauseReasons { authorization.union(earlierWill) }
 
@@ -56,7 +64,7 @@ struct PauseReasons: OptionSet {
 
     /// The reasons that arise from an earlier packet of the connection that is not finished.
     static let busy: PauseReasons = [
-        .controlPacket, .openPublishes, .authorization, .memoryPressure, .outputBacklog,
-        .earlierWill,
+        .controlPacket, .publishWindow, .publishLine, .fanOutQueue, .authorization,
+        .memoryPressure, .outputBacklog, .earlierWill,
     ]
 }

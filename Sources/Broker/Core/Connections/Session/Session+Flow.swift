@@ -30,7 +30,7 @@ extension Session {
 
     /// Whether the connection is not read because its window of publishes is full.
     var isPausedAtWindow: Bool {
-        pause.isFor(.openPublishes) && !flags.contains(.readsAhead)
+        pause.isFor(.publishWindow) && !flags.contains(.readsAhead)
             && windows.inbound.waitingCount >= receiveLimit
     }
 

@@ -13,7 +13,7 @@ extension Worker {
     /// unread publishes. Two such clients could deadlock, so `resumeBlockedSubscribers` resumes
     /// reading from them.
     func pauseAtWindow(_ session: SessionHandle) {
-        pauseInput(session, for: .openPublishes)
+        pauseInput(session, for: .publishWindow)
         pausedPublishers.add(session, &timers, now: now)
     }
 
@@ -44,7 +44,7 @@ extension Worker {
     /// in flight than that, so everything that it has sent can then be read.
     private func readAhead(_ session: SessionHandle) {
         session.pointee.flags.insert(.readsAhead)
-        resumeInput(session, from: .openPublishes)
+        resumeInput(session, from: .publishWindow)
     }
 
     // MARK: Congested ranges

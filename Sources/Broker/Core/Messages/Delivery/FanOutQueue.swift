@@ -54,7 +54,7 @@ final class FanOutQueue {
     private(set) var batchMessageCount = 0
     /// The index of the batch's next receiver.
     var position = 0
-    /// Publishers whose input is paused until the queue is short again.
+    /// Publishers whose input is paused until the queue is short, or has none of their messages.
     var held: [SessionRef] = []
 
     init(key: UInt64) { self.key = key }

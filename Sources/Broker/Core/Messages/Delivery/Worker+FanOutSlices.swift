@@ -111,7 +111,7 @@ extension Worker {
         guard let reading = input.reading else { return }
         let session = sessions[reading]
         guard session.pointee.phase == .live else { return }
-        pauseInput(session, for: .openPublishes)
+        pauseInput(session, for: .fanOutQueue)
         let publisher = session.ref
         if !lane.held.contains(publisher) { lane.held.append(publisher) }
     }
@@ -174,11 +174,20 @@ extension Worker {
                 endFanOut(task.end)
             }
         }
-        guard lane.tasks.count < WorkerLimits.fanOutAheadMax else { return }
-        let held = lane.held
-        lane.held = []
-        for publisher in held {
-            withSession(publisher) { session in resumeInput(session, from: .openPublishes) }
+        if !lane.held.isEmpty { resumePublishers(of: lane) }
+    }
+
+    /// Messages from other workers can keep a queue long, so a publisher also resumes once its own
+    /// messages have been delivered.
+    private func resumePublishers(of lane: FanOutQueue) {
+        let isShort = lane.tasks.count < WorkerLimits.fanOutAheadMax
+        for publisher in exchange(&lane.held, with: []) {
+            guard let session = find(publisher) else { continue }
+            if isShort || fanOuts.publishers.queue(of: session.pointee.publisherHash) == nil {
+                resumeInput(session, from: .fanOutQueue)
+            } else {
+                lane.held.append(publisher)
+            }
         }
     }
 

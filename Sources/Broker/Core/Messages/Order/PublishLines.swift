@@ -12,8 +12,8 @@ final class PublishLine {
     fileprivate var publishes: ArraySlice<WaitingPublish?> = []
     fileprivate var retained = PublishLines.Load()
     fileprivate var others = PublishLines.Load()
-    /// Whether `connection` is paused until the line has room.
-    fileprivate var isPaused = false
+    /// The connection that is paused until the line has room.
+    fileprivate var paused: SessionRef?
 
     fileprivate init(_ key: UInt64, _ tenant: TenantSlot) {
         self.key = key
@@ -22,6 +22,9 @@ final class PublishLine {
 
     var first: WaitingPublish? { publishes.first ?? nil }
     var isEmpty: Bool { publishes.isEmpty }
+
+    /// Records the connection for `PublishLines.takeResumable`, and returns the previous one.
+    func replacePaused(with session: SessionRef) -> SessionRef? { exchange(&paused, with: session) }
 }
 
 /// Keeps each publisher's messages in order across its topics. Once a publish has to wait, for a
@@ -164,20 +167,12 @@ struct PublishLines: ~Copyable {
     /// No further publish may wait for routes.
     var isOverLimit: Bool { byteCount > WorkerLimits.parkedBytesMax }
 
-    /// Returns whether the line's connection must be paused until `takeResumable` returns it.
-    func pauses(_ line: PublishLine) -> Bool {
-        guard !hasRoom(line) else { return false }
-        line.isPaused = true
-        return true
-    }
-
     func takeResumable(of line: PublishLine) -> SessionRef? {
-        guard line.isPaused, hasRoom(line) else { return nil }
-        line.isPaused = false
-        return line.connection
+        guard line.paused != nil, hasRoom(line) else { return nil }
+        return line.paused.take()
     }
 
-    private func hasRoom(_ line: PublishLine) -> Bool {
+    func hasRoom(_ line: PublishLine) -> Bool {
         let hasFew = tenantLoads[Int(line.tenant.index)].isBelowRetainingLimits(
             times: WorkerLimits.retainingTenantFactor)
         let divisor = hasFew ? 1 : WorkerLimits.retainingCrowdedDivisor

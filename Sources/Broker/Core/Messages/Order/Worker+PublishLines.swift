@@ -29,8 +29,19 @@ extension Worker {
         } else if isRouteBacklogHigh {
             yieldToRoutes(session)
         }
-        if lines.pauses(publish.line) { pauseInput(session, for: .openPublishes) }
+        if !lines.hasRoom(publish.line) { pause(session, at: publish.line) }
         return publish
+    }
+
+    /// Two connections can share a line, for example during a takeover. The line remembers only
+    /// one, so the other is resumed.
+    @inline(never)
+    private func pause(_ session: SessionHandle, at line: PublishLine) {
+        pauseInput(session, for: .publishLine)
+        guard let other = line.replacePaused(with: session.ref), other != session.ref else {
+            return
+        }
+        withSession(other) { resumeInput($0, from: .publishLine) }
     }
 
     /// Ends the wait of a publish, and fans out those of its line that no longer have to wait.
@@ -50,7 +61,7 @@ extension Worker {
         while let first = line.first, release(first) { lines.removeFirst(of: line) }
         input.setReading(reading)
         if let paused = lines.takeResumable(of: line) {
-            withSession(paused) { resumeInput($0, from: .openPublishes) }
+            withSession(paused) { resumeInput($0, from: .publishLine) }
         }
         if line.isEmpty { publishesRouted(of: line.key) }
     }

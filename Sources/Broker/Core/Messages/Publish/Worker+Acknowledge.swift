@@ -95,7 +95,6 @@ extension Worker {
         } else {
             sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: reasonCode)
         }
-        resumeInput(session, from: .openPublishes)
     }
 
     /// Handles the outcome of a publish. MQTT 3.x cannot report a failure, and no version can
@@ -170,9 +169,9 @@ extension Worker {
                 < Int(session.pointee.agreed.receiveMaximum)
         {
             session.pointee.flags.remove(.readsAhead)
-            resumeInput(session, from: .openPublishes)
+            resumeInput(session, from: .publishWindow)
         } else if session.pointee.windows.inbound.waitingCount < session.pointee.receiveLimit {
-            resumeInput(session, from: .openPublishes)
+            resumeInput(session, from: .publishWindow)
         }
     }
 

@@ -83,7 +83,6 @@ extension Worker {
         case .pubrel:
             let count = release(packets, session)
             respond(packets, count, with: .pubcomp, session)
-            if count > 0 { resumeInput(session, from: .openPublishes) }
             return count
         case .connect, .connack, .publish, .subscribe, .suback, .unsubscribe, .unsuback, .pingreq,
             .pingresp, .disconnect, .auth:
