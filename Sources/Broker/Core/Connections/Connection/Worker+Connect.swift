@@ -310,6 +310,26 @@ extension Worker {
 
     // MARK: CONNACK
 
+    /// Continues a CONNECT that has its session. `attachment` is nil if that has no record.
+    func sessionOpened(_ attachment: AttachResult?, _ session: SessionHandle) {
+        guard !tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty else {
+            return accept(attachment, session)
+        }
+        beginAutoSubscribe(attachment, session)
+    }
+
+    /// Reads the packets after CONNECT, once the automatic subscriptions have started.
+    func beginInput(_ session: SessionHandle) {
+        guard let pending = session.pointee.cold?.handshake.pending.take() else {
+            return resumeInput(session, from: .controlPacket)
+        }
+        guard session.pointee.phase == .live else { return }
+        sessions.dropColdStateIfUnused(session)
+        sendQueued(session)
+        guard let task = pending.task else { return resumeInput(session, from: .controlPacket) }
+        startDeliveries(of: task, session)
+    }
+
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)

@@ -11,11 +11,7 @@ import Policy
 ///      -> messages that have arrived meanwhile -> retained messages -> the client's packets
 /// ```
 extension Worker {
-    /// Continues a CONNECT that has its session. `attachment` is nil if that has no record.
-    func sessionOpened(_ attachment: AttachResult?, _ session: SessionHandle) {
-        guard !tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty else {
-            return accept(attachment, session)
-        }
+    func beginAutoSubscribe(_ attachment: AttachResult?, _ session: SessionHandle) {
         session.pointee.transition(.sessionOpened)
         coldState(session).handshake.pending = PendingConnack(attachment, automaticEntries(session))
         keepSubscriptions(
@@ -69,18 +65,6 @@ extension Worker {
             pending.task = task
             accept(pending.attachment, session)
         }
-    }
-
-    /// Reads the packets after CONNECT, once the automatic subscriptions have started.
-    func beginInput(_ session: SessionHandle) {
-        guard let pending = session.pointee.cold?.handshake.pending.take() else {
-            return resumeInput(session, from: .controlPacket)
-        }
-        guard session.pointee.phase == .live else { return }
-        sessions.dropColdStateIfUnused(session)
-        sendQueued(session)
-        guard let task = pending.task else { return resumeInput(session, from: .controlPacket) }
-        startDeliveries(of: task, session)
     }
 
     private func automaticEntries(_ session: SessionHandle) -> [SubscribeRequest.Entry] {
