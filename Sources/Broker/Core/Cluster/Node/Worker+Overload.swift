@@ -68,7 +68,7 @@ extension Worker {
 
     /// Returns whether a CONNECT may proceed, and rejects it otherwise. Called before any expensive
     /// work.
-    func admitConnect(_ session: SessionHandle) -> Bool {
+    func checkNodeAdmission(_ session: SessionHandle) -> Bool {
         if isDraining {
             rejectAtAdmission(.serverUnavailable, EventCause("the node is stopping"), session)
         } else if draining.service != .serving {

@@ -83,7 +83,7 @@ extension Worker {
 
     // MARK: Connections
 
-    /// Asks the authorizer whether the client may connect. Calls `admitted` if it may.
+    /// Asks the authorizer whether the client may connect. Calls `checkConnectionQuotas` if it may.
     func queryConnectPermission(_ session: SessionHandle) {
         var actions = [AccessAction.connect]
         // A callback cannot be asked when the will is due, because that check cannot wait.
@@ -125,7 +125,7 @@ extension Worker {
             }
         }
         switch verdict {
-        case .allowed: admitted(session)
+        case .allowed: checkConnectionQuotas(session)
         case .denied:
             refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
         case .failed(let reason):

@@ -41,7 +41,7 @@ extension Worker {
                 return
             }
             cold.handshake.connack = principal.connack
-            admit(principal, session)
+            checkTenantRules(principal, session)
         case .refused(let refusal): refuse(refusal, session)
         case .challenge(let data, let exchange):
             cold.authentication.challenge(exchange)

@@ -8,7 +8,8 @@ import Policy
 /// session.
 ///
 /// ```
-///   handleConnect -> authenticate (asynchronous) -> admit -> the tenant's window
+///   handleConnect -> checkNodeAdmission -> authenticate (asynchronous)
+///      -> checkTenantRules -> checkConnectionQuotas -> the tenant's window
 ///      -> claim (inbox leader) -> attach, if anything is stored or will be
 ///      -> automatic subscriptions -> finishConnect
 /// ```
@@ -24,7 +25,7 @@ extension Worker {
         if packet.properties.requestProblemInformation {
             session.pointee.flags.insert(.problemInformation)
         }
-        guard admitConnect(session) else { return }
+        guard checkNodeAdmission(session) else { return }
         guard packet.hasUsableClientID else {
             refuseConnect(
                 session, .clientIdentifierNotValid, .channel(.identifierRejected),
@@ -46,7 +47,7 @@ extension Worker {
     }
 
     /// Checks the CONNECT of an authenticated client against its tenant's settings.
-    func admit(_ principal: Principal, _ session: SessionHandle) {
+    func checkTenantRules(_ principal: Principal, _ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
         guard tenants.admits(principal.tenant) else {
             var cause = EventCause(
@@ -98,7 +99,7 @@ extension Worker {
         if session.pointee.access?.isAsked == true {
             queryConnectPermission(session)
         } else {
-            admitted(session)
+            checkConnectionQuotas(session)
         }
     }
 
@@ -118,7 +119,7 @@ extension Worker {
     }
 
     /// Continues a CONNECT after the access rules have allowed the client to connect.
-    func admitted(_ session: SessionHandle) {
+    func checkConnectionQuotas(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
         if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) {
             return
