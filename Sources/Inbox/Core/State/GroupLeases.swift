@@ -598,4 +598,18 @@ final class GroupLeases {
             return true
         }
     }
+
+    func checkInvariants(_ findings: inout Findings) {
+        findings.expectCount(withRoom, is: members.count { $0.room > 0 }, "members with room")
+        findings.expectCount(positions.count, is: members.count, "online members")
+        findings.expectCount(holders.count, is: members.reduce(0) { $0 + $1.held.count }, "leases")
+        for (at, member) in members.enumerated() {
+            findings.expect(position(of: member.name) == at, "A member has a wrong position.")
+            findings.expect(
+                member.held.allSatisfy { holders[$0]?.name == member.name },
+                "A member holds an entry that is not leased to it.")
+            let bytes = member.held.reduce(0) { $0 + (holders[$1]?.byteCount ?? 0) }
+            findings.expectCount(member.heldBytes, is: bytes, "a member's leased bytes")
+        }
+    }
 }

@@ -273,4 +273,16 @@ struct OwnerTable: ~Copyable {
         }
         sweepPosition = end < used.count ? end : nil
     }
+
+    func checkInvariants(_ findings: inout Findings) {
+        findings.expectCount(count, is: used.count { $0 }, "owners")
+        findings.expectCount(Int(tenantCounts.reduce(0, +)), is: count, "the tenants' owners")
+        for index in 0..<cellCount where isUsed(index) {
+            let found = find(self[index].pointee.tenant, clientID(index))
+            findings.expect(found == index, "An owner is not the one that its client ID finds.")
+        }
+        for index in lines.keys {
+            findings.expect(used[Int(index)], "Claimants wait for a client ID that has no owner.")
+        }
+    }
 }

@@ -422,6 +422,24 @@ final class SessionQueue {
             nextExpiry = min(nextExpiry, entry.expiresAt)
         }
     }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let resident = entries[head...].filter { !$0.isRemoved }
+        findings.expectCount(residentCount, is: resident.count, "a queue's resident entries")
+        findings.expect(
+            zip(resident, resident.dropFirst()).allSatisfy { $0.sequence < $1.sequence },
+            "The entries of a queue are out of order.")
+        // The sizes and flags of paged entries are only in the store.
+        guard paged == nil else { return }
+        let held = resident.filter { !$0.isReleased }
+        findings.expectCount(Int(messages), is: held.count, "a queue's messages")
+        findings.expectCount(
+            Int(bytes), is: held.reduce(0) { $0 + Int($1.byteCount) }, "a queue's bytes")
+        findings.expectCount(
+            Int(qos0Messages), is: held.count { $0.qos == 0 }, "a queue's QoS 0 messages")
+        findings.expectCount(
+            Int(releasedCount), is: resident.count - held.count, "a queue's released entries")
+    }
 }
 
 /// Sizes the pages in which a queue's backlog is pushed.
