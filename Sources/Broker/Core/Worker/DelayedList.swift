@@ -35,4 +35,7 @@ struct DelayedList<Element> {
         }
         return slice
     }
+
+    /// A copy of all elements, for self-checks.
+    var all: [Element] { Array(due) + waiting }
 }

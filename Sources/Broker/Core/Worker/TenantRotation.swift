@@ -107,4 +107,11 @@ struct TenantRotation<Element> {
         }
         return nil
     }
+
+    /// A copy of all elements, for self-checks.
+    var all: [Element] {
+        let lines = (0..<queues.count).compactMap { queues[$0]?.elements }
+        let queued = lines.flatMap { line in (0..<line.count).compactMap { line[$0] } }
+        return only.map { [$0.element] } ?? queued
+    }
 }

@@ -109,4 +109,12 @@ struct TenantWindows<Waiter> {
         while accounts.count <= index { accounts.append(Account()) }
         return index
     }
+
+    /// A copy of all waiters, for self-checks.
+    var allWaiters: [Waiter] { waiters.all }
+
+    func findLeftovers(of work: String, _ findings: inout Findings) {
+        findings.expectNone(waiters.count, "waiters for \(work)")
+        findings.expectNone(accounts.count { $0.used != 0 }, "tenants with charges for \(work)")
+    }
 }

@@ -51,4 +51,8 @@ struct ConnectQueue {
         else { return .zero }
         return min(Self.pausePerWaiter * windows.waiterCount, Self.pauseMax)
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        windows.findLeftovers(of: "CONNECT", &findings)
+    }
 }

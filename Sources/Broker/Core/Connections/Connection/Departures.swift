@@ -126,4 +126,8 @@ struct Departures {
     }
 
     mutating func endRound() -> [DepartureTask] { round.take()?.tasks ?? [] }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(tasks.count, "closed connections that own their client IDs")
+    }
 }

@@ -91,4 +91,10 @@ package struct InputScheduler {
             quantum = min(quantum * 2, turnDeliveries)
         }
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedForTurn: [SessionRef] { waitingForTurn }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedForRoutes: [SessionRef] { waitingForRoutes }
 }

@@ -110,4 +110,17 @@ struct LargePacketGate {
         return true
     }
 
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { waiting.all }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let cleared = packets.values.reduce(0) { $0 + ($1.isCleared ? $1.size : 0) }
+        findings.expectCount(
+            inProgressBytes, is: inProgress.reduce(cleared) { $0 + $1.size },
+            "bytes of large packets")
+    }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(packets.count + inProgress.count, "large packets")
+    }
 }

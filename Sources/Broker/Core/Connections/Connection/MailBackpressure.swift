@@ -98,4 +98,7 @@ struct MailBackpressure {
         nextReview = isAwaited ? now + WorkerLimits.mailReviewInterval : .distantFuture
         return resumed
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { destinations.flatMap(\.waiting.all) }
 }

@@ -14,4 +14,7 @@ struct PacketOrder {
         defer { waiting = [] }
         return waiting
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { waiting }
 }

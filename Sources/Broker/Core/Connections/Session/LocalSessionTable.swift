@@ -115,4 +115,18 @@ struct LocalSessionTable: ~Copyable {
     /// Bytes of the cells, without the names, the wills and the cold states.
     var byteCount: Int { slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride }
     var coldStateBytes: Int { coldStateCount * SessionColdState.byteCount }
+
+    // MARK: Self-checks
+
+    /// The sessions in all phases.
+    var all: [SessionHandle] { (0..<cellCount).compactMap { session(at: $0) } }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let all = all
+        findings.expectCount(count, is: all.count, "connections")
+        findings.expectCount(
+            nameBytes, is: all.reduce(0) { $0 + $1.pointee.names.byteCount }, "bytes of names")
+        findings.expectCount(
+            coldStateCount, is: all.count { $0.pointee.cold != nil }, "cold states")
+    }
 }

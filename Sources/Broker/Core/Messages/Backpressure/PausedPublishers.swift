@@ -101,4 +101,11 @@ struct PausedPublishers {
         }
         congestedRanges.removeAll { $0.publishers.isEmpty }
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedForRanges: [SessionRef] { congestedRanges.flatMap(\.publishers) }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(subscribers.count, "subscribers that are paused at their window")
+    }
 }

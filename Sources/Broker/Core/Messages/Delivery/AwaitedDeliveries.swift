@@ -113,6 +113,12 @@ package struct AwaitedDeliveries {
             directions[position].received = 0
         }
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(
+            directions.reduce(0) { $0 + $1.waitingCount },
+            "unacknowledged deliveries to other workers")
+    }
 }
 
 /// A delivery that will never be acknowledged.

@@ -36,4 +36,8 @@ struct DeferredDeliveries {
         awaited = awaited.filter { $0.key.address.node != node }
         return lost.map(\.value)
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(awaited.count, "deferred deliveries")
+    }
 }

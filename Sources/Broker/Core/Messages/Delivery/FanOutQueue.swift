@@ -141,4 +141,16 @@ struct FanOutQueues {
         byKey[lane.key] = nil
         lanes.removeAll { $0 === lane }
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { lanes.flatMap(\.held) }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let tasks = lanes.flatMap(\.tasks)
+        findings.expectCount(byKey.count, is: lanes.count, "fan-out queues")
+        findings.expectCount(publishers.messageCount, is: tasks.count, "fan-outs")
+        findings.expectCount(
+            byteCount, is: tasks.reduce(0) { $0 + $1.byteCount }, "bytes of fan-outs")
+        stored.checkInvariants(&findings)
+    }
 }

@@ -133,4 +133,23 @@ struct StoredFanOuts {
         if queue.messages.isEmpty { queues[queue.key] = nil }
         if queues.isEmpty { queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax) }
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] {
+        var paused = queues.values.flatMap { $0.messages.compactMap(\.publisher) }
+        for case .publisher(let publisher) in windows.allWaiters { paused.append(publisher) }
+        return paused
+    }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let messages = queues.values.flatMap(\.messages)
+        findings.expectCount(publishers.messageCount, is: messages.count, "stored fan-outs")
+        findings.expectCount(
+            byteCount, is: messages.reduce(0) { $0 + $1.byteCount }, "bytes of stored fan-outs")
+    }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(queues.count, "queues of stored fan-outs")
+        windows.findLeftovers(of: "inserts", &findings)
+    }
 }

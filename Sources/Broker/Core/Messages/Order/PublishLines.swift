@@ -180,4 +180,23 @@ struct PublishLines: ~Copyable {
             && line.others.count < WorkerLimits.lineMax
             && line.others.bytes < WorkerLimits.lineBytesMax
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { lines.values.compactMap(\.paused) }
+
+    func checkInvariants(_ findings: inout Findings) {
+        let publishes = lines.values.flatMap { $0.publishes.compactMap { $0 } }
+        let bytes = publishes.reduce(0) { $0 + ($1.isRetained ? 0 : $1.record.count) }
+        findings.expectCount(byteCount, is: bytes, "bytes in publish lines")
+        findings.expectCount(
+            tenantLoads.reduce(0) { $0 + $1.count }, is: publishes.count { $0.isRetained },
+            "retained messages in publish lines")
+        findings.expect(isEmpty == lines.isEmpty, "PublishLines.isEmpty is out of date.")
+        findings.expect(lines.values.allSatisfy { !$0.isEmpty }, "A publish line is empty.")
+    }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(lines.count, "publish lines")
+        findings.expectNone(newestRetained.count, "topics with a waiting retained message")
+    }
 }

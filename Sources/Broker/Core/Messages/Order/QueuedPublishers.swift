@@ -2,7 +2,7 @@
 /// joins the queue of its topic. It joins that of its publisher's earlier messages instead, so
 /// that it cannot overtake them.
 ///
-/// Bounded by the queued messages. No count is 0, and the dictionary is never iterated.
+/// Bounded by the queued messages. No count is 0, and the dictionary's order has no effect.
 struct QueuedPublishers {
     private var entries: [UInt64: (queue: UInt64, count: Int)] = [:]
 
@@ -19,4 +19,6 @@ struct QueuedPublishers {
         entries.values[index].count -= 1
         if entries.values[index].count == 0 { entries.remove(at: index) }
     }
+
+    var messageCount: Int { entries.values.reduce(0) { $0 + $1.count } }
 }

@@ -138,4 +138,11 @@ struct MemoryAccount: ~Copyable {
             at: now + WorkerLimits.memoryReviewInterval, token: 0,
             kind: TimerKind.memoryReview.rawValue)
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(queuedBytes, "bytes charged for the queues of clean sessions")
+        for line in lines {
+            findings.expectNone(line.otherBytes, "bytes charged for output")
+        }
+    }
 }

@@ -56,4 +56,9 @@ struct StorageReads {
         if let next = windows.next(now: now) { return waiting.remove(next) }
         return withoutMemory.next { !isFull($0) }.flatMap { waitingForMemory.remove($0.element) }
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(waitingForMemory.count, "reads that wait for memory")
+        windows.findLeftovers(of: "reads of backlogs", &findings)
+    }
 }

@@ -126,4 +126,11 @@ struct Uploads {
         return packets.filter { $1.missing ?? 0 > 0 && now - $1.progressedAt >= Self.silenceMax }
             .keys.sorted { $0.index < $1.index }
     }
+
+    /// For `Worker.checkInvariants`. It may include connections that have closed.
+    var pausedConnections: [SessionRef] { waiting.all }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(packets.count, "uploads")
+    }
 }

@@ -259,4 +259,15 @@ struct TenantRegistry: ~Copyable {
             }
         }
     }
+
+    func findLeftovers(_ findings: inout Findings) {
+        for index in 0..<Int32(count) {
+            let record = cache[TenantSlot(index)]
+            let account = record.pointee.account
+            let place = "in the account of tenant '\(record.pointee.name.text)'"
+            findings.expectNone(account.used(.totalConnections), "connections \(place)")
+            findings.expectNone(account[.clients], "bytes of clients \(place)")
+            findings.expectNone(account[.uploads], "bytes of uploads \(place)")
+        }
+    }
 }

@@ -1,0 +1,102 @@
+import Base
+import Inbox
+import KV
+
+/// The self-checks that the simulator runs between turns. They change nothing.
+extension Worker {
+    /// Returns a sentence for each violated invariant of this worker and its inbox replicas.
+    package func checkInvariants() -> [String] {
+        var findings = Findings()
+        checkSessions(&findings)
+        checkPauses(&findings)
+        lines.checkInvariants(&findings)
+        fanOuts.checkInvariants(&findings)
+        largePackets.checkInvariants(&findings)
+        var sentences = findings.sentences
+        host.forEachMachine { range, machine in
+            guard let inbox = machine as AnyObject as? InboxMachine else { return }
+            sentences += inbox.checkInvariants().map { "Inbox range \(range.id.number): \($0)" }
+        }
+        return sentences
+    }
+
+    /// Returns a sentence for each kind of state that clients have left behind. The result must
+    /// become empty once all MQTT clients have left, and the cluster is healthy and quiet.
+    package func leftovers() -> [String] {
+        var findings = Findings()
+        findings.expectNone(sessions.count, "connections")
+        findings.expectNone(trackers.count, "tracked publishes")
+        findings.expectNone(fanOuts.count, "fan-out queues")
+        findings.expectNone(downloads.count, "downloads")
+        for owner in pauseOwners {
+            findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
+        }
+        subscribing.findLeftovers(of: "subscription changes", &findings)
+        connecting.findLeftovers(&findings)
+        departures.findLeftovers(&findings)
+        uploads.findLeftovers(&findings)
+        largePackets.findLeftovers(&findings)
+        lines.findLeftovers(&findings)
+        fanOuts.stored.findLeftovers(&findings)
+        awaited.findLeftovers(&findings)
+        deferred.findLeftovers(&findings)
+        pausedPublishers.findLeftovers(&findings)
+        storageReads.findLeftovers(&findings)
+        output.memory.findLeftovers(&findings)
+        tenants.findLeftovers(&findings)
+        return findings.sentences
+    }
+
+    private func checkSessions(_ findings: inout Findings) {
+        sessions.checkInvariants(&findings)
+        let live = sessions.all.filter { $0.pointee.phase == .live }
+        findings.expectCount(
+            Int(truncatingIfNeeded: metrics.sessionsLive), is: live.count, "live sessions")
+        findings.expectCount(
+            Int(truncatingIfNeeded: metrics.storedLive),
+            is: live.count { $0.pointee.windows.isStored }, "live persistent sessions")
+        findings.expect(input.reading == nil, "A connection is being read between turns.")
+    }
+
+    // MARK: Pauses
+
+    private func checkPauses(_ findings: inout Findings) {
+        let paused = sessions.all.filter {
+            $0.pointee.phase != .closing && $0.pointee.pause.isPaused
+        }
+        guard !paused.isEmpty else { return }
+        for owner in pauseOwners {
+            let resuming = owner.reason.isSubset(of: .endsWithTurn) ? input.pausedForTurn : []
+            for session in paused where session.pointee.pause.isFor(owner.reason) {
+                let client = session.pointee.eventID
+                findings.expect(
+                    owner.waiting.contains(session.ref) || resuming.contains(session.ref),
+                    "Client '\(client)' is paused for \(owner.resource), but is not in that list.")
+            }
+        }
+        for session in paused where session.pointee.pause.isFor(.publishWindow) {
+            findings.expect(
+                session.pointee.windows.inbound.waitingCount > 0,
+                "Client '\(session.pointee.eventID)' is paused at its window, which is empty.")
+        }
+    }
+
+    /// The pause reasons whose owners keep a list, each with the connections in that list.
+    private var pauseOwners: [(reason: PauseReasons, resource: String, waiting: [SessionRef])] {
+        var changing = packetOrder.pausedConnections
+        for case .packet(let session) in subscribing.allWaiters { changing.append(session) }
+        let uploading = uploads.pausedConnections + largePackets.pausedConnections
+        return [
+            (.memoryPressure, "memory", overload.slowed.all),
+            (.publishLine, "a publish line", lines.pausedConnections),
+            (.fanOutQueue, "a fan-out queue", fanOuts.pausedConnections),
+            (.turnShare, "the next turn", input.pausedForTurn),
+            (.routeLookups, "route lookups", input.pausedForRoutes),
+            (.congestedRange, "a congested range", pausedPublishers.pausedForRanges),
+            (.mailBacklog, "a backlog of mail", input.mail.pausedConnections),
+            (.storedFanOut, "a stored fan-out", fanOuts.stored.pausedConnections),
+            (.subscriptionChange, "a subscription change", changing),
+            (.largePacket, "a large packet", uploading),
+        ]
+    }
+}
