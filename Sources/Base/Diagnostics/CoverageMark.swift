@@ -3,6 +3,22 @@
 ///
 /// Without an observer, a mark costs a call and a thread-local read. Put none on the hot path.
 package enum CoverageMark: String, CaseIterable, Sendable {
+    // Ranges
+    case snapshotInstalled, fenceInSnapshot, snapshotBegun, replicaRemoved
+    case rangeSplit, duplicateProposal, gapInRangeMap
+
+    // Inboxes
+    case streamMovedInSplit, queueMovedInSplit, bodyCopiedInSplit, ownerAnnounced
+    case ownersFenced, claimRepeated, leaseReturned, leaseRefused
+
+    // Connections
+    case earlyAcknowledgement, downloadAbandoned, slowConsumerDisconnected, readAhead
+    case willRefused
+
+    // Messages
+    case publishOutcomeUnknown, waitingPublishCancelled, deliveryLost, earlierWillAwaited
+    case tenantWindowExpired
+
     // Services
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkAwaitsOtherPositions
     case streamPositionAbandoned, groupDeadLetter, definitionConflict

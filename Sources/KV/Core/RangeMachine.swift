@@ -57,6 +57,9 @@ package protocol RangeMachine: AnyObject {
     /// `system` range uses this.
     func notifyLoops(_ output: MachineOutput)
 
+    /// Whether the machine holds the node registry, and that has fenced this epoch of a node.
+    func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool
+
     /// Serves a read-only query by calling `output.respond(ticket)`, in this call or any later
     /// one.
     func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput)
@@ -184,6 +187,7 @@ extension RangeMachine {
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
     package func membersChanged(_ members: GroupMembers) {}
     package func notifyLoops(_ output: MachineOutput) {}
+    package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool { false }
     /// Does nothing by default, for machines that count no usage.
     package func releaseUsage() {}
     package func releaseIdleMemory() {}

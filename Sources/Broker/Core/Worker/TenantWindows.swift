@@ -85,6 +85,7 @@ struct TenantWindows<Waiter> {
         if accounts[index].used >= limit {
             accounts[index].used = 0
             accounts[index].period &+= 1
+            CoverageMark.tenantWindowExpired.reach()
         }
         accounts[index].opensAt = now + blockedMax
         return next.element

@@ -245,6 +245,7 @@ extension InboxMachine {
     /// Registers a connection that an earlier leader made the owner. If several announce the same
     /// client ID, the highest owner epoch wins.
     func ownerAnnounced(_ message: OwnerAnnounceMessage, _ address: WorkerAddress) {
+        CoverageMark.ownerAnnounced.reach()
         epochMax = max(epochMax, message.ownerEpoch.rawValue)
         let known = findOwner(message.session)
         if known >= 0 {

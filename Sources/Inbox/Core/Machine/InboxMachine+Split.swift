@@ -144,6 +144,7 @@ extension InboxMachine {
             notifyTails(of: log, output)
             streams.remove(log)
             right.streams.add(log)
+            CoverageMark.streamMovedInSplit.reach()
         }
         let kind = sessions[index].pointee.kind
         let tenant = tenants.name(sessions[index].pointee.tenant)
@@ -160,6 +161,7 @@ extension InboxMachine {
         if connection?.push != .off { connection?.push = .ready }
         cancelGroupRead(index)
         if let queue = sessions[index].pointee.queue {
+            CoverageMark.queueMovedInSplit.reach()
             queue.paged?.loading = .idle
             right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }

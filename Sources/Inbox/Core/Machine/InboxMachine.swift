@@ -288,6 +288,7 @@ package final class InboxMachine: RangeMachine {
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {
         if let move = split.move { return move.completedReads.append((token, values)) }
         if let slice = split.copies.removeValue(forKey: token) {
+            CoverageMark.bodyCopiedInSplit.reach()
             return completeCopy(slice, values, output)
         }
         guard let read = reads.removeValue(forKey: token) else { return }

@@ -246,6 +246,7 @@ final class GroupLeases {
         if gone.room > 0 { withRoom -= 1 }
         nextUnleased = min(nextUnleased, gone.firstPassed)
         for sequence in gone.held {
+            CoverageMark.leaseReturned.reach()
             let tag = holders.removeValue(forKey: sequence)?.tag ?? .none
             if tag.isKey { _ = keys.release(tag) }
             if !isNodeLost {
@@ -563,6 +564,7 @@ final class GroupLeases {
             guard access.level != .full else { continue }
             change(at) { $0.refused.insert(sequence) }
             unexamined.append(sequence)
+            CoverageMark.leaseRefused.reach()
         }
     }
 

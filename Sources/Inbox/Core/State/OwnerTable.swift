@@ -206,6 +206,7 @@ struct OwnerTable: ~Copyable {
         }) {
             repeated = line[same].ticket
             line[same].ticket = waiter.ticket
+            CoverageMark.claimRepeated.reach()
         } else {
             line.append(waiter)
             if line.count > InboxLimits.claimsWaitingMax { pushed = line.removeFirst().ticket }
@@ -255,6 +256,7 @@ struct OwnerTable: ~Copyable {
                 continue
             }
             addresses[number].isLost = true
+            CoverageMark.ownersFenced.reach()
             sweepPosition = 0
         }
         var claimed: [Int32] = []

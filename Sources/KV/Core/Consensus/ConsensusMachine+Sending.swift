@@ -17,6 +17,7 @@ extension ConsensusMachine {
                 range: group.range, replica: replica, node: node, number: random.next(),
                 needed: group.node.appliedIndex))
         metrics.snapshotsBegun += 1
+        CoverageMark.snapshotBegun.reach()
         requestCheckpointOfHome(of: group)
     }
 

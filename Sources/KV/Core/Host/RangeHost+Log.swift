@@ -229,6 +229,7 @@ extension RangeHost {
         case .full: refuse(envelope, .busy, to: sender)
         case .repeated:
             metrics.repeats += 1
+            CoverageMark.duplicateProposal.reach()
             respondToRepeat(envelope, at: replica.logIndex, to: sender, replica)
         case .gap: refuse(envelope, isStale ? .staleBoundary : .gap, to: sender, replica)
         case .accept where isStale: refuse(envelope, .staleBoundary, to: sender, replica)

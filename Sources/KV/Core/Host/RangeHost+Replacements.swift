@@ -126,10 +126,12 @@ extension RangeHost {
         begin(replica)
         announce([state.descriptor])
         if usesReadLeases(replica) { voidLease(replica) }
+        if machine.hasFenced(address.node, epoch) { CoverageMark.fenceInSnapshot.reach() }
         // The snapshot may hold this node's fence. No lease would then follow to send the registry.
         machine.notifyLoops(output)
         activate(replica)
         metrics.installs += 1
+        CoverageMark.snapshotInstalled.reach()
     }
 
     /// Called when the rows of a removed range have been deleted.
@@ -142,6 +144,7 @@ extension RangeHost {
         // leader is known.
         if !isDismissed(old) { map.remove(range) }
         metrics.removals += 1
+        CoverageMark.replicaRemoved.reach()
     }
 
     /// Removes a replica from this host. Its pending queries are rejected, so that clients retry

@@ -101,6 +101,7 @@ extension RangeHost {
         replica.machine.rangeChanged(replica.descriptor)
         half.machine.rangeChanged(half.descriptor)
         metrics.splits += 1
+        CoverageMark.rangeSplit.reach()
         reportSoon()
         announce([replica.descriptor, half.descriptor])
         finishSplitRequest(of: range, upper: id, .split(upper: id, key: key))

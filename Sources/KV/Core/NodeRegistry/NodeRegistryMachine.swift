@@ -161,4 +161,8 @@ package final class NodeRegistryMachine: RangeMachine {
     package func splitOff(at key: [UInt8], output: MachineOutput) -> any RangeMachine {
         invariantFailed("the system range must never be split")
     }
+
+    package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool {
+        nodeRegistry[node].map { $0.ended >= epoch } ?? false
+    }
 }

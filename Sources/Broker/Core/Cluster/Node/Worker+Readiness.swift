@@ -16,9 +16,11 @@ extension Worker {
     private func knowsRanges(of store: StoreKind) -> Bool {
         guard client.map.tiling(store, .all) == nil else { return true }
         let starts = [KeyBounds.all.start] + client.map[store].compactMap(\.bounds.end)
-        return starts.allSatisfy { start in
+        let hasRoutes = starts.allSatisfy { start in
             start.withRawSpan { client.range(store, at: $0) != nil }
         }
+        if hasRoutes { CoverageMark.gapInRangeMap.reach() }
+        return hasRoutes
     }
 
     /// The first thing that `isReady` is waiting for, as text for the log.

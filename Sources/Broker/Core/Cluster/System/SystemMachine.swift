@@ -160,6 +160,10 @@ package final class SystemMachine: RangeMachine {
 
     package func notifyLoops(_ output: MachineOutput) { registry.notifyLoops(output) }
 
+    package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool {
+        registry.hasFenced(node, epoch)
+    }
+
     package func query(_ query: RawSpan, ticket: QueryTicket, output: MachineOutput) {
         registry.query(query, ticket: ticket, output: output)
     }

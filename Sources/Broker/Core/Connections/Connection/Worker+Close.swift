@@ -303,6 +303,7 @@ extension Worker {
 
     /// Reports and drops a will that its client is no longer authorized to publish.
     func refuseWill(_ will: WillMessage, _ session: SessionHandle) {
+        CoverageMark.willRefused.reach()
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
         report(.pubActionDisallow, session) {

@@ -100,6 +100,7 @@ extension Worker {
     func handleEarlierWill(_ outcome: OutboxOutcome?, _ session: SessionHandle) {
         if outcome?.state == .accepted {
             session.pointee.flags.remove(.awaitsEarlierWill)
+            CoverageMark.earlierWillAwaited.reach()
             return resumeInput(session, from: .earlierWill)
         }
         _ = timers.schedule(

@@ -51,6 +51,7 @@ extension Worker {
     /// Disconnects the clients that were isolated, or whose queue overflowed, in this turn.
     func endSlowConsumers() {
         for (ref, cause) in cleanBackpressure.takeOverflowed() {
+            CoverageMark.slowConsumerDisconnected.reach()
             withSession(ref) { disconnectSlowConsumer($0, because: cause) }
         }
     }

@@ -44,6 +44,7 @@ extension Worker {
     /// in flight than that, so everything that it has sent can then be read.
     private func readAhead(_ session: SessionHandle) {
         session.pointee.flags.insert(.readsAhead)
+        CoverageMark.readAhead.reach()
         resumeInput(session, from: .publishWindow)
     }
 

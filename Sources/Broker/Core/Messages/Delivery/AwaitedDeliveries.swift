@@ -84,6 +84,7 @@ package struct AwaitedDeliveries {
         for position in directions.indices where directions[position].address.node == node {
             var number = directions[position].first
             for tracker in directions[position].sent[directions[position].head...] {
+                CoverageMark.deliveryLost.reach()
                 all.append(
                     LostDelivery(tracker: tracker, message: directions[position].returns[number]))
                 number += 1

@@ -116,6 +116,7 @@ extension Worker {
         guard departures.isCancelled(origin) || failedBatches.contains(origin) else {
             return false
         }
+        CoverageMark.waitingPublishCancelled.reach()
         refuseUnrouted(message, origin, .storeError)
         return true
     }

@@ -105,6 +105,7 @@ extension Worker {
     ) {
         if case .unknown = outcome {
             metrics.outcomesUnknown &+= 1
+            CoverageMark.publishOutcomeUnknown.reach()
             disconnect(
                 session, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))

@@ -79,6 +79,7 @@ extension Worker {
     /// Called when the connection closes. A client that has kept up still gets its DISCONNECT.
     func abandonDownload(_ session: SessionHandle) {
         guard let download = session.pointee.stored?.download, download.position > 0 else { return }
+        CoverageMark.downloadAbandoned.reach()
         if let kind = download.earlyAcknowledgement.take() {
             // The detach proposes it. A client that declines a message must not get it again.
             session.pointee.stored?.acknowledgements.append(

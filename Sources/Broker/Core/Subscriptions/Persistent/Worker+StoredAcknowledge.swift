@@ -23,6 +23,7 @@ extension Worker {
         guard let stored = session.pointee.stored else { return }
         if stored.isDownloading, let download = stored.download, download.sequence == sequence {
             download.earlyAcknowledgement = kind
+            CoverageMark.earlyAcknowledgement.reach()
             return
         }
         switch kind {
