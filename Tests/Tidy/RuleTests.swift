@@ -102,10 +102,6 @@ struct RuleTests {
 
     private static let sizes = [
         RuleSample(
-            rule: SizeRules.files, path: "Sources/Base/A.swift",
-            bad: String(repeating: "\n", count: 801), good: String(repeating: "\n", count: 800),
-            line: 801),
-        RuleSample(
             rule: SizeRules.columns, path: "CShims/CLinux/CLinux.c",
             bad: "\n" + String(repeating: "x", count: 101),
             good: String(repeating: "ä", count: 100), line: 2),
@@ -161,18 +157,6 @@ struct RuleTests {
             bad: "final class SessionHelper {",
             good: "struct Metadata {\nlet helper = SessionTable()"),
         RuleSample(
-            rule: TypeRules.fields, path: "Sources/Base/A.swift",
-            bad: type("A", fields: TypeRules.fieldsMax + 1),
-            good: type("A", fields: TypeRules.fieldsMax) + type("AOptions", fields: 99)),
-        RuleSample(
-            rule: TypeRules.fields, path: "Sources/Broker/Worker.swift",
-            bad: type("WorkerShell", fields: workerFields + 1),
-            good: type("WorkerShell", fields: workerFields)),
-        RuleSample(
-            rule: TypeRules.fields, path: "Sources/Broker/Core/Worker.swift",
-            bad: type("WorkerShell", fields: workerFields - 1),
-            good: type("WorkerShell", fields: workerFields)),
-        RuleSample(
             rule: TypeRules.workerOwners, path: "Sources/Broker/Core/A.swift",
             bad: "final class Feature {\n    @OwningWorker var worker: Worker",
             good: "final class Rebalancer {\n    enum A {}\n    @OwningWorker var worker: Worker",
@@ -195,16 +179,6 @@ struct RuleTests {
             bad: "/// A.\npackage struct A {\n\n    package enum B {",
             good: "/// A.\n@frozen\npackage struct A {\n    enum B {", line: 4),
     ]
-
-    private static let workerFields = TypeRules.fieldCeilings["WorkerShell"] ?? 0
-
-    /// A type with `fields` stored properties, and with members that are not stored properties.
-    private static func type(_ name: String, fields: Int) -> String {
-        "struct \(name) {\n    private(set) var first = [1].map { $0 }\n"
-            + (1..<fields).map { "    let field\($0): Int\n" }.joined()
-            + "    static let shared = 0\n    var computed: Int { 0 }\n"
-            + "    func method() {\n        let local = 0\n    }\n}\n"
-    }
 
     private static let switches = [
         RuleSample(

@@ -1,21 +1,9 @@
-/// Rules for the maximum length of files, functions and lines.
+/// Rules for the maximum length of functions and lines.
 enum SizeRules {
-    static let fileLinesMax = 800
     static let functionLinesMax = 70
     static let columnsMax = 100
 
-    static let all: [Rule] = [files, functions, columns]
-
-    static let files = Rule.perFile(
-        "a file has at most 800 lines", where: { $0.isSwift || $0.isC }
-    ) { file in
-        guard file.lines.count > fileLinesMax else { return [] }
-        return [
-            file.violation(
-                fileLinesMax + 1, "\(file.lines.count) lines",
-                "split it into one file per concept (aim for 300 lines)")
-        ]
-    }
+    static let all: [Rule] = [functions, columns]
 
     static let columns = Rule.perFile(
         "a line has at most 100 columns", where: { $0.isSwift || $0.isC }

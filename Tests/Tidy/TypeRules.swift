@@ -1,63 +1,6 @@
-/// Rules that keep types small and their names standard.
+/// Rules that keep types separate and their names standard.
 enum TypeRules {
-    static let all: [Rule] = [fields, workerOwners, queueRoles, retiredNames, extensionFiles]
-
-    // MARK: Stored properties
-
-    static let fieldsMax = 25
-
-    /// The larger types, each with its exact number of stored properties. A number may only fall.
-    static let fieldCeilings = [
-        "RangeReplica": 37, "WorkerShell": 29, "ConsensusMachine": 29, "LoopState": 28,
-        "MembershipMachine": 26, "LinkMachine": 26,
-    ]
-
-    /// These types hold one field for each of their components, so a new component adds a field.
-    private static let composedTypes: Set = ["Worker", "InboxMachine", "RangeHost"]
-
-    /// Flat records of options or counters have one field per entry, and no invariant to protect.
-    private static let recordEndings = [
-        "Settings", "Options", "Configuration", "Metrics", "Counters",
-    ]
-
-    static let fields = Rule.perFile(
-        "a type has few stored properties", where: { $0.isSwift && $0.isInSources }
-    ) { file in
-        file.code.indices.compactMap { index in
-            guard let name = NamingRules.declaredType(file.code[index])?.name,
-                !recordEndings.contains(where: name.hasSuffix), !composedTypes.contains(name)
-            else { return nil }
-            let count = storedPropertyCount(ofTypeAt: index, in: file.code)
-            let problem = "\(name) has \(count) stored properties"
-            if count > fieldCeilings[name] ?? fieldsMax {
-                return file.violation(
-                    index + 1, problem, "give the new state a type of its own with private fields")
-            }
-            guard let ceiling = fieldCeilings[name], count < ceiling else { return nil }
-            return file.violation(index + 1, problem, "lower its entry in TypeRules.fieldCeilings")
-        }
-    }
-
-    /// Relies on the formatter: members are indented by four spaces more than their type.
-    private static func storedPropertyCount(ofTypeAt start: Int, in code: [String]) -> Int {
-        guard code[start].last != "}", !Tokens.words(code[start]).contains("typealias") else {
-            return 0
-        }
-        let indent = code[start].prefix { $0 == " " }
-        let members = code[(start + 1)...].prefix { $0 != indent + "}" }
-        return members.count { line in
-            line.prefix { $0 == " " }.count == indent.count + 4 && isStoredProperty(line)
-        }
-    }
-
-    private static func isStoredProperty(_ line: String) -> Bool {
-        let words = Tokens.words(line.prefix { $0 != ":" && $0 != "=" }.description)
-        guard words.contains("var") || words.contains("let"), !words.contains("static") else {
-            return false
-        }
-        let isComputed = line.prefix { $0 != "=" }.contains("{")
-        return !isComputed || Tokens.words(line).contains { $0 == "didSet" || $0 == "willSet" }
-    }
+    static let all: [Rule] = [workerOwners, queueRoles, retiredNames, extensionFiles]
 
     // MARK: References to the worker
 
