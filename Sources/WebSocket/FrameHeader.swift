@@ -74,7 +74,6 @@ package struct CloseCode: RawRepresentable, Equatable, Sendable {
     package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     package static let normal = CloseCode(rawValue: 1000)
-    package static let goingAway = CloseCode(rawValue: 1001)
     package static let protocolError = CloseCode(rawValue: 1002)
     /// The client sent a text frame, which MQTT does not use.
     package static let unsupportedData = CloseCode(rawValue: 1003)
@@ -83,8 +82,6 @@ package struct CloseCode: RawRepresentable, Equatable, Sendable {
     package static let invalidPayload = CloseCode(rawValue: 1007)
     package static let policyViolation = CloseCode(rawValue: 1008)
     package static let tooBig = CloseCode(rawValue: 1009)
-    package static let internalError = CloseCode(rawValue: 1011)
-    package static let tryAgainLater = CloseCode(rawValue: 1013)
 
     /// Whether the code is allowed in a close frame.
     package var maySend: Bool {
