@@ -199,14 +199,7 @@ struct ConnectionTable: ~Copyable {
     }
 
     private mutating func addChunk() {
-        if chunkCount == chunkCapacity {
-            let larger = UnsafeMutablePointer<UnsafeMutablePointer<ConnectionRecord>>.allocate(
-                capacity: chunkCapacity * 2)
-            larger.moveInitialize(from: chunks, count: chunkCount)
-            chunks.deallocate()
-            chunks = larger
-            chunkCapacity *= 2
-        }
+        if chunkCount == chunkCapacity { chunks.reallocate(doubling: &chunkCapacity) }
         chunks[chunkCount] = .allocate(capacity: Self.chunkSize)
         chunks[chunkCount].initialize(repeating: .free, count: Self.chunkSize)
         chunkCount += 1

@@ -154,14 +154,7 @@ package struct BlockArena: ~Copyable {
     private mutating func addChunk() {
         pushFree(UInt32(freshNext), units: freshEnd - freshNext)
         if vacantCount > 0 { return reuseVacantChunk() }
-        if chunkCount == chunkCapacity {
-            let larger = UnsafeMutablePointer<UnsafeMutableRawPointer>.allocate(
-                capacity: chunkCapacity * 2)
-            larger.moveInitialize(from: chunks, count: chunkCount)
-            chunks.deallocate()
-            chunks = larger
-            chunkCapacity *= 2
-        }
+        if chunkCount == chunkCapacity { chunks.reallocate(doubling: &chunkCapacity) }
         invariant(byteCount < Self.byteCountMax, "arena of \(byteCount) bytes is full")
         chunks[chunkCount] = .allocate(byteCount: Self.blockBytesMax, alignment: 16)
         // Handle 0 means none, so the very first unit is never allocated.

@@ -80,14 +80,7 @@ package struct Slab<Element: ~Copyable>: ~Copyable {
 
     @usableFromInline
     mutating func addChunk() {
-        if chunkCount == chunkCapacity {
-            let larger = UnsafeMutablePointer<UnsafeMutableRawPointer>.allocate(
-                capacity: chunkCapacity * 2)
-            larger.moveInitialize(from: chunks, count: chunkCount)
-            chunks.deallocate()
-            chunks = larger
-            chunkCapacity *= 2
-        }
+        if chunkCount == chunkCapacity { chunks.reallocate(doubling: &chunkCapacity) }
         chunks[chunkCount] = Self.makeChunk()
         chunkCount += 1
     }
