@@ -77,9 +77,7 @@ extension AdminBalancerStatus {
     private static func decision(
         _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> BalancerDecision {
-        guard let action = BalancerDecision.Action(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
+        let action: BalancerDecision.Action = try reader.code(bytes)
         var decision = BalancerDecision(
             time: WallTime(milliseconds: try reader.readUInt64(bytes)), action: action,
             range: try reader.readRangeID(bytes), source: try reader.readWorkerAddress(bytes),

@@ -84,10 +84,7 @@ extension AdminNode {
         name = try reader.text(bytes)
         address = try reader.text(bytes)
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        guard let state = State(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.state = state
+        state = try reader.code(bytes)
         role = try NodeRole(code: try reader.readUInt8(bytes))
         isAnswering = try reader.flag(bytes)
         isDrained = try reader.flag(bytes)

@@ -305,9 +305,7 @@ extension AdminResponse {
     ) throws(ByteShortage) -> AdminResponse {
         switch kind {
         case .refused:
-            guard let refusal = AdminFailure(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
+            let refusal: AdminFailure = try reader.code(bytes)
             return .refused(refusal)
         case .done: return .done
         case .published: return .published(try AdminPublishOutcome(bytes, &reader))
@@ -463,10 +461,7 @@ extension AdminConnection {
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         peer = try reader.text(bytes)
         listener = try reader.text(bytes)
-        guard let version = ProtocolVersion(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.version = version
+        version = try reader.code(bytes)
         isWebSocket = try reader.flag(bytes)
         keepAlive = try reader.readUInt16(bytes)
         connectedAt = try reader.readUInt64(bytes)

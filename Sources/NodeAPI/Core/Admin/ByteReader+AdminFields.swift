@@ -40,6 +40,14 @@ extension ByteReader {
         return value == 1
     }
 
+    /// Reads the one-byte code of an enum case. Throws if no case has that code.
+    mutating func code<Value: RawRepresentable<UInt8>>(_ bytes: RawSpan) throws(ByteShortage)
+        -> Value
+    {
+        guard let value = Value(rawValue: try readUInt8(bytes)) else { throw ByteShortage() }
+        return value
+    }
+
     mutating func qos(_ bytes: RawSpan) throws(ByteShortage) -> QoS {
         guard let qos = QoS(rawValue: try readUInt8(bytes)) else { throw ByteShortage() }
         return qos

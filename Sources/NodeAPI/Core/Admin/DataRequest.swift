@@ -97,7 +97,7 @@ package enum DataRequest: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        let kind: Kind = try reader.code(bytes)
         switch kind {
         case .groups: self = .groups(try AdminList(bytes, &reader))
         case .retained: self = .retained(try AdminList(bytes, &reader))

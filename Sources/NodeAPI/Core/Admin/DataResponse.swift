@@ -45,7 +45,7 @@ package enum DataResponse: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        let kind: Kind = try reader.code(bytes)
         switch kind {
         case .groups:
             let groups = try reader.list(bytes) { reader throws(ByteShortage) in
@@ -66,9 +66,7 @@ package enum DataResponse: Equatable, Sendable {
             }
             self = .retained(messages, cursor: try reader.bytes32(bytes))
         case .keyed:
-            guard let outcome = AdminKeyedOutcome(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
+            let outcome: AdminKeyedOutcome = try reader.code(bytes)
             self = .keyed(outcome)
         }
     }

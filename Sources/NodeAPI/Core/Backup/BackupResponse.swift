@@ -77,7 +77,7 @@ package enum BackupResponse: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        let kind: Kind = try reader.code(bytes)
         switch kind {
         case .notLeader:
             self = .notLeader(try reader.flag(bytes) ? try reader.readWorkerAddress(bytes) : nil)
@@ -88,9 +88,7 @@ package enum BackupResponse: Equatable, Sendable {
             self = .part(.init(bytes: try reader.bytes32(bytes), isLast: try reader.flag(bytes)))
         case .closed: self = .closed
         case .refused:
-            guard let refusal = Refusal(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
+            let refusal: Refusal = try reader.code(bytes)
             self = .refused(refusal)
         case .failed: self = .failed(try reader.text(bytes))
         }

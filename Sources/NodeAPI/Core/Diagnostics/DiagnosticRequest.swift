@@ -137,7 +137,7 @@ package enum DiagnosticRequest: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        let kind: Kind = try reader.code(bytes)
         switch kind {
         case .check: self = .check(try DeliveryCheck(bytes, &reader))
         case .drops:
@@ -168,9 +168,7 @@ package enum DiagnosticRequest: Equatable, Sendable {
                 try RankingQuery(bytes, &reader), since: try TrafficBaseline(bytes, &reader))
         case .backlogs: self = .backlogs(try ConnectionBacklogs.Query(bytes, &reader))
         case .journal:
-            guard let topic = JournalEntry.Topic(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
+            let topic: JournalEntry.Topic = try reader.code(bytes)
             self = .journal(topic, from: try reader.readUInt64(bytes))
         }
     }

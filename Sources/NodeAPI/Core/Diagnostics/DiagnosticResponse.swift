@@ -114,7 +114,7 @@ package struct DiagnosticResponse: Equatable, Sendable {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         workers = try reader.readUInt16(bytes)
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        let kind: Kind = try reader.code(bytes)
         switch kind {
         case .findings:
             outcome = .findings(

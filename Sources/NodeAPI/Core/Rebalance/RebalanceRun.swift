@@ -177,8 +177,7 @@ extension RebalanceRun {
         coordinator = NodeID(try reader.readUInt64(bytes))
         epoch = LivenessEpoch(try reader.readUInt64(bytes))
         options = try RebalanceOptions(bytes, &reader)
-        guard let phase = Phase(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
-        self.phase = phase
+        phase = try reader.code(bytes)
         obstacle = try reader.text(bytes)
         round = try reader.count32(bytes)
         tick = try reader.count32(bytes)

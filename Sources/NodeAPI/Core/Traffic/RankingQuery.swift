@@ -32,9 +32,7 @@ package struct RankingQuery: Equatable, Sendable {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         let tenant = try reader.flag(bytes) ? try reader.tenant(bytes) : nil
-        guard let counter = Traffic.Counter(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
+        let counter: Traffic.Counter = try reader.code(bytes)
         self.init(tenant: tenant, counter: counter, limit: try reader.amount(bytes))
         minimum = try reader.readUInt64(bytes)
         cell = try reader.readUInt32(bytes)

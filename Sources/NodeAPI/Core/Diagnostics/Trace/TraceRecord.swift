@@ -40,10 +40,7 @@ package struct TraceRecord: Equatable, Sendable {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         milliseconds = try reader.readUInt64(bytes)
-        guard let direction = Direction(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.direction = direction
+        direction = try reader.code(bytes)
         type = try reader.text(bytes)
         clientID = try reader.text(bytes)
         peer = try reader.text(bytes)

@@ -59,8 +59,7 @@ package struct DeliveryCheck: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let role = Role(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
-        self.role = role
+        role = try reader.code(bytes)
         name = AdminSessionName(
             tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
         token = try reader.flag(bytes) ? try reader.readUInt64(bytes) : nil

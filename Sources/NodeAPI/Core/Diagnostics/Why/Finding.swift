@@ -26,10 +26,7 @@ package struct Finding: Equatable, Sendable {
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         code = try reader.text(bytes)
-        guard let effect = Effect(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.effect = effect
+        effect = try reader.code(bytes)
         text = try reader.text(bytes)
     }
 }

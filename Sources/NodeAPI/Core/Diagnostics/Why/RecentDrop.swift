@@ -44,10 +44,7 @@ package struct RecentDrop: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        guard let reason = DropReason(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.reason = reason
+        reason = try reader.code(bytes)
         count = try reader.amount(bytes)
         firstAt = try reader.readUInt64(bytes)
         lastAt = try reader.readUInt64(bytes)
