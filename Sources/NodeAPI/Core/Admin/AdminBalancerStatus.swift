@@ -53,9 +53,7 @@ extension AdminBalancerStatus {
                 utilization: try reader.amount(bytes), rangesLed: try reader.amount(bytes),
                 load: try reader.amount(bytes))
         }
-        decisions = try reader.list(bytes) { reader throws(ByteShortage) in
-            try Self.decision(bytes, &reader)
-        }
+        decisions = try reader.list(bytes, of: Self.decision)
     }
 
     private static func encode(_ decision: BalancerDecision, into writer: inout ByteWriter) {

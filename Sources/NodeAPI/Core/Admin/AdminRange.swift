@@ -101,12 +101,6 @@ extension AdminRange {
         }
     }
 
-    static func list(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
-        -> [AdminRange]
-    {
-        try reader.list(bytes) { reader throws(ByteShortage) in try AdminRange(bytes, &reader) }
-    }
-
     private static func nodes(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
         -> [NodeID]
     {

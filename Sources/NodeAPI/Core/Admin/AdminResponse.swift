@@ -314,9 +314,7 @@ extension AdminResponse {
             return .message(
                 try AdminMessage(bytes, &reader), expiresAt: try reader.readUInt64(bytes))
         case .sessionPage:
-            let sessions = try reader.list(bytes) { reader throws(ByteShortage) in
-                try AdminSession(bytes, &reader)
-            }
+            let sessions = try reader.list(bytes, of: AdminSession.init)
             return .sessionPage(
                 AdminSessionPage(sessions: sessions, cursor: try reader.bytes32(bytes)))
         case .data: return .data(try DataResponse(bytes, &reader))
@@ -326,9 +324,7 @@ extension AdminResponse {
         case .session: return .session(try AdminSession(bytes, &reader))
         case .connection: return .connection(try AdminConnection(bytes, &reader))
         case .subscriptionPage:
-            let items = try reader.list(bytes) { reader throws(ByteShortage) in
-                try AdminSubscription(bytes, &reader)
-            }
+            let items = try reader.list(bytes, of: AdminSubscription.init)
             return .subscriptionPage(items, hasMore: try reader.flag(bytes))
         case .subscribed:
             return .subscribed(maximumQoS: try reader.qos(bytes), isNew: try reader.flag(bytes))
@@ -338,16 +334,13 @@ extension AdminResponse {
         case .verification: return .verification(try VerificationStatus(bytes, &reader))
         case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
         case .versions: return .versions(try AdminVersions(bytes, &reader))
-        case .zones: return .zones(try AdminZone.list(bytes, &reader))
+        case .zones: return .zones(try reader.list(bytes, of: AdminZone.init))
         case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))
         case .snapshot: return .snapshot(try MetricsSnapshot(bytes, &reader))
         case .health: return .health(try WorkerHealth(bytes, &reader))
-        case .ranges: return .ranges(try AdminRange.list(bytes, &reader))
+        case .ranges: return .ranges(try reader.list(bytes, of: AdminRange.init))
         case .nodes:
-            return .nodes(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    try AdminNode(bytes, &reader)
-                })
+            return .nodes(try reader.list(bytes, of: AdminNode.init))
         }
     }
 }
@@ -438,9 +431,7 @@ extension AdminSession {
         queuedBytes = try reader.readUInt64(bytes)
         if try reader.flag(bytes) { node = NodeID(try reader.readUInt64(bytes)) }
         offlineSince = try reader.readUInt64(bytes)
-        subscriptions = try reader.list(bytes) { reader throws(ByteShortage) in
-            try AdminSubscription(bytes, &reader)
-        }
+        subscriptions = try reader.list(bytes, of: AdminSubscription.init)
     }
 }
 

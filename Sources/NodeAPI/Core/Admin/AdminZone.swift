@@ -48,13 +48,7 @@ extension AdminZone {
         writer.append(flag: mayFail)
     }
 
-    static func list(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
-        -> [AdminZone]
-    {
-        try reader.list(bytes) { reader throws(ByteShortage) in try AdminZone(bytes, &reader) }
-    }
-
-    private init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
+    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
         name = try reader.text(bytes)
         nodes = try reader.list(bytes) { reader throws(ByteShortage) in
             NodeID(try reader.readUInt64(bytes))

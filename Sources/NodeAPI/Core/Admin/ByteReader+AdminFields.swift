@@ -80,6 +80,13 @@ extension ByteReader {
         for _ in 0..<count { items.append(try read(&self)) }
         return items
     }
+
+    /// Reads a list of items that have their own decoder.
+    mutating func list<Value>(
+        _ bytes: RawSpan, of decode: (RawSpan, inout ByteReader) throws(ByteShortage) -> Value
+    ) throws(ByteShortage) -> [Value] {
+        try list(bytes) { reader throws(ByteShortage) in try decode(bytes, &reader) }
+    }
 }
 
 extension ByteWriter {

@@ -48,9 +48,7 @@ package enum DataResponse: Equatable, Sendable {
         let kind: Kind = try reader.code(bytes)
         switch kind {
         case .groups:
-            let groups = try reader.list(bytes) { reader throws(ByteShortage) in
-                try AdminGroup(bytes, &reader)
-            }
+            let groups = try reader.list(bytes, of: AdminGroup.init)
             self = .groups(groups, cursor: try reader.bytes32(bytes))
         case .queue:
             let messages = try reader.list(bytes) { reader throws(ByteShortage) in
@@ -61,9 +59,7 @@ package enum DataResponse: Equatable, Sendable {
             self = .queue(messages, cursor: try reader.bytes32(bytes))
         case .removed: self = .removed(try reader.amount(bytes), cursor: try reader.bytes32(bytes))
         case .retained:
-            let messages = try reader.list(bytes) { reader throws(ByteShortage) in
-                try RetainedPreview(bytes, &reader)
-            }
+            let messages = try reader.list(bytes, of: RetainedPreview.init)
             self = .retained(messages, cursor: try reader.bytes32(bytes))
         case .keyed:
             let outcome: AdminKeyedOutcome = try reader.code(bytes)

@@ -117,14 +117,9 @@ package struct DiagnosticResponse: Equatable, Sendable {
         let kind: Kind = try reader.code(bytes)
         switch kind {
         case .findings:
-            outcome = .findings(
-                try reader.list(bytes) { reader throws(ByteShortage) in try Finding(bytes, &reader)
-                })
+            outcome = .findings(try reader.list(bytes, of: Finding.init))
         case .drops:
-            outcome = .drops(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    try RecentDrop(bytes, &reader)
-                })
+            outcome = .drops(try reader.list(bytes, of: RecentDrop.init))
         case .tenants:
             outcome = .tenants(
                 try reader.list(bytes) { reader throws(ByteShortage) in try reader.tenant(bytes) })
@@ -153,20 +148,11 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case .backlogs: outcome = .backlogs(try ConnectionBacklogs(bytes, &reader))
         case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
         case .refusals:
-            outcome = .refusals(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    try RecentRefusal(bytes, &reader)
-                })
+            outcome = .refusals(try reader.list(bytes, of: RecentRefusal.init))
         case .usage:
-            outcome = .usage(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    try TenantUsage(bytes, &reader)
-                })
+            outcome = .usage(try reader.list(bytes, of: TenantUsage.init))
         case .entries:
-            outcome = .entries(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    try JournalEntry(bytes, &reader)
-                })
+            outcome = .entries(try reader.list(bytes, of: JournalEntry.init))
         }
     }
 }

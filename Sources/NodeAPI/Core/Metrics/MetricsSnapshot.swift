@@ -97,19 +97,11 @@ package struct MetricsSnapshot: Equatable, Sendable {
         }
         // Another release may have fewer or more metrics.
         for index in values.indices where index < received.count { values[index] = received[index] }
-        tenants = try reader.list(bytes) { reader throws(ByteShortage) in
-            try Tenant(bytes, &reader)
-        }
+        tenants = try reader.list(bytes, of: Tenant.init)
         aggregatedTenants = try reader.readUInt32(bytes)
-        listeners = try reader.list(bytes) { reader throws(ByteShortage) in
-            try Listener(bytes, &reader)
-        }
-        replicas = try reader.list(bytes) { reader throws(ByteShortage) in
-            try Replica(bytes, &reader)
-        }
-        let histograms = try reader.list(bytes) { reader throws(ByteShortage) in
-            try LatencyHistogram.decode(bytes, &reader)
-        }
+        listeners = try reader.list(bytes, of: Listener.init)
+        replicas = try reader.list(bytes, of: Replica.init)
+        let histograms = try reader.list(bytes, of: LatencyHistogram.decode)
         for (index, histogram) in zip(latency.indices, histograms) { latency[index] = histogram }
     }
 

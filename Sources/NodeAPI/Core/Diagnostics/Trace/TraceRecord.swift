@@ -67,9 +67,7 @@ package struct TraceBatch: Equatable, Sendable {
     }
 
     init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        records = try reader.list(bytes) { reader throws(ByteShortage) in
-            try TraceRecord(bytes, &reader)
-        }
+        records = try reader.list(bytes, of: TraceRecord.init)
         skipped = try reader.amount(bytes)
         isFinished = try reader.flag(bytes)
     }
