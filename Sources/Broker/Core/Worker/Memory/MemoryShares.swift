@@ -24,6 +24,15 @@ package struct MemoryShares {
 
     /// A tenant may always hold this much.
     static var freeBytes: Int { 2 << 20 }
+    /// A tenant may hold this multiple of what is still free, which is 80 % of what the other
+    /// tenants leave. No tenant can then take everything, and the largest one stops first.
+    private static var shareFactor: Int { 4 }
+    /// Sizes are squared in units of 64 KiB, so that the sum of the squares cannot overflow.
+    private static var unitShift: Int { 16 }
+    /// A tenant that buffers less than this has not used up its share of `budget`.
+    private static var fullBytesMin: Int { 64 << 10 }
+    /// One turn may copy this much even if `budget` is used up.
+    private static var turnBytesMin: Int { 2 * freeBytes }
 
     private let limit: Int
     private let high: Int
@@ -51,17 +60,42 @@ package struct MemoryShares {
         self.measured = measured
     }
 
-    /// In units of 64 KiB, so that the sum cannot overflow.
-    package static func square(_ bytes: Int) -> Int { (bytes >> 16) * (bytes >> 16) }
+    /// The square of a size, in the units of `unitShift`.
+    package static func square(_ bytes: Int) -> Int {
+        let units = bytes >> unitShift
+        return units * units
+    }
 
     /// The bytes that all buffers should stay below; 0 without a memory limit.
-    package var budget: Int { min(limit / 5 * 2, max(high - limit / 10 - other, limit / 16)) }
+    package var budget: Int {
+        let available = high - headroom - other
+        return min(bufferBytesMax, max(available, bufferBytesMin))
+    }
+
+    /// The budget while the node's other memory is small: 40 % of the limit.
+    private var bufferBytesMax: Int { limit / 5 * 2 }
+
+    /// The budget that remains for deliveries, however large the node's other memory is.
+    private var bufferBytesMin: Int { limit / 16 }
+
+    /// The budget ends this far below the high mark, so that a tenant becomes full before its
+    /// publishers are slowed.
+    private var headroom: Int { limit / 10 }
+
+    /// The largest tenants are over the limit this far below it, and the others are spared until
+    /// this far above it. The tenants that cause the pressure therefore bear it first.
+    private var limitMargin: Int { limit / 20 }
+
+    /// Accounts that total less than this are too small to explain the pressure.
+    private var causeBytesMin: Int { limit / 32 }
 
     /// What is left below the high mark.
     private var left: Int { high - other - buffered }
 
     /// Whether a tenant that holds `own` bytes may create state.
-    package func mayGrow(_ own: Int) -> Bool { limit == 0 || own < max(4 * left, Self.freeBytes) }
+    package func mayGrow(_ own: Int) -> Bool {
+        limit == 0 || own < max(Self.shareFactor * left, Self.freeBytes)
+    }
 
     /// Whether a tenant's incomplete packets may take this much. They are copied when they are
     /// complete, so they get no more than remains.
@@ -70,39 +104,56 @@ package struct MemoryShares {
     }
 
     /// What one tenant may copy into outputs in one turn of a worker, before any verdict sees it.
-    var turnBytesMax: Int { limit == 0 ? .max : max((budget - buffered) / 8, 2 * Self.freeBytes) }
+    var turnBytesMax: Int {
+        guard limit != 0 else { return .max }
+        let turnShare = (budget - buffered) / 8
+        return max(turnShare, Self.turnBytesMin)
+    }
 
     /// The pressure for the tenants that do not cause it.
     package var commonPressure: MemoryPressure {
-        (hasCause || hadCause) && other < limit && other + buffered < limit + limit / 20
-            ? .none : measured
+        let isExplained = (hasCause || hadCause) && other < limit
+        return isExplained && other + buffered < limit + limitMargin ? .none : measured
     }
 
     /// The mean of the tenants' memory, weighted by size. The largest tenant is never below it.
-    private var largeSize: Int { (squares / max(charged >> 16, 1)) << 16 }
+    private var largeSize: Int { (squares / max(charged >> Self.unitShift, 1)) << Self.unitShift }
 
-    var hasCause: Bool { charged >= limit / 32 && largeSize > Self.freeBytes }
+    /// A tenant of at least this size counts as one of those that hold the most.
+    private var largeSizeMin: Int { largeSize - largeSize / 8 }
+
+    /// The buffered bytes at which a tenant has used up its share of `budget`.
+    private var fullBytes: Int {
+        let share = Self.shareFactor * (budget - buffered)
+        // Very many small tenants can exceed the budget together.
+        let allowance = min(Self.freeBytes, largeSize)
+        return max(share, allowance, Self.fullBytesMin)
+    }
+
+    /// The pressure according to the accounts, which can be ahead of the measurement.
+    private var accountedPressure: MemoryPressure {
+        let total = other + buffered
+        if total >= limit - limitMargin { return .over }
+        return total >= high ? .high : .none
+    }
+
+    var hasCause: Bool { charged >= causeBytesMin && largeSize > Self.freeBytes }
 
     /// `all` is the tenant's memory, and `used` what counts for `quota`. A quota of 0 is unlimited.
     package func verdict(buffered own: Int, of all: Int, used: Int, quota: Int) -> Verdict {
         var verdict = Verdict(pressure: commonPressure, shedsSlowReaders: commonPressure == .over)
-        // Very many small tenants can exceed the budget together.
-        verdict.isFull =
-            limit > 0
-            && own >= max(4 * (budget - buffered), min(Self.freeBytes, largeSize), 1 << 16)
-            && buffered > Self.freeBytes
+        verdict.isFull = limit > 0 && own >= fullBytes && buffered > Self.freeBytes
         guard all > Self.freeBytes else { return verdict }
         var caused = MemoryPressure.none
-        if limit > 0, hasCause, all >= largeSize - largeSize / 8 {
-            let total = other + buffered
-            caused = max(
-                measured, total >= limit - limit / 20 ? .over : total >= high ? .high : .none)
+        if limit > 0, hasCause, all >= largeSizeMin {
+            caused = max(measured, accountedPressure)
         }
         verdict.pressure = max(verdict.pressure, caused)
         // Without buffers, stopping the tenant's readers would free nothing.
         guard own > Self.freeBytes else { return verdict }
         verdict.isOverQuota = quota > 0 && used >= quota
-        let isFarOverQuota = verdict.isOverQuota && used - quota >= quota / 2
+        let toleratedExcess = quota / 2
+        let isFarOverQuota = verdict.isOverQuota && used - quota >= toleratedExcess
         if isFarOverQuota || caused == .over { verdict.shedsSlowReaders = true }
         verdict.isCause = caused != .none || isFarOverQuota
         verdict.isFull = verdict.isFull || verdict.isCause || verdict.isOverQuota

@@ -68,7 +68,8 @@ extension MemoryShares {
     fileprivate func stops(of account: TenantAccount) -> TenantAccount.Stops {
         let indexes = account[.queueIndexes]
         guard !mayGrow(account[.replicas] + indexes) else { return [] }
-        return indexes > max(charged / 4, budget) && !mayGrow(indexes)
+        let dominantBytes = max(charged / 4, budget)
+        return indexes > dominantBytes && !mayGrow(indexes)
             ? [.storedState, .offlineQueues] : .storedState
     }
 }
