@@ -7,6 +7,10 @@ import Policy
 extension StreamReaders {
     /// A cursor that has passed no match is stored this often.
     private static var saveInterval: Duration { .seconds(10) }
+    /// A page takes at most a quarter of a session's queue, which its other messages share.
+    private static var pagesPerQueue: UInt32 { 4 }
+    /// A command that feeds a queue takes no further message at this size.
+    private static var feedBytesMax: UInt64 { UInt64(4 * StreamLimits.pageBytes) }
 
     /// Whether a page could be delivered now.
     func hasRoom(_ subscription: StreamSubscription, _ session: SessionHandle) -> Bool {
@@ -142,15 +146,14 @@ extension StreamReaders {
         let options = DeliveryOptions(
             qos: subscription.options.maximumQoS.rawValue, queuesQoS0: true)
         let identifiers = [subscription.stored.subscription.subscriptionID].filter { $0 != 0 }
-        // A page takes at most a quarter of the queue. A limit of 0 is none.
-        let (messagesMax, bytesMax) = (
-            (stored.limits.messagesMax &- 1) / 4, (stored.limits.bytesMax &- 1) / 4
-        )
+        // A limit of 0 is none, and wraps around to the largest number.
+        let messagesMax = (stored.limits.messagesMax &- 1) / Self.pagesPerQueue
+        let bytesMax = (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue)
         offer(page, subscription, session) { message in
             guard
                 insert.messageCount == 0
                     || insert.messageCount <= messagesMax
-                        && insert.bytes.count < min(bytesMax, UInt64(4 * StreamLimits.pageBytes))
+                        && insert.bytes.count < min(bytesMax, Self.feedBytesMax)
             else { return .refused }
             guard worker.fits(message, identifiers, session) else {
                 worker.dropOversize(message, session)

@@ -12,6 +12,15 @@ import Policy
 /// History and live messages have separate windows, so that long replays do not delay live readers.
 /// Owned by a worker, which creates it for its first replay. Bounded by `tenantReplaysMax`.
 final class StreamReaders {
+    /// The kinds of read that have separate windows. The raw value is an index into `windows`.
+    private enum ReadKind: Int {
+        case history, live
+    }
+
+    /// The reads of history that one tenant may have in flight. Their pages can be large.
+    private static var historyReadsMax: Int { 2 }
+    /// The live reads that one tenant may have in flight. Each asks for only `pageBytesMin`.
+    private static var liveReadsMax: Int { 128 }
     /// The replays of one tenant on one worker.
     static var tenantReplaysMax: Int { 65_536 }
     /// Less than `RangeLimits.retryAfter`, so that a waiting tail does not look like a lost query.
@@ -28,11 +37,14 @@ final class StreamReaders {
     private var bySession: [SessionRef: [StreamSubscription]] = [:]
     private var countByTenant: [Int32: Int] = [:]
     private var lastSerial: UInt64 = 0
-    /// For history and for live reads.
-    private var windows = [2, 128].map { TenantWindows<StreamSubscription>(limit: $0) }
+    /// Indexed by `ReadKind`.
+    private var windows = [historyReadsMax, liveReadsMax].map {
+        TenantWindows<StreamSubscription>(limit: $0)
+    }
     /// The subscriptions that share each read in flight.
     private var reads:
-        [StreamRead: [(subscription: StreamSubscription, window: Int, charge: WindowCharge)]] = [:]
+        [StreamRead: [(subscription: StreamSubscription, kind: ReadKind, charge: WindowCharge)]] =
+            [:]
     var tails: [SessionName: PartitionTail] = [:]
     /// By serial, the subscriptions that have a `noticeAt`.
     var awaitingNotice: [UInt64: StreamSubscription] = [:]
@@ -102,8 +114,8 @@ final class StreamReaders {
         guard subscription.phase != .ended else { return }
         subscription.phase = subscription.reader.isAtEnd ? .idle : .busy
         guard subscription.phase == .busy else { return }
-        windows[subscription.isLive ? 1 : 0].wait(
-            subscription, of: subscription.tenant, now: worker.now)
+        let kind: ReadKind = subscription.isLive ? .live : .history
+        windows[kind.rawValue].wait(subscription, of: subscription.tenant, now: worker.now)
     }
 
     func delay(_ subscription: StreamSubscription, as phase: StreamSubscription.Phase) {
@@ -121,11 +133,15 @@ final class StreamReaders {
 
     /// Starts the reads for which the windows have room. Call this at the end of a turn.
     func advance() {
-        for window in windows.indices where windows[window].hasWaiters {
-            while let next = windows[window].next(now: worker.now) {
-                guard next.phase == .busy, let session = worker.find(next.session) else { continue }
-                hasRoom(next, session) ? read(next, in: window) : delay(next, as: .blocked)
-            }
+        advance(.history)
+        advance(.live)
+    }
+
+    private func advance(_ kind: ReadKind) {
+        guard windows[kind.rawValue].hasWaiters else { return }
+        while let next = windows[kind.rawValue].next(now: worker.now) {
+            guard next.phase == .busy, let session = worker.find(next.session) else { continue }
+            hasRoom(next, session) ? read(next, as: kind) : delay(next, as: .blocked)
         }
     }
 
@@ -136,7 +152,8 @@ final class StreamReaders {
     }
 
     func tick() {
-        (hasTimer, ticks) = (false, ticks &+ 1)
+        hasTimer = false
+        ticks &+= 1
         for one in exchange(&delayed, with: []) {
             one.awaitsTick = false
             if one.phase == .blocked || one.phase == .failed { schedule(one) }
@@ -158,7 +175,7 @@ final class StreamReaders {
         worker.sendQuery(.inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
     }
 
-    private func read(_ subscription: StreamSubscription, in window: Int) {
+    private func read(_ subscription: StreamSubscription, as kind: ReadKind) {
         if subscription.awaitsStream, waitsForNewStream(subscription) { return }
         guard
             var read = subscription.reader.nextRead(
@@ -166,9 +183,9 @@ final class StreamReaders {
         else {
             return subscription.phase = .idle
         }
-        let behind = 1 + windows[0].waiterCount + delayed.count
+        let behind = 1 + windows[ReadKind.history.rawValue].waiterCount + delayed.count
         while read.bytesMax > Self.pageBytesMin,
-            window == 1 || read.bytesMax * behind > Self.sharedPageBytes
+            kind == .live || read.bytesMax * behind > Self.sharedPageBytes
         {
             read.bytesMax /= 2
         }
@@ -178,7 +195,7 @@ final class StreamReaders {
             return delay(subscription, as: .failed)
         }
         reads[read, default: []].append(
-            (subscription, window, windows[window].charge(1, to: subscription.tenant)))
+            (subscription, kind, windows[kind.rawValue].charge(1, to: subscription.tenant)))
     }
 
     /// `result` is empty if the range has not responded.
@@ -203,7 +220,7 @@ final class StreamReaders {
     private func readDone(_ read: StreamRead, _ result: [UInt8]) {
         let page = StreamPage.decode(result)
         for var reader in reads.removeValue(forKey: read) ?? [] {
-            windows[reader.window].release(&reader.charge)
+            windows[reader.kind.rawValue].release(&reader.charge)
             let subscription = reader.subscription
             guard subscription.phase == .busy, let session = worker.find(subscription.session)
             else { continue }

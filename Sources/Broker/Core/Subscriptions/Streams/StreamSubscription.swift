@@ -45,7 +45,9 @@ final class StreamSubscription {
     var fedThrough: UInt64 = 0
     var fedAt = Instant.zero
     /// A power of two, so that readers at the same position can share a read.
-    private(set) var pageMessages = 32
+    private(set) var pageMessages = firstPageMessages
+    private static var firstPageMessages: Int { 32 }
+    private static var pageMessagesMin: Int { 16 }
 
     init?(_ stored: StoredReplay, serial: UInt64, _ session: SessionHandle, tenantName: [UInt8]) {
         guard
@@ -69,7 +71,9 @@ final class StreamSubscription {
     func recordPage(taken: Int, isCutShort: Bool, isLast: Bool) {
         isLive = isLast && !isCutShort
         if isCutShort {
-            while pageMessages > 16, pageMessages >= 2 * taken { pageMessages /= 2 }
+            while pageMessages > Self.pageMessagesMin, pageMessages >= 2 * taken {
+                pageMessages /= 2
+            }
         } else if !isLast {
             pageMessages = min(2 * pageMessages, StreamLimits.pageMessages)
         }
