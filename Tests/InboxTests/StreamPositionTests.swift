@@ -157,7 +157,7 @@ struct StreamPositionTests {
         let rest = try stream.take(from: &reader)
         check(rest, filter, &seen)
         #expect(backlog?.messages == UInt64(rest.count))
-        for number in reader.partitions where reader.untoldGaps & 1 << number == 0 {
+        for number in reader.partitions where !reader.untoldGaps.contains(number) {
             let newest = matches(filter, in: number).last
             #expect(newest.map { seen.contains($0) } != false)
         }

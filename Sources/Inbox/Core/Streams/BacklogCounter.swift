@@ -47,7 +47,7 @@ package struct BacklogCounter {
             query.tag = reader.tag
             query.now = now
             total.add(count(query, until: state, matching: takesAll ? [] : filters, read))
-            if reader.cursor.gaps & 1 << partition != 0 { total.hasGap = true }
+            if reader.cursor.gaps.contains(partition) { total.hasGap = true }
         }
         return total
     }

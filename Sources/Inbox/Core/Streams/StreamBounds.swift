@@ -89,7 +89,7 @@ package struct StreamBounds {
             || foreign.contains { StreamOffset.recoveries(before: $0.offset) == 0 }
             || positions.streams.contains { $0 != layout.number }
         guard !isOfDeletedStream else {
-            cursor.gaps = .max
+            cursor.gaps = .all
             return cursor
         }
         guard positions.named.keys.allSatisfy(ends.indices.contains),
@@ -101,11 +101,11 @@ package struct StreamBounds {
             let next = max(own, positions.others[partition] ?? 0)
             guard next > 0 else {
                 // Nothing says how far the reader was here, but it cannot have read the future.
-                if trimmedBefore[partition] ?? 0 > newest { cursor.gaps |= 1 << partition }
+                if trimmedBefore[partition] ?? 0 > newest { cursor.gaps.insert(partition) }
                 continue
             }
             cursor.offsets[partition] = next
-            if next > own { cursor.gaps |= positions.gaps & 1 << partition }
+            if next > own, positions.gaps.contains(partition) { cursor.gaps.insert(partition) }
             let isInDoubt = !foreign.isEmpty && isConfirmed[partition] != true
             let recoveries = StreamOffset.recoveries(before: next)
             guard next > ends[partition] || isInDoubt && recoveries > 0 else { continue }
@@ -113,7 +113,7 @@ package struct StreamBounds {
             // Each restore of one backup continues at the same offset.
             let shared = min(recoveries, StreamOffset.recoveries(before: ends[partition]))
             cursor.offsets[partition] = max(StreamOffset.first(afterRecoveries: shared), 1)
-            cursor.gaps |= 1 << partition
+            cursor.gaps.insert(partition)
         }
         return cursor
     }

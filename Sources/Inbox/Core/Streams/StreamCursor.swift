@@ -12,8 +12,8 @@ package struct StreamCursor: Equatable, Sendable {
     package let layout: StreamLayout
     /// The next offset of each partition.
     package internal(set) var offsets: [UInt64]
-    /// Bit n is set if the next message of partition n follows a gap.
-    package internal(set) var gaps: UInt64 = 0
+    /// The partitions whose next message follows a gap.
+    package internal(set) var gaps = PartitionSet()
     /// Release 0.6.0 has a bit for each partition here. It is kept as it was stored, because all
     /// replicas must compare and write cursors alike. See `hasLongPositions`.
     private var atOldest: UInt64 = 0
@@ -34,7 +34,7 @@ package struct StreamCursor: Equatable, Sendable {
     /// a gap notice for the rest of an earlier stream.
     package init(beginningOf layout: StreamLayout, followsGap: Bool) {
         self.init(layout, offsets: Array(repeating: 1, count: layout.partitions))
-        gaps = followsGap ? .max : 0
+        gaps = followsGap ? .all : PartitionSet()
     }
 
     /// Whether its positions name all partitions. That is set for a replay that begins under
@@ -49,7 +49,7 @@ package struct StreamCursor: Equatable, Sendable {
         guard other.layout == layout, other.search == nil else { return }
         for partition in offsets.indices where other.offsets[partition] > offsets[partition] {
             offsets[partition] = other.offsets[partition]
-            gaps |= other.gaps & 1 << partition
+            if other.gaps.contains(partition) { gaps.insert(partition) }
         }
     }
 
@@ -62,7 +62,7 @@ package struct StreamCursor: Equatable, Sendable {
             case .last(let count): (2, UInt64(count))
             }
         writer.append(kind)
-        for field in [value, gaps, atOldest] + offsets { writer.append(bigEndian: field) }
+        for field in [value, gaps.bits, atOldest] + offsets { writer.append(bigEndian: field) }
     }
 
     init(_ fields: inout FieldReader) {
@@ -72,7 +72,7 @@ package struct StreamCursor: Equatable, Sendable {
         search =
             kind == 1
             ? .since(WallTime(milliseconds: value)) : kind == 2 ? .last(Int(clamping: value)) : nil
-        gaps = fields.u64()
+        gaps = PartitionSet(bits: fields.u64())
         atOldest = fields.u64()
         offsets = (0..<layout.partitions).map { _ in fields.u64() }
     }

@@ -28,8 +28,8 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
     private(set) var named: [Int: UInt64] = [:]
     /// The next offsets that the positions have for other partitions.
     private(set) var others: [Int: UInt64] = [:]
-    /// Bit n is set if `others[n]` follows a gap.
-    private(set) var gaps: UInt64 = 0
+    /// The partitions whose offset in `others` follows a gap.
+    private(set) var gaps = PartitionSet()
     package private(set) var messages: [Message] = []
     /// Whether a position is older than the stream, if the clocks were right.
     private(set) var predatesStream = false
@@ -73,8 +73,8 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
             else { return false }
             let offset = value ^ base
             guard offset >= others[partition] ?? 0 else { continue }
-            if offset != others[partition] { gaps &= ~(1 << partition) }
-            if followsGap { gaps |= 1 << partition }
+            if offset != others[partition] { gaps.remove(partition) }
+            if followsGap { gaps.insert(partition) }
             others[partition] = offset
         }
         return true
@@ -91,7 +91,7 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
                 writer.append(UInt8(ascii: "0"))
                 continue
             }
-            if cursor.gaps & 1 << partition != 0 { writer.append(UInt8(ascii: "_")) }
+            if cursor.gaps.contains(partition) { writer.append(UInt8(ascii: "_")) }
             write(next ^ offset, into: &writer)
         }
     }

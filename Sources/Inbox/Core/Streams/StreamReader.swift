@@ -63,8 +63,8 @@ package struct StreamReader {
     private let tenant: [UInt8]
     private let filter: [UInt8]
     private var seek: StreamSeek?
-    /// Bit n is set if partition n has been read to its end.
-    private var finished: UInt64 = 0
+    /// Contains each partition that has been read to its end.
+    private var finished = PartitionSet()
     /// See `excuseTrimming`.
     private var excused: [UInt64] = []
     /// Messages that were purged by their topic before this message time are no gap.
@@ -102,20 +102,20 @@ package struct StreamReader {
     }
 
     /// Whether one of its partitions has a gap that is yet to be told.
-    package var hasGap: Bool { partitions.contains { cursor.gaps & 1 << $0 != 0 } }
-    /// Bit n is set if partition n has a gap, and no message that could tell it.
-    package var untoldGaps: UInt64 { cursor.gaps & finished }
+    package var hasGap: Bool { partitions.contains { cursor.gaps.contains($0) } }
+    /// The partitions that have a gap, and no message that could tell it.
+    package var untoldGaps: PartitionSet { cursor.gaps.intersection(finished) }
 
-    package mutating func forgetGaps() { cursor.gaps = 0 }
+    package mutating func forgetGaps() { cursor.gaps = PartitionSet() }
 
     /// Records that messages were lost after the reader had taken them.
     package mutating func markGap() {
-        for partition in partitions { cursor.gaps |= 1 << partition }
+        for partition in partitions { cursor.gaps.insert(partition) }
     }
 
     package var isSeeking: Bool { seek != nil }
-    package var isAtEnd: Bool { finished.nonzeroBitCount == partitions.count }
-    package func isAtEnd(of partition: Int) -> Bool { finished & 1 << partition != 0 }
+    package var isAtEnd: Bool { finished.count == partitions.count }
+    package func isAtEnd(of partition: Int) -> Bool { finished.contains(partition) }
     package func name(of partition: Int) -> SessionName {
         cursor.layout.partition(partition, of: tenant)
     }
@@ -129,7 +129,7 @@ package struct StreamReader {
     /// Has a finished partition read again. The reader has no match before `offset`.
     package mutating func resume(_ partition: Int, at offset: UInt64 = 0) {
         skip(partition, to: offset)
-        finished &= ~(1 << partition)
+        finished.remove(partition)
     }
 
     /// Prepares `receive` for a page that another has read. No own read may be in flight.
@@ -169,10 +169,9 @@ package struct StreamReader {
             seek = nil
             return hasGap
         }
-        let bit: UInt64 = 1 << current
         let hasLost = page.hasGap && !isExcused(page) || page.erasedAt ?? .zero > begunAt
-        let isNewGap = hasLost && cursor.gaps & bit == 0
-        if isNewGap { cursor.gaps |= bit }
+        let isNewGap = hasLost && !cursor.gaps.contains(current)
+        if isNewGap { cursor.gaps.insert(current) }
         if current < excused.count, !page.items.isEmpty || page.isLast { excused[current] = 0 }
         for (offset, range) in page.items {
             let outcome = page.bytes[range].withUnsafeBytes { record -> Outcome in
@@ -181,21 +180,22 @@ package struct StreamReader {
                 }
                 return offer(
                     Item(
-                        partition: current, offset: offset, followsGap: cursor.gaps & bit != 0,
+                        partition: current, offset: offset,
+                        followsGap: cursor.gaps.contains(current),
                         record: record, view: view, milliseconds: view.fields.wallTime.milliseconds,
                         cursor: partitions.count > 1 ? cursor : nil))
             }
             switch outcome {
-            case .taken: cursor.gaps &= ~bit
+            case .taken: cursor.gaps.remove(current)
             case .skipped: break
-            case .lost: cursor.gaps |= bit
+            case .lost: cursor.gaps.insert(current)
             case .refused:
                 cursor.offsets[current] = offset
                 return isNewGap
             }
         }
         cursor.offsets[current] = page.next
-        if page.isLast { finished |= bit }
+        if page.isLast { finished.insert(current) }
         return isNewGap
     }
 
@@ -205,10 +205,9 @@ package struct StreamReader {
 
     /// Offers a message record that tells all `untoldGaps`. Its position resumes after them.
     package mutating func tellGaps(with notice: [UInt8], _ offer: (Item) -> Outcome) -> Outcome {
-        guard untoldGaps != 0 else { return .skipped }
-        let partition = untoldGaps.trailingZeroBitCount
+        guard let partition = untoldGaps.lowest else { return .skipped }
         var told = cursor
-        told.gaps &= ~untoldGaps
+        told.gaps.subtract(untoldGaps)
         let outcome = notice.withUnsafeBytes { record -> Outcome in
             guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
                 return .lost

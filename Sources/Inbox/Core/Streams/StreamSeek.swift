@@ -45,7 +45,7 @@ struct StreamSeek {
         offset = page.next
         switch search {
         case .since:
-            if page.hasGap { result.gaps |= 1 << partition }
+            if page.hasGap { result.gaps.insert(partition) }
             let found = min(page.items.first?.offset ?? page.next, result.offsets[partition])
             guard !page.items.isEmpty || page.isLast || found == result.offsets[partition] else {
                 return nil

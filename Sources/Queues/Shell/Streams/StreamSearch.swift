@@ -84,7 +84,7 @@ package struct StreamSearch {
         }
         let found = try partitions.seek(first, filter: query.filter)
         times = since...until - 1
-        hasGap = found.gaps != 0
+        hasGap = !found.gaps.isEmpty
         lanes = ends.indices.map {
             Lane(span: partition ?? $0 == $0 ? found.offsets[$0]..<ends[$0] : 0..<0)
         }

@@ -27,7 +27,7 @@ extension StreamReaders {
 
     /// Call this after each page. Only the form with positions can tell a notice from a message.
     func planNotice(_ subscription: StreamSubscription) {
-        if subscription.reader.untoldGaps == 0 {
+        if subscription.reader.untoldGaps.isEmpty {
             subscription.noticeAt = nil
         } else if subscription.noticeAt == nil, subscription.filter.showsPosition,
             !followsRelease6(subscription.tenant)
