@@ -23,7 +23,7 @@ import tempfile
 import time
 
 from network import Network, Unavailable, run
-from nodes import Cluster, await_that
+from nodes import Cluster, wait_until
 from wire import Pair, packet, text
 
 GOSSIP_PORT = 7946
@@ -87,8 +87,8 @@ class Scene:
             self.serve()
             return re.search(f".*({pattern}).*", "".join(map(self.log, nodes)))
         try:
-            print("  " + await_that(find, f"a log says '{pattern}'", LOG_SECONDS)[0])
-        except RuntimeError as error:
+            print("  " + wait_until(find, f"a log says '{pattern}'", LOG_SECONDS)[0])
+        except (AssertionError, RuntimeError) as error:
             self.problems.append(str(error))
 
     def judge(self):
@@ -154,7 +154,7 @@ def replayed_packets(scene):
                     if len(taped) == 6:
                         scene.victim.process.terminate()
     scene.victim.process.wait(1)
-    scene.victim.start()
+    scene.victim.launch()
     scene.cluster.await_whole()
     scene.pairs.append(Pair("replayed", scene.victim, scene.others[0]))
     with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw:
@@ -170,38 +170,38 @@ def wrong_key(scene):
     wrong, stranger = scene.cluster.work / "wrong-key", scene.cluster.node()
     wrong.write_bytes(scene.rng.randbytes(32))
     stranger.options.update({"cluster.keyFile": wrong, "cluster.join": scene.others[0].links})
-    stranger.start()
+    stranger.launch()
     scene.expect_line([stranger], "waiting for a node.*(key|TLS)")
-    scene.victim.end(signal.SIGKILL)
+    scene.victim.stop(signal.SIGKILL)
     scene.victim.options["cluster.keyFile"] = wrong
-    scene.victim.start()
+    scene.victim.launch()
     scene.expect_line([scene.victim], "another cluster key")
     scene.expect(not stranger.is_ready() and not scene.victim.is_ready(), "ready with a wrong key")
-    scene.victim.end(signal.SIGKILL)
+    scene.victim.stop(signal.SIGKILL)
     scene.victim.options.update(scene.cluster.options)
-    scene.victim.start()
+    scene.victim.launch()
 
 
 def duplicate_id(scene, starts=1):
     """A copy of a running node's data directory starts on another machine."""
     copy = scene.cluster.node()
-    scene.victim.end(signal.SIGTERM)
+    scene.victim.stop(signal.SIGTERM)
     shutil.copytree(scene.victim.data, copy.data)
-    scene.victim.start()
+    scene.victim.launch()
     scene.cluster.await_whole()
     witness = scene.victim.connect("witness")
     scene.serve(1)
-    copy.start()
+    copy.launch()
     for _ in range(starts - 1):
         scene.serve(3)
-        copy.end(signal.SIGKILL)
-        copy.start()
+        copy.stop(signal.SIGKILL)
+        copy.launch()
     scene.expect_line(scene.cluster.made, f"was copied|link from {copy.links} refused")
     scene.serve(15)
     # Two processes that acknowledge entries under one id make a false majority.
     if copy.process.poll() is None and copy.is_ready() or not scene.victim.is_ready() or not witness.is_alive():
         raise RuntimeError("the copy has displaced the original")
-    copy.end(signal.SIGKILL)
+    copy.stop(signal.SIGKILL)
 
 
 def newer_duplicate_id(scene):
@@ -214,8 +214,8 @@ def own_seed(scene):
     plain, named = scene.cluster.node(), scene.cluster.node()
     plain.options["cluster.join"] = plain.links
     named.options.update({"listeners.links": "127.0.0.1:7947", "cluster.join": "localhost:7947"})
-    plain.start()
-    named.start()
+    plain.launch()
+    named.launch()
     for node in (plain, named):
         scene.expect_line([node], "names this node alone")
         scene.expect(node.process.wait(LOG_SECONDS) > 0, "the status does not tell the refusal")
@@ -237,7 +237,7 @@ def full_disk(scene):
     if scene.victim.process.poll() is not None:
         print(f"  the node has ended with status {scene.victim.process.returncode}, and is started again")
         scene.expect(scene.victim.process.returncode > 0, "it has crashed")
-        scene.victim.start()
+        scene.victim.launch()
 
 
 def never_reads(scene):
@@ -252,7 +252,7 @@ def never_reads(scene):
     for _ in range(512 * 8):
         publisher.send(message)
     scene.expect_line(scene.others, "no link to node")
-    scene.victim.end(signal.SIGKILL)
+    scene.victim.stop(signal.SIGKILL)
     time.sleep(1)
     command = [sys.executable, "-c", NEVER_READS, *map(str, link_port(scene.victim))]
     with subprocess.Popen(scene.victim.host.command + command) as peer:
@@ -261,7 +261,7 @@ def never_reads(scene):
             scene.expect(peer.poll() is None, "nothing has listened in the node's place")
         finally:
             peer.kill()
-    scene.victim.start()
+    scene.victim.launch()
 
 
 CASES = {case.__name__: case for case in (
@@ -290,7 +290,7 @@ def play(name, work, network, seed):
             problems = scene.problems
             CASES[name](scene)
             scene.judge()
-        except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+        except (AssertionError, RuntimeError, OSError, subprocess.SubprocessError) as error:
             problems.append(f"{type(error).__name__}: {error}")
     return problems
 

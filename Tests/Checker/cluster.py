@@ -151,7 +151,7 @@ def main():
     run = Run(options, pathlib.Path(tempfile.mkdtemp(prefix="apus-cluster-")), network)
     try:
         run.run()
-    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+    except (AssertionError, RuntimeError, OSError, subprocess.SubprocessError) as error:
         print()
         run.problems.append(str(error))
     for problem in run.problems:

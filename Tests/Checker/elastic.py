@@ -291,7 +291,7 @@ def ctl(node: Node, command: str) -> Any:
 
 
 def list_ranges(node: Node, store: str | None = None) -> list[Range]:
-    nodes.await_that(lambda: node.request("GET", "/api/v1/cluster/ranges") == 200, "the list of ranges")
+    nodes.wait_until(lambda: node.status("GET", "/api/v1/cluster/ranges") == 200, "the list of ranges")
     return [one for one in json.loads(node.body)["ranges"] if store in (None, one["store"])]
 
 
@@ -421,8 +421,8 @@ def check_join(options: argparse.Namespace) -> None:
             for _ in range(2):
                 added = cluster.node()
                 added.options["cluster.join"] = node.links
-                added.start()
-                added.await_ready()
+                added.launch()
+                added.wait_ready()
                 cluster.nodes.append(added)
             cluster.await_whole()
             await_placement(node)
@@ -483,7 +483,7 @@ def main() -> int:
         nodes.BUILD = options.work
         try:
             checks[options.check](options)
-        except (Failure, RuntimeError, OSError) as error:
+        except (Failure, AssertionError, RuntimeError, OSError) as error:
             print(f"{options.check}: FAILED: {error}")
             return 1
     print(f"{options.check}: passed")

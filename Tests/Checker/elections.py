@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from nodes import Cluster, await_that
+from nodes import Cluster, wait_until
 from wire import Pair
 
 EVERY_SECONDS = 0.05
@@ -52,7 +52,7 @@ class Elections:
 
     def __init__(self, nodes):
         self.nodes, self.count, self.changed_at = nodes, 0, time.monotonic()
-        self.known = await_that(self.read, "metrics")
+        self.known = wait_until(self.read, "metrics")
 
     def read(self):
         return int(max(node.metrics().get("apus_range_terms", 0) for node in self.nodes))
@@ -82,7 +82,7 @@ class Traffic:
             except OSError:
                 self.breaks += self.pairs.pop(number, None) is not None
                 for one in self.nodes:
-                    one.await_ready()
+                    one.wait_ready()
 
     def run(self, seconds):
         end = time.monotonic() + seconds
@@ -93,7 +93,7 @@ class Traffic:
 
 def watch(nodes, options, share):
     elections, traffic = Elections(nodes), Traffic(nodes)
-    await_that(elections.is_settled, "leaders stay where they are", 180)
+    wait_until(elections.is_settled, "leaders stay where they are", 180)
     elections.count, before = 0, sum(node.restarts for node in nodes)
     whole, lately, begin = Processors(), Processors(), time.monotonic()
     while time.monotonic() < begin + options.seconds:

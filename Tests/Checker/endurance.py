@@ -61,13 +61,13 @@ class Disturber:
         self.cluster.await_whole()
 
     def kill(self, node):
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         time.sleep(self.rng.uniform(0, 4))
-        node.start()
+        node.launch()
 
     def restart(self, node):
-        node.end(signal.SIGTERM)
-        node.start()
+        node.stop(signal.SIGTERM)
+        node.launch()
 
     def freeze(self, node):
         node.process.send_signal(signal.SIGSTOP)
@@ -146,7 +146,7 @@ def main():
         with contextlib.closing(Cluster(nodes.BUILD, 3, random.Random(options.seed))) as cluster:
             try:
                 run(cluster, options)
-            except (Failure, RuntimeError, OSError) as error:
+            except (Failure, AssertionError, RuntimeError, OSError) as error:
                 for node in cluster.made:
                     print(f"--- the log of node {node.name} ends with:", *node.log.splitlines()[-15:], sep="\n")
                 print(f"endurance: FAILED: {error}")

@@ -148,8 +148,8 @@ def run(cluster, number, sessions, end):
     for one in subscribers + publishers:
         one.connection.socket.close()
     victim.process.wait()
-    victim.start()
-    victim.await_ready()
+    victim.launch()
+    victim.wait_ready()
     late = PATIENCE_SECONDS
     return (
         [(one.accepted_at or killed_at + late) - killed_at for one in subscribers],

@@ -3,7 +3,7 @@
 import signal
 import time
 
-from nodes import await_that
+from nodes import wait_until
 
 OF_PROCESSES = ["kill", "stop", "end", "rolling", "replace", "clock"]
 OF_NETWORK = ["cut", "deaf", "mute", "down", "split", "partition", "bridge", "loss", "rate", "delay"]
@@ -37,10 +37,10 @@ class Faults:
     def kill(self, node):
         some = self.group(node, self.rng.randint(1, self.minority))
         for one in some:
-            one.end(signal.SIGKILL)
+            one.stop(signal.SIGKILL)
         time.sleep(self.rng.choice([0, 0.5, 3]))
         for one in some:
-            one.start()
+            one.launch()
         return some
 
     def stop(self, node):
@@ -50,8 +50,8 @@ class Faults:
         return [node]
 
     def end(self, node):
-        node.end(signal.SIGTERM)
-        node.start()
+        node.stop(signal.SIGTERM)
+        node.launch()
         return [node]
 
     def rolling(self, node):
@@ -61,24 +61,24 @@ class Faults:
             if one is self.spared:
                 self.load.move(node)
             self.end(one)
-            one.await_ready()
+            one.wait_ready()
         return order
 
     def replace(self, node):
         """The new node takes the ports of the old one, so that clients find it."""
         other, dead = self.cluster.besides(node)[0], node.itself()["id"]
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         new = self.cluster.node(node.host)
         new.options["cluster.join"] = other.links
         new.ports = node.ports
-        new.start()
-        new.await_ready()
-        await_that(
-            lambda: other.request("DELETE", f"/api/v1/cluster/nodes/{dead}") not in (0, 409, 503),
+        new.launch()
+        new.wait_ready()
+        wait_until(
+            lambda: other.status("DELETE", f"/api/v1/cluster/nodes/{dead}") not in (0, 409, 503),
             "the dead node is removed")
         self.cluster.nodes[self.cluster.nodes.index(node)] = new
         # Until then another fault would be the second for some range.
-        await_that(lambda: self.has_votes(new), "all ranges have their voters again")
+        wait_until(lambda: self.has_votes(new), "all ranges have their voters again")
         return [node]
 
     def has_votes(self, new):

@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from nodes import await_that
+from nodes import wait_until
 
 RUN_SECONDS_MAX = 90
 # Arguments, and the field of the result that counts deliveries.
@@ -88,7 +88,7 @@ class Load:
         """Returns when the runs at the former node are over. None: no more begin."""
         with self.lock:
             self.node, former = node, list(self.running.values())
-        await_that(
+        wait_until(
             lambda: all(process.returncode is not None for process in former), "mqload ends",
             RUN_SECONDS_MAX + 10)
 

@@ -1,4 +1,4 @@
-"""A cluster of real `apus` processes, for the scripts beside this one."""
+"""Extends `harness` with network namespaces, clocks, and ports that survive a restart."""
 
 import json
 import os
@@ -7,49 +7,31 @@ import signal
 import struct
 import subprocess
 import sys
-import time
-import urllib.error
-import urllib.request
 
 from wire import Connection
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "System/EndToEnd"))
+import harness  # noqa: E402
+from harness import wait_until  # noqa: E402
+
 HERE = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(os.environ.get("PREBUILT") or HERE.parent.parent / ".build" / "release").resolve()
-READY_SECONDS = 60
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def await_that(is_so, what, seconds=READY_SECONDS):
-    limit = time.monotonic() + seconds
-    while not (result := is_so()):
-        if time.monotonic() > limit:
-            raise RuntimeError(f"not within {seconds} s: {what}")
-        time.sleep(0.1)
-    return result
-
-
-class Node:
+class Node(harness.Node):
     """One `apus serve`: in a network namespace of its own on the usual ports, which a node that begins
     anew has again; else on ports that the kernel chose at its first start."""
 
     def __init__(self, work, name, options, host=None):
-        self.work, self.name, self.options, self.host = work, name, options, host
+        super().__init__(work, name, options)
+        self.work, self.host = work, host
         address = host.address if host else "127.0.0.1"
         tcp, http = (1883, 8091) if host else (0, 0)
         self.ports = {"tcp": f"{address}:{tcp}", "http": f"{address}:{http}"}
-        self.data, self.ready_file = work / name, work / f"ready-{name}"
+        self.data = work / name
         self.environment = dict(os.environ)
-        self.process = None
-
-    @property
-    def links(self):
-        if self.host:
-            return f"{self.host.peer_address}:{7946 + int(self.name)}"
-        return f"unix:{self.work}/links-{self.name}"
-
-    @property
-    def log(self):
-        return (self.work / f"log-{self.name}").read_text(errors="replace")
+        if host:
+            self.links = f"{host.peer_address}:{7946 + int(name)}"
 
     @property
     def restarts(self):
@@ -66,9 +48,11 @@ class Node:
             file.write(struct.pack("q", seconds))
         self.environment.update(LD_PRELOAD=str(library), WALL_CLOCK_FILE=str(clock))
 
-    def start(self):
-        self.ready_file.unlink(missing_ok=True)
-        settings = {
+    def program(self):
+        return (self.host.command if self.host else []) + [BUILD / "apus"]
+
+    def settings(self):
+        return {
             "listeners.links": self.links,
             # mqload comes from the same machine.
             "listeners.tcp": "0.0.0.0:1883" if self.host else self.ports["tcp"],
@@ -80,48 +64,34 @@ class Node:
             "tenantDefaults.SessionInboxSize": "65535",
             **self.options,
         }
-        command = self.host.command if self.host else []
-        command = command + [BUILD / "apus", "serve", "--data", self.data]
-        for name, value in settings.items():
-            command += ["--set", f"{name}={value}"]
-        with open(self.work / f"log-{self.name}", "a") as log:
-            self.process = subprocess.Popen(
-                command + ["--ready-file", self.ready_file], stdout=log, stderr=log, env=self.environment)
 
     def is_ready(self):
-        if self.process.poll() is not None:
-            raise RuntimeError("\n".join([f"node {self.name} has ended"] + self.log.splitlines()[-20:]))
-        if not self.ready_file.exists():
+        if not self.is_listening():
             return False
         if not self.host:
-            self.ports = json.loads(self.ready_file.read_text())["listeners"]
-        return self.request("GET", "/readyz") == 200
+            self.ports = self.listeners
+        return self.status("GET", "/readyz") == 200
 
-    def await_ready(self):
-        await_that(self.is_ready, f"node {self.name} is ready")
-
-    def request(self, method, path):
-        request = urllib.request.Request(f"http://{self.ports['http']}{path}", method=method)
-        if self.host:
-            request.add_header("Authorization", f"Bearer {(self.work / 'api').read_text().strip()}")
+    def status(self, method, path):
+        """Returns the HTTP status, or 0 without a response. Keeps the response in `body`."""
+        key = (self.work / "api").read_text().strip() if self.host else None
         try:
-            with HTTP.open(request, timeout=5) as answer:
-                self.body = answer.read()
-                return answer.status
-        except urllib.error.HTTPError as error:
-            return error.code
+            response = harness.request(self.ports["http"], method, path, key=key, timeout=5)
+            if response.status < 300:
+                self.body = response.body
+            return response.status
         except OSError:
             return 0
 
     def nodes(self):
         """The cluster as this node sees it; empty if it does not answer."""
-        return json.loads(self.body)["nodes"] if self.request("GET", "/api/v1/cluster/nodes") == 200 else []
+        return json.loads(self.body)["nodes"] if self.status("GET", "/api/v1/cluster/nodes") == 200 else []
 
     def itself(self):
-        return next(one for one in await_that(self.nodes, f"node {self.name} answers") if one["isAnswering"])
+        return next(one for one in wait_until(self.nodes, f"node {self.name} answers") if one["isAnswering"])
 
     def metrics(self):
-        lines = self.body.decode().splitlines() if self.request("GET", "/metrics") == 200 else []
+        lines = self.body.decode().splitlines() if self.status("GET", "/metrics") == 200 else []
         rows = [line.rsplit(" ", 1) for line in lines if line.startswith("apus_")]
         return {name: float(value) for name, value in rows}
 
@@ -133,11 +103,7 @@ class Node:
                 return connection.expect(0x20)[1] == 0 and connection
             except OSError:
                 return None
-        return await_that(attempt, f"node {self.name} accepts a client")
-
-    def end(self, number):
-        self.process.send_signal(number)
-        self.process.wait(READY_SECONDS)
+        return wait_until(attempt, f"node {self.name} accepts a client")
 
 
 class Cluster:
@@ -153,7 +119,7 @@ class Cluster:
         try:
             for node in self.nodes:
                 node.options["cluster.nodes"] = ",".join(one.links for one in self.nodes)
-                node.start()
+                node.launch()
             self.await_whole()
         except BaseException:
             self.close()
@@ -189,9 +155,9 @@ class Cluster:
         return states == ["up"] * len(self.nodes) and all(view == views[0] for view in views)
 
     def await_whole(self):
-        await_that(self.is_whole, "all nodes are ready and see each other")
+        wait_until(self.is_whole, "all nodes are ready and see each other")
 
     def close(self):
         for node in self.made:
             if node.process and node.process.poll() is None:
-                node.end(signal.SIGKILL)
+                node.stop(signal.SIGKILL)

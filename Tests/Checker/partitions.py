@@ -29,7 +29,7 @@ from collections.abc import Iterable
 
 from elastic import CONNACK, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Failure, holds_within
 from network import Network, Unavailable
-from nodes import Cluster, Node, await_that
+from nodes import Cluster, Node, wait_until
 from wire import Connection, packet, text
 
 SETTLING_SECONDS = 10
@@ -66,7 +66,7 @@ class Subscriber(threading.Thread):
         self.connection.socket.settimeout(None)
         self.connection.send(packet(SUBSCRIBE, b"\0\1" + TOPIC + b"\1"))
         self.start()
-        await_that(lambda: self.is_subscribed, f"node {node.name} accepts a subscription")
+        wait_until(lambda: self.is_subscribed, f"node {node.name} accepts a subscription")
 
     def run(self) -> None:
         packets, at = self.connection.unread, len(TOPIC)
@@ -194,15 +194,15 @@ class Round:
     def check_restart(self, ready: list[Node]) -> None:
         """A node that starts with its link broken refuses clients too, and displaces nobody."""
         node = self.cluster.besides(*ready)[0]
-        node.end(signal.SIGTERM)
-        node.start()
-        await_that(node.nodes, f"node {node.name} has loaded its data")
+        node.stop(signal.SIGTERM)
+        node.launch()
+        wait_until(node.nodes, f"node {node.name} has loaded its data")
         holds_within(SETTLING_SECONDS, lambda: try_client(node) == "refused")
         self.check_service(ready)
 
     def check_status(self, node: Node, ready: list[Node]) -> None:
         """A node that the majority cannot reach at all looks dead, so its links need not be named."""
-        rows = await_that(node.nodes, f"node {node.name} lists the nodes", RESPONSE_SECONDS)
+        rows = wait_until(node.nodes, f"node {node.name} lists the nodes", RESPONSE_SECONDS)
         links = json.loads(node.body)["brokenLinks"]
         named = {frozenset((self.names[link["from"]], self.names[link["to"]])) for link in links}
         broken = {frozenset(way) for way in self.cut.ways}
@@ -246,7 +246,7 @@ def run_cluster(count: int, cuts: list[Cut], options: argparse.Namespace) -> Non
                 except Failure as failure:
                     has_failed = True
                     print(f"FAILED: {title}: {failure} ({work})", flush=True)
-    except (RuntimeError, OSError) as error:
+    except (AssertionError, RuntimeError, OSError) as error:
         sys.exit(f"FAILED: {error}; the remaining cuts of this cluster were not tried ({work})")
     if has_failed:
         sys.exit(1)

@@ -129,12 +129,12 @@ async def kill_one(cluster: Cluster, devices: list[Device]) -> str:
     for device in devices:
         device.switch_on()
     live = await watch(survivor, devices)
-    victim.end(signal.SIGKILL)
+    victim.stop(signal.SIGKILL)
     for device in cluster.rng.sample(devices, int(len(devices) * SWITCHED_OFF_SHARE)):
         asyncio.get_running_loop().call_later(2 * cluster.rng.random(), device.switch_off)
     downtime = cluster.rng.choice([0, 1, 4])
     await asyncio.sleep(downtime)
-    victim.start()
+    victim.launch()
     await asyncio.gather(asyncio.to_thread(cluster.await_whole), asyncio.sleep(2 - downtime))
     # The comparison below reports what is wrong.
     with contextlib.suppress(Failure):
@@ -169,7 +169,7 @@ def main() -> int:
     try:
         with contextlib.closing(Cluster(work, 3, random.Random(options.seed), settings)) as cluster:
             asyncio.run(check(cluster, options.devices, options.kills))
-    except (Failure, RuntimeError, OSError) as error:
+    except (Failure, AssertionError, RuntimeError, OSError) as error:
         print(f"presence: FAILED: {error}; the logs are in {work}")
         return 1
     shutil.rmtree(work)

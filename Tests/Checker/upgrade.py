@@ -25,7 +25,7 @@ import time
 
 import nodes
 from elastic import NUMBERS, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Failure, Pair, Traffic, ctl
-from nodes import Cluster, await_that
+from nodes import Cluster, wait_until
 from wire import packet, text
 
 
@@ -68,18 +68,18 @@ def expect(condition, problem):
 def start(node, program):
     """`Node` runs the file named apus in `nodes.BUILD`."""
     nodes.BUILD = program.parent
-    node.start()
+    node.launch()
 
 
 def install(cluster, node, program, how=signal.SIGTERM):
     # A restart resets the counter.
     expect_no_damaged_frames(cluster)
     before = WatchedPair.connections.copy()
-    node.end(how)
+    node.stop(how)
     start(node, program)
     cluster.await_whole()
     for one in cluster.nodes:
-        await_that(lambda one=one: all(row["isCurrent"] for row in status(one)["nodes"]), "the versions are registered")
+        wait_until(lambda one=one: all(row["isCurrent"] for row in status(one)["nodes"]), "the versions are registered")
     time.sleep(2)
     disturbed = set(WatchedPair.connections - before) - {node.name}
     expect(not disturbed, f"the restart of node {node.name} disconnected clients of {sorted(disturbed)}")
@@ -96,7 +96,7 @@ def loop_counts(node):
 
 
 def expect_format(cluster, version):
-    await_that(
+    wait_until(
         lambda: all((node.data / "format").read_text() == f"apus data {version}\n" for node in cluster.nodes),
         f"every directory has format {version}")
 
@@ -139,7 +139,7 @@ def upgrade(cluster, current, following, is_patched):
     expect_format(cluster, new)
     for node in cluster.nodes:
         if is_patched:
-            await_that(lambda node=node: loop_counts(node), "the new link field and command are used")
+            wait_until(lambda node=node: loop_counts(node), "the new link field and command are used")
     expect_no_damaged_frames(cluster)
     print(f"finalized: cluster version {new} is active")
     if adds_version:
@@ -152,7 +152,7 @@ def upgrade(cluster, current, following, is_patched):
 
 def refuse_old_release(cluster, current, following):
     node = cluster.nodes[2]
-    node.end(signal.SIGTERM)
+    node.stop(signal.SIGTERM)
     start(node, current)
     expect(node.process.wait(60) != 0 and "cannot be rolled back" in node.log, "a finalized node was rolled back")
     start(node, following)
@@ -160,8 +160,8 @@ def refuse_old_release(cluster, current, following):
     late = cluster.node()
     late.options["cluster.join"] = node.links
     start(late, current)
-    await_that(lambda: "this node is too old" in late.log, "the joining node logs the reason")
-    await_that(lambda: "the peer is too old" in node.log, "the seed logs the reason")
+    wait_until(lambda: "this node is too old" in late.log, "the joining node logs the reason")
+    wait_until(lambda: "the peer is too old" in node.log, "the seed logs the reason")
     expect(len(node.nodes()) == 3, "a node of the old release has joined")
     print("the old release is refused, both as a rollback and as a new node")
 
@@ -249,7 +249,7 @@ def main():
             programs[-1].symlink_to(program.resolve())
         try:
             check(pathlib.Path(folder), *programs, is_patched=not options.from_release)
-        except (Failure, RuntimeError, OSError) as error:
+        except (Failure, AssertionError, RuntimeError, OSError) as error:
             print(f"upgrade: FAILED: {error}")
             return 1
     print("upgrade: passed")

@@ -117,23 +117,37 @@ class Node:
     def url(self):
         return f"{'https' if self.tls else 'http'}://{self.listeners['http']}"
 
+    def program(self):
+        """The start of the command line, before `serve`."""
+        return [BINARY]
+
+    def settings(self):
+        """The options of the next start."""
+        listeners = {"listeners.tcp": "127.0.0.1:0", "listeners.http": "127.0.0.1:0"}
+        return listeners | {"loops": 1, "pinLoops": False} | self.options
+
     def launch(self):
         """Starts the process without waiting for it."""
         self._ready_file.unlink(missing_ok=True)
-        command = [BINARY, "serve", "--config", self.config, "--data", self.data, "--ready-file", self._ready_file]
-        defaults = {"listeners.tcp": "127.0.0.1:0", "listeners.http": "127.0.0.1:0", "loops": 1, "pinLoops": False}
-        for name, value in (defaults | self.options).items():
+        command = [*self.program(), "serve", "--config", self.config, "--data", self.data]
+        command += ["--ready-file", self._ready_file]
+        for name, value in self.settings().items():
             command += [] if value is None else ["--set", f"{name}={option_text(value)}"]
         with open(self._log_file, "a") as log:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment)
 
-    def is_ready(self):
+    def is_listening(self):
         if self.process.poll() is not None:
             raise AssertionError(f"node {self.name} exited with {self.process.returncode}:\n{self.log[-4000:]}")
         if not self._ready_file.exists():
             return False
         self.listeners = json.loads(self._ready_file.read_text())["listeners"]
+        return True
+
+    def is_ready(self):
+        if not self.is_listening():
+            return False
         try:
             return self.request("GET", "/readyz").status == 200
         except ConnectionError:
