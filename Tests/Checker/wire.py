@@ -1,9 +1,13 @@
 """MQTT 3.1.1 by bare bytes, for tests that need many clients or exact moments."""
 
+import pathlib
 import select
 import socket
-import struct
+import sys
 import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "System/EndToEnd"))
+from mqtt_client import prefixed as text, varint  # noqa: E402
 
 
 class Connection:
@@ -91,17 +95,8 @@ def frames(data):
     return whole, data[start:]
 
 
-def text(value):
-    return struct.pack(">H", len(value)) + value
-
-
 def packet(first, body):
-    size, head = len(body), bytearray([first])
-    while size > 0x7F:
-        head.append(size & 0x7F | 0x80)
-        size >>= 7
-    head.append(size)
-    return bytes(head) + body
+    return bytes([first]) + varint(len(body)) + body
 
 
 def serve(clients, is_over):
