@@ -291,7 +291,8 @@ def ctl(node: Node, command: str) -> Any:
 
 
 def list_ranges(node: Node, store: str | None = None) -> list[Range]:
-    nodes.wait_until(lambda: node.status("GET", "/api/v1/cluster/ranges") == 200, "the list of ranges")
+    nodes.wait_until(
+        lambda: node.status("GET", "/api/v1/cluster/ranges") == 200, "the list of ranges")
     return [one for one in json.loads(node.body)["ranges"] if store in (None, one["store"])]
 
 

@@ -79,7 +79,9 @@ def install(cluster, node, program, how=signal.SIGTERM):
     start(node, program)
     cluster.await_whole()
     for one in cluster.nodes:
-        wait_until(lambda one=one: all(row["isCurrent"] for row in status(one)["nodes"]), "the versions are registered")
+        wait_until(
+            lambda one=one: all(row["isCurrent"] for row in status(one)["nodes"]),
+            "the versions are registered")
     time.sleep(2)
     disturbed = set(WatchedPair.connections - before) - {node.name}
     expect(not disturbed, f"the restart of node {node.name} disconnected clients of {sorted(disturbed)}")
@@ -139,7 +141,8 @@ def upgrade(cluster, current, following, is_patched):
     expect_format(cluster, new)
     for node in cluster.nodes:
         if is_patched:
-            wait_until(lambda node=node: loop_counts(node), "the new link field and command are used")
+            wait_until(
+                lambda node=node: loop_counts(node), "the new link field and command are used")
     expect_no_damaged_frames(cluster)
     print(f"finalized: cluster version {new} is active")
     if adds_version:
