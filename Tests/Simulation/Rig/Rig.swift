@@ -29,7 +29,7 @@ package final class Rig {
         var clockLead: Int64 = 0
         /// Whether the kernel calls it synchronized.
         var isClockSynchronized = false
-        /// The active version at its last exit. A vote on the downtime needs it before any lease.
+        /// The active version when the node last wrote its `ClockRecord`.
         var clockVersion = ClusterVersion.legacy
         /// The clock of the node's current process, and the number of its machine's boots.
         var clock: NodeClock?
@@ -189,9 +189,10 @@ package final class Rig {
     private func start(_ node: Int) {
         let disk = disks[node]
         let stage = SnapshotStage(disk.store)
-        let hasRebooted = nodes.contains { $0.boots > 1 }
         nodes[node].clock = resumeClock(of: node)
         settings.consensus.clock = nodes[node].clock
+        // As the directory's format does, this lets a node vote on the downtime before any lease.
+        let hasRebooted = nodes.contains { $0.boots > 1 }
         settings.consensus.storedVersion = hasRebooted ? nodes[node].clockVersion : .legacy
         settings.consensus.isFront = roles?.configured[node] == .front
         let loop = RigConsensus(
@@ -551,7 +552,9 @@ package final class Rig {
     }
 
     /// Steps a node's wall clock.
-    package func setClock(of node: Int, byMilliseconds ms: Int64) { nodes[node].clockLead += ms }
+    package func setClock(of node: Int, byMilliseconds jump: Int64) {
+        nodes[node].clockLead += jump
+    }
 
     /// Starts a node's time service, without changing its clock.
     package func synchronizeClock(of node: Int) { nodes[node].isClockSynchronized = true }
