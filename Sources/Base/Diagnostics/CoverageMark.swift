@@ -23,8 +23,20 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkAwaitsOtherPositions
     case streamPositionAbandoned, groupDeadLetter, definitionConflict
 
-    /// Set by the simulator for each of its threads.
-    @TaskLocal package static var observer: (@Sendable (CoverageMark) -> Void)?
+    package typealias Observer = @Sendable (CoverageMark) -> Void
+
+    /// An optimized build crashes if it binds a task-local value whose type is a function.
+    private struct Binding { let observer: Observer? }
+
+    @TaskLocal private static var binding = Binding(observer: nil)
+
+    /// The observer of the calling thread.
+    package static var observer: Observer? { binding.observer }
+
+    /// Reports the marks that `body` reaches on the calling thread.
+    package static func observe<Value>(with observer: Observer?, _ body: () -> Value) -> Value {
+        $binding.withValue(Binding(observer: observer), operation: body)
+    }
 
     @inline(never)
     package func reach() { Self.observer?(self) }
