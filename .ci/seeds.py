@@ -1,4 +1,4 @@
-"""Runs consecutive seeds of a simulator on every core, until a time budget is spent or a seed fails.
+"""Runs consecutive seeds of a simulator on every core, until a time budget is spent or ten seeds have failed.
 
 A seed stays in the folder --unfinished from its start until it passes. The next run begins with those seeds, so a
 failure repeats even if that run has other seeds or less time.
@@ -15,8 +15,10 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# The longest seeds, those of seven nodes, take about a minute on a busy machine.
+# A seed takes seconds, but shrinking its failure can take minutes.
 SEED_SECONDS_MAX = 300
+# One fault must not hide the others, but the next run repeats every failed seed.
+FAILURES_MAX = 10
 
 
 class SeedRun:
@@ -39,7 +41,7 @@ class SeedRun:
         with self.lock:
             if self.required:
                 return self.required.pop(0)
-            return None if self.failed or time.monotonic() >= self.deadline else next(self.fresh)
+            return None if len(self.failed) >= FAILURES_MAX or time.monotonic() >= self.deadline else next(self.fresh)
 
     def work(self) -> None:
         while (seed := self.next_seed()) is not None:

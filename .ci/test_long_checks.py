@@ -115,10 +115,13 @@ class SeedTests(unittest.TestCase):
         return sorted(seeds.passed), seeds.failed
 
     def test_a_failed_seed_runs_with_any_budget_until_it_passes(self) -> None:
-        self.assertEqual(self.run_seeds("test {} != 3", 1, 600), ([1, 2], [3]))
+        self.assertEqual(self.run_seeds("test {} != 3", 3, 0), ([], [3]))
         self.assertEqual(self.run_seeds("test {} != 3", 10, 0), ([10], [3]))
         self.assertEqual(self.run_seeds("true", 20, 0), ([3, 20], []))
         self.assertEqual(self.run_seeds("true", 30, 0), ([30], []))
+
+    def test_a_run_goes_on_after_a_failure_until_the_tenth(self) -> None:
+        self.assertEqual(self.run_seeds("test {} = 2", 1, 600), ([2], [1, *range(3, 12)]))
 
     def test_seeds_run_together(self) -> None:
         os.mkfifo("pipe")
