@@ -175,7 +175,8 @@ var targets: [Target] = [
         name: "Simulation",
         dependencies: [
             "Base", "MQTT", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
-            "Broker", "NodeRuntime", "Queues", "SinkRuntime", "RangeSimulation",
+            "Broker", "NodeRuntime", "Queues", "SinkRuntime", "RangeSimulation", "NodeServices",
+            "NodeSetup", "Backups",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(
@@ -213,7 +214,7 @@ var targets: [Target] = [
             "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
             "Inbox", "Backups", "Sinks", "COpenSSL", "TestKit",
         ]),
-    tool("simulate", path: "Tests/Simulation/Run", ["Simulation"]),
+    tool("simulate", path: "Tests/Simulation/Run", ["Base", "Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),
     tool("simulate-gossip", path: "Tests/Simulation/Gossip/Run", ["GossipSimulation"]),
     tool("simulate-ranges", path: "Tests/Simulation/Ranges/Run", ["RangeSimulation"]),

@@ -39,8 +39,9 @@ def simulator(kind: str, minutes: int) -> Check:
 NIGHTLY = [
     Check("lint WORKFLOWS=1", limit=15, planned=2),
     Check("bench-check PARTS=growth", limit=15, planned=3, part="growth"),
-    simulator("cluster", 10),
-    simulator("sessions", 2),
+    Check("simulate-marks SEED={seed}0", limit=45, planned=9),
+    simulator("cluster", 2),
+    simulator("sessions", 1),
     simulator("ranges", 2),
     simulator("groups", 1),
     simulator("gossip", 1),
@@ -88,7 +89,7 @@ NIGHTLY = [
 # The checks that need a further build or take an hour, and the full sizes of those that a night shortens.
 RELEASE = [
     Check("simulate-sessions SEED={seed} COUNT=500", limit=60),
-    Check("simulate-cluster SEED={seed} SEEDS=300", limit=180),
+    Check("simulate-cluster SEED={seed} SEEDS=5000", limit=180),
     Check("simulate-ranges SEED={seed} COUNT=200", limit=60),
     Check("simulate-groups SEED={seed} COUNT=1000", limit=60),
     Check("simulate-gossip SEED={seed} COUNT=100", limit=60),

@@ -4,7 +4,7 @@
 	install-test core conformance compatibility end-to-end repair-test backup-scaling console-test \
 	monitoring callback-latency paging fuzz-api embedding differential clients soak sanitize mutants \
 	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
-	elections digests debug-seeds simulate-sessions simulate-cluster simulate simulate-ranges \
+	elections digests debug-seeds simulate-marks simulate-sessions simulate-cluster simulate simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
 	fleet turns partitions presence \
 	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples login-cost
@@ -311,7 +311,9 @@ seeds = $(if $(MINUTES),python3 -B .ci/seeds.py --minutes $(MINUTES) --first $(o
 
 digests: deps ## print the digest of each simulated seed, to check a refactoring [SINGLE=200] [CLUSTER=100]
 	@$(call build,simulate) >&2
-	@Tests/Simulation/digests.sh $(PROGRAMS)/simulate $(or $(SINGLE),200) $(or $(CLUSTER),100)
+	@single=$$($(PROGRAMS)/simulate --unshrunk single 1 $(or $(SINGLE),200)); failed=$$?; \
+		cluster=$$($(PROGRAMS)/simulate --unshrunk cluster 1 $(or $(CLUSTER),100)) || failed=1; \
+		printf '%s\n' "$$single" "$$cluster" | sort -V; exit $$failed
 
 # With a folder of its own, this build can run beside a release build.
 .PHONY: build-debug-simulator
@@ -319,17 +321,19 @@ build-debug-simulator: deps
 	$(COMPILE_DEBUG) --product simulate
 
 debug-seeds: build-debug-simulator ## simulate a few seeds in a debug build, which checks for overlapping access
-	.build-debug/debug/simulate 1 3
-	.build-debug/debug/simulate cluster 1 1 3 3000
-	.build-debug/debug/simulate outages 1 3
+	.build-debug/debug/simulate --unshrunk 1 30
+
+simulate-marks: deps ## simulate scenarios of every kind, which must reach every coverage mark [SEED=first] [COUNT=3000]
+	$(call build,simulate)
+	$(PROGRAMS)/simulate --marks $(or $(SEED),1) $(or $(COUNT),3000)
 
 simulate-sessions: deps ## simulate the clients and loops of one node [SEED=n] [COUNT=n or MINUTES=n]
 	$(call build,simulate)
-	$(call seeds,$(PROGRAMS)/simulate,$(SEED) $(COUNT))
+	$(call seeds,$(PROGRAMS)/simulate single,$(SEED) $(COUNT))
 
 simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SEEDS=n or MINUTES=n] [SEED=first]
 	$(call build,simulate)
-	$(call seeds,Tests/Simulation/cluster.sh $(PROGRAMS)/simulate,$(or $(SEED),1) $(or $(SEEDS),20))
+	$(call seeds,$(PROGRAMS)/simulate cluster,$(or $(SEED),1) $(or $(SEEDS),20))
 
 # `simulate-ranges` on 3 and on 5 nodes. It is not listed, because it does not run the program `simulate`.
 simulate: deps

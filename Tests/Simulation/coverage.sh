@@ -15,10 +15,8 @@ for product in simulate simulate-groups simulate-ranges; do
     objects+=(-object "$build/release/$product")
 done
 
-run() { LLVM_PROFILE_FILE="$build/profiles/%p.profraw" "$build/release/$@" | tail -n 1; }
-run simulate 1 60
-run simulate cluster 3 2 3 6000
-run simulate cluster 10 2 5 5000
+run() { LLVM_PROFILE_FILE="$build/profiles/%m.profraw" "$build/release/$@" | tail -n 1; }
+run simulate 1 300
 run simulate-groups 1 100
 for nodes in 1 3 5; do run simulate-ranges 1 60 $nodes; done
 "$tools/llvm-profdata" merge -o "$build/profile" "$build"/profiles/*.profraw

@@ -500,26 +500,4 @@ struct ClusterTests {
         #expect(told == [WorkerIndex(0), WorkerIndex(1), WorkerIndex(2), .consensus])
     }
 
-    @Test("no message is lost when nodes die and restart", arguments: Seed.series(1))
-    func simulatedDeaths(seed: Seed) {
-        var options = SimulationOptions.dying
-        options.steps = 3_000
-        let report = SimulationRun(seed: seed.value, options).run()
-        #expect(report.failures.isEmpty, "\(report.text)")
-    }
-
-    @Test(
-        "no message is lost when clients connect and disconnect at any node",
-        arguments: Seed.series(2))
-    func simulated(seed: Seed) {
-        var options = SimulationOptions()
-        options.nodes = 3
-        // Enough subscribers that some worker has two for the same topic.
-        options.subscribers = 12
-        options.splitsMax = 0
-        options.hostFaultPercent = 0
-        options.steps = 600
-        let report = SimulationRun(seed: seed.value, options).run()
-        #expect(report.failures.isEmpty, "\(report.text)")
-    }
 }

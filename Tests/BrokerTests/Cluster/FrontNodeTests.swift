@@ -196,11 +196,4 @@ struct FrontNodeTests {
         #expect(store.heeds(nodes[0]) && !store.heeds(nodes[4]) && front.heeds(nodes[4]))
     }
 
-    @Test("no message is lost in a cluster with roles and faults")
-    func simulated() {
-        var options = SimulationOptions.dying
-        (options.hasRoles, options.steps) = (true, 3_000)
-        let report = SimulationRun(seed: 3, options).run()
-        #expect(report.failures.isEmpty, "\(report.text)")
-    }
 }

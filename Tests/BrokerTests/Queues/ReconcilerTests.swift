@@ -136,13 +136,3 @@ struct ReconcilerTests {
         #expect(cluster.configuration.definitions.map { $0.record.isDeleted } == [true])
     }
 }
-
-@Suite("Definitions in the simulator")
-struct DefinitionRunTests {
-    @Test(
-        "queues follow their definitions through outages and a recovery", arguments: [UInt64(2), 4])
-    func seeds(seed: UInt64) {
-        #expect(
-            DefinitionRun(seed: seed).run().failures == [], "replay: simulate definitions \(seed)")
-    }
-}

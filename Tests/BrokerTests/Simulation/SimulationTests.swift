@@ -1,43 +1,81 @@
+import Foundation
 import Simulation
 import TestKit
 import Testing
 
-@Suite("Simulation of one node with reconnecting clients")
+@Suite("Simulation of the whole node")
 struct SimulationTests {
-    @Test("the guarantees hold with all faults injected", arguments: Seed.series(3))
-    func underFaults(seed: Seed) {
-        var options = SimulationOptions()
-        options.steps = 500
-        let report = SimulationRun(seed: seed.value, options).run()
-        #expect(report.failures == [], "\(report.text)")
-    }
+    private static let folder = URL(fileURLWithPath: #filePath).appending(
+        path: "../../../Simulation/Scenarios"
+    ).standardized
+    private static let files =
+        (try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? []
 
-    @Test("the guarantees hold without faults", arguments: Seed.series(1))
-    func calm(seed: Seed) {
-        var options = SimulationOptions.calm
-        options.steps = 300
-        let report = SimulationRun(seed: seed.value, options).run()
-        #expect(report.failures == [], "\(report.text)")
+    private func text(of file: String) throws -> String {
+        try String(contentsOf: Self.folder.appending(path: file), encoding: .utf8)
     }
 
     @Test(
-        "acknowledged messages arrive although consumers trickle and stall",
-        arguments: Seed.series(2))
-    func slowConsumers(seed: Seed) {
-        var options = SimulationOptions.calm
-        options.steps = 900
-        options.queueLength = 48
-        options.hasSlowConsumers = true
-        let report = SimulationRun(seed: seed.value, options).run()
-        #expect(report.failures == [], "\(report.text)")
+        "a drawn scenario passes",
+        arguments: [
+            "inMemory", "sessions", "slowQueueLength", "wills", "presence", "flood", "fleet",
+            "sinks", "sources", "streams", "groups", "definitions",
+            "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
+        ], Seed.series(2))
+    func drawn(word: String, seed: Seed) throws {
+        let report = try #require(ScenarioDraw.scenario(seed: seed.value, with: [word])).run()
+        #expect(report.failures.isEmpty, "simulate \(report.seed)\n\(report.text)")
     }
 
-    @Test("the same seed gives the same run")
-    func repeats() {
-        var options = SimulationOptions()
-        options.steps = 120
-        let runs = (0..<2).map { _ in SimulationRun(seed: 77, options).run().text }
-        #expect(runs[0] == runs[1])
+    @Test(
+        "a committed scenario reaches its marks and passes, or fails as a known issue",
+        arguments: files)
+    func committed(file: String) throws {
+        let report = try SimulatedScenario(parsing: text(of: file)).test()
+        #expect(report.failures.isEmpty, "\(report.text)")
+    }
+
+    @Test("the draw avoids exactly the issues whose scenarios must fail")
+    func knownIssues() throws {
+        let failing = try Self.files.filter { try text(of: $0).contains("\nfails ") }
+        #expect(failing.sorted() == KnownIssue.allCases.map { "\($0).scenario" }.sorted())
+    }
+
+    @Test(
+        "the same seed gives the same run, services included",
+        arguments: ["sessions", "sinks", "definitions"])
+    func repeats(word: String) throws {
+        let scenario = try #require(ScenarioDraw.scenario(seed: 77, with: [word, "powerLoss"]))
+        #expect(scenario.run().text == scenario.run().text)
+    }
+
+    @Test("a printed scenario parses to the same value")
+    func printing() throws {
+        for seed in 1...UInt64(200) {
+            let scenario = try #require(ScenarioDraw.scenario(seed: seed))
+            #expect(try SimulatedScenario(parsing: scenario.description) == scenario)
+        }
+    }
+
+    @Test(
+        "an invalid scenario is refused",
+        arguments: [
+            "nods 3", "nodes 0", "workloads sink", "crash at=1", "crash nodes=3",
+            "pause nodes=0 for=x", "workloads machines",
+        ])
+    func invalid(text: String) {
+        #expect(throws: SimulatedScenario.SyntaxError.self) { try SimulatedScenario(parsing: text) }
+    }
+
+    @Test("shrinking keeps only what the failure needs")
+    func shrinking() throws {
+        let scenario = try SimulatedScenario(
+            parsing:
+                "loops 2\nranges 2\nworkloads order sinks\ncrash at=1 nodes=0\npause at=2 nodes=1")
+        let smallest = scenario.shrunk { one in
+            ["loops", "sinks", "pause"].allSatisfy { one.description.contains($0) }
+        }
+        #expect(smallest.description == "seed 0\nloops 2\nworkloads sinks\npause at=2 nodes=1")
     }
 
     @Test("the digest tells runs apart that differ in one payload byte")

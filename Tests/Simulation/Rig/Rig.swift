@@ -46,7 +46,14 @@ package final class Rig {
     package let options: RigOptions
     /// Nil unless the options name roles.
     package let roles: RigRoles?
-    private let monitor: RigMonitor?
+    let monitor: RigMonitor?
+    let services: RigServices?
+    /// Told of each failure code and disconnect that a `RigClient` sees.
+    var observeRefusal: ((Refusal) -> Void)?
+    /// The node whose loop has last begun a turn.
+    private(set) var runningNode = 0
+    /// Limits an idle step, so that time does not run far past the condition that a test waits for.
+    var idleStepMax = Duration.milliseconds(250)
     /// The tenants' resource usage, unless each process has its own.
     package let accounts: TenantAccountTable
     /// The mail in flight, by receiving loop.
@@ -71,14 +78,14 @@ package final class Rig {
     package private(set) var dead: Set<Int> = [] { didSet { recordFaults() } }
     /// The number of processes that were killed.
     package private(set) var deaths = 0
-    /// The number of checkpoints written by processes that have since been restarted.
-    private(set) var earlierCheckpoints = 0
+    /// The counters of the workers that a restart has replaced.
+    private(set) var earlierTotals: [EventTotals] = []
     /// The time that a multi-node rig took to become ready.
     package private(set) var startedAfter = Duration.zero
     private var nextKey: UInt64 = 1
     /// Whether any work was done in this step. If so, the next step is only one millisecond later.
     private var isMoving = false
-    private var steps = 0
+    private(set) var steps = 0
     /// The number of mail blocks that were delayed.
     package private(set) var lateBlocks = 0
     /// A counter that changes whenever the leader of a range changes.
@@ -120,6 +127,7 @@ package final class Rig {
         self.options = options
         roles = options.roles.isEmpty ? nil : RigRoles(options.roles)
         monitor = options.measuresDisks ? RigMonitor() : nil
+        services = options.runsServices ? RigServices(nodes: options.nodes, seed: ~seed) : nil
         let hasDisks = options.nodes > 1 || options.hasDisk
         let loops = options.nodes * options.workers + (hasDisks ? options.nodes : 0)
         mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
@@ -132,6 +140,7 @@ package final class Rig {
         node.loops.workers = options.workers
         node.rangesPerStore = options.rangesPerStore
         node.copiesMax = options.copiesMax
+        node.consensus = options.consensus
         node.seed = seed
         node.tenants = options.tenants
         if options.keepsEvents { node.sinks = [CountingEventSink()] }
@@ -175,6 +184,7 @@ package final class Rig {
             disks.append(RigDisk(NodeID(UInt64(index + 1)), [], seed: 0))
             dead.insert(index)
             start(index)
+            services?.stop(index)
             revive(index)
         }
         // A node accepts clients only when it is ready.
@@ -197,11 +207,12 @@ package final class Rig {
         settings.consensus.isFront = roles?.configured[node] == .front
         let loop = RigConsensus(
             disk, stage, options, settings.consensus, seed: random.next(), now: now)
-        nodes[node].configuration = ConfigurationStore(tenants: options.tenants)
+        if options.runsServices { settings.tenants = TenantStore(options.tenants.snapshot) }
+        nodes[node].configuration = ConfigurationStore(tenants: settings.tenants)
         settings.configurationStore = nodes[node].configuration
         if let process = monitor?.start(node, as: disk.node, isFront: settings.consensus.isFront) {
             (settings.load, settings.peerDirectory) = (process.load, process.peers)
-            settings.accounts = TenantAccountTable()
+            settings.accounts = process.accounts
         }
         settings.node = disk.node
         settings.epoch = disk.epoch
@@ -226,13 +237,14 @@ package final class Rig {
         if node < consensus.count {
             consensus[node] = loop
             for rigWorker in rigWorkers[self.workers(of: node)] {
-                earlierCheckpoints += Int(rigWorker.worker.host.metrics.checkpoints)
+                earlierTotals.append(rigWorker.worker.eventTotals)
             }
             rigWorkers.replaceSubrange(self.workers(of: node), with: workers)
         } else {
             consensus.append(loop)
             rigWorkers += workers
         }
+        services?.start(node, of: self, clock: nodes[node].clock)
         openLinks(of: node, to: disks.indices.filter { $0 != node })
     }
 
@@ -272,6 +284,7 @@ package final class Rig {
     /// Asks to join a node with an empty disk and a new ID, to replace a dead node. Starts the new
     /// node and returns true once all other nodes would accept its links.
     func replace(_ node: Int, as newID: NodeID? = nil) -> Bool {
+        guard dead.count < options.nodes else { return false }
         let id = newID ?? NodeID(id(of: node).rawValue + UInt64(options.nodes))
         let unaware = rigWorkers.indices.filter {
             !dead.contains(self.node(of: $0)) && rigWorkers[$0].worker.host.nodeRegistry[id] == nil
@@ -304,6 +317,7 @@ package final class Rig {
                 rigWorkers[workers(of: node)].first?.worker.sendBuffer.versions.active ?? .legacy
         }
         roles?.recordExit(of: node)
+        services?.stop(node)
         dead.insert(node)
         nodes[node].isServing = false
         for index in rigWorkers.indices where self.node(of: index) == node {
@@ -341,6 +355,20 @@ package final class Rig {
         isMoving = true
     }
 
+    /// Gives the only node, which must be dead, a new identity and a disk that is restored from its
+    /// last checkpoint.
+    func restore() throws(StoreError) {
+        let time = nodes[0].clock?.clusterTime(at: now) ?? wallTime
+        let backup = RigBackup(disks[0], version: nodes[0].clockVersion, time: time)
+        let id = NodeID(id(of: 0).rawValue + 1)
+        disks[0] = RigDisk(id, [], seed: random.next())
+        disks[0].clockRecord = ClockRecord(restoring: backup.position.time, at: wallTime(of: 0))
+        settings.initialMembers = [id: Self.address(of: id)]
+        let ranges = NodeOptions.initialRanges(perStore: settings.rangeCounts, node: id, workers: 1)
+        let loader = StateLoader(disks[0].store)
+        try loader.finish(backup.load(ranges, with: loader, seed: random.next()))
+    }
+
     /// Installs another release on a node. It takes effect at the node's next start.
     package func install(_ versions: VersionRange, on node: Int) { nodes[node].versions = versions }
 
@@ -365,7 +393,9 @@ package final class Rig {
         if consensus.isEmpty { return true }
         guard nodes[node].isRunning else { return false }
         if !nodes[node].isServing {
-            nodes[node].isServing = workers(of: node).allSatisfy { rigWorkers[$0].worker.isReady }
+            nodes[node].isServing =
+                workers(of: node).allSatisfy { rigWorkers[$0].worker.isReady }
+                && (services == nil || nodes[node].configuration.isCurrent)
         }
         return nodes[node].isServing
     }
@@ -433,8 +463,8 @@ package final class Rig {
         isMoving = true
     }
 
-    package func take(_ link: Link) -> [UInt8] {
-        let output = rigWorkers[link.worker].port.takeOutput(link.key)
+    package func take(_ link: Link, limit: Int = .max) -> [UInt8] {
+        let output = rigWorkers[link.worker].port.takeOutput(link.key, limit: limit)
         if !output.isEmpty {
             runningDigest.add(.clientOutput, step: steps, source: link.key.rawValue, output)
         }
@@ -535,6 +565,7 @@ package final class Rig {
         steps += 1
         roles?.act(self)
         monitor?.act(self)
+        if services?.act(self) == true { isMoving = true }
     }
 
     /// Steps until `condition` holds. Returns false if it does not hold within `limit` steps.
@@ -566,7 +597,7 @@ package final class Rig {
     var areClocksApart: Bool { nodes.contains { $0.clockLead != nodes[0].clockLead } }
 
     /// The wall time that a node's loops see.
-    private func wallTime(of node: Int) -> WallTime {
+    func wallTime(of node: Int) -> WallTime {
         wallTime.shifted(byMilliseconds: nodes[node].clockLead)
     }
 
@@ -605,9 +636,7 @@ package final class Rig {
             for (index, loop) in consensus.enumerated() where nodes[index].isRunning {
                 earliest = min(earliest, loop.nextDeadline)
             }
-            // Limit the jump, so that time does not run far past the condition that a test waits
-            // for.
-            next = max(next, min(earliest, now + .milliseconds(250)))
+            next = max(next, min(earliest, now + idleStepMax))
         }
         let milliseconds = (next.nanoseconds(since: now) + 999_999) / 1_000_000
         // A poller waits for whole milliseconds.
@@ -621,6 +650,7 @@ package final class Rig {
     /// latest.
     func beginTurn(_ index: Int) {
         let rigWorker = rigWorkers[index]
+        runningNode = node(of: index)
         rigWorker.wakesAt = .zero
         rigWorker.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
     }
@@ -639,6 +669,9 @@ package final class Rig {
         let rigWorker = rigWorkers[index]
         beginTurn(index)
         deliverMail(index)
+        for envelope in exchange(&rigWorker.port.requests, with: []) {
+            envelope.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
+        }
         for query in rigWorker.port.takeQueries() {
             rigWorker.worker.completeAuthentication(token: query.token, query.result)
         }
@@ -669,6 +702,9 @@ package final class Rig {
             runningDigest.add(adminResponse: response, step: steps, ticket: ticket)
         }
         rigWorker.observedResponseCount = rigWorker.port.adminResponses.count
+        rigWorker.port.passResponses {
+            runningDigest.add(.adminResponse, step: steps, source: $0, $1)
+        }
         guard options.keepsEvents else { return }
         for record in rigWorker.worker.takeEvents() {
             runningDigest.add(record, step: steps, source: UInt64(index))
@@ -680,6 +716,7 @@ package final class Rig {
         let own = rigWorkers.count + index
         let (loop, box) = (consensus[index], mail[own])
         guard !options.mimicsShell || loop.nextDeadline <= now || hasMail(own) else { return }
+        runningNode = index
         for sender in box.senders where !isCut(sender, own) {
             let lane = box.lanes[sender]
             while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
@@ -744,17 +781,20 @@ package final class Rig {
 
     /// Passes input to the worker, often only in part, so that packets arrive fragmented.
     private func hand(_ connection: RigPort.Connection, to rigWorker: RigWorker) {
-        guard !connection.isPaused, !connection.isReadDelayed, !connection.input.isEmpty else {
+        let unseen = connection.input.count - connection.heldInput
+        guard !connection.isPaused, !connection.isReadDelayed, unseen > 0 else {
             return
         }
         isMoving = true
         let isCut = random.chance(percent: 20)
-        let count = isCut ? 1 + random.below(connection.input.count) : connection.input.count
+        let count = connection.heldInput + (isCut ? 1 + random.below(unseen) : unseen)
         var piece = Array(connection.input[..<count])
         let consumed = piece.withUnsafeMutableBytes {
             rigWorker.worker.receive(connection.slot, $0)
         }
         connection.input.removeFirst(min(consumed, connection.input.count))
+        let isLarge = count > SlowLink.socketBytes && consumed == 0 && !connection.isPaused
+        connection.heldInput = isLarge && options.runsServices ? count : 0
         if count - consumed > connection.inputLimit { connection.isLost = true }
     }
 
@@ -791,6 +831,9 @@ package final class Rig {
     }
 
     private func arrival(from sender: Int, at receiver: Int) -> Instant {
+        if options.mailDelayMilliseconds > 0, latencies.isEmpty, random.chance(percent: 3) {
+            return now + .milliseconds(random.below(options.mailDelayMilliseconds))
+        }
         guard !latencies.isEmpty, sender != receiver,
             let latency = latencies[sender] ?? latencies[receiver]
         else { return .zero }

@@ -55,6 +55,12 @@ package struct RigOptions: Sendable {
     /// Whether each process has its own load, accounts and peer directory, which a `RigMonitor`
     /// keeps current.
     private(set) var measuresDisks = false
+    /// Whether each process runs its services, and applies the stored rules and tenant settings.
+    /// The owner must call `RigServices.end`.
+    var runsServices = false
+    var consensus = ConsensusOptions()
+    /// The longest time for which a block, and those behind it, are held up now and then.
+    var mailDelayMilliseconds = 0
     package var fanOut = FanOutLimits()
     /// If nil, no load is measured, and ranges change only when the test changes them.
     package var balancer: BalancerOptions?
@@ -65,7 +71,7 @@ package struct RigOptions: Sendable {
 
     package init() {}
 
-    /// Sets `measuresDisks` and the limits that it needs. For rigs of several nodes.
+    /// Sets `measuresDisks` and the limits that it needs. For rigs with disks.
     package mutating func measureDisks(queueBudget: Int? = nil) {
         measuresDisks = true
         var wanted = limits.current

@@ -2,6 +2,8 @@ import Base
 import Broker
 import KV
 import NodeAPI
+import NodeServices
+import NodeSetup
 import Policy
 
 /// The I/O of one simulated worker. Connections are byte arrays, and the default authenticator
@@ -23,6 +25,8 @@ package final class RigPort: WorkerPort {
         fileprivate var behindGap: [UInt8] = []
         /// What a gap's socket takes at once.
         package var socketBytes = Int.max
+        /// The part of a large packet that the worker has seen, while it waits for the rest.
+        var heldInput = 0
         package var inputLimit = Int.max
         package var isPaused = false
         /// The input waits, as it does on a loop that is busy with other connections.
@@ -43,7 +47,7 @@ package final class RigPort: WorkerPort {
         /// Whether a poller would report an event for this connection.
         var isReadyToPoll: Bool {
             isLost || (isClosing || wasFull) && output.isEmpty
-                || !isClosing && !isPaused && !input.isEmpty
+                || !isClosing && !isPaused && input.count > heldInput
         }
     }
 
@@ -65,7 +69,12 @@ package final class RigPort: WorkerPort {
     private var random: SeededRandom
     private let lateResponsePercent: Int
     private let authenticator: (any Authenticator)?
-    private let authoriser: (any Authoriser)?
+    private var authoriser: (any Authoriser)?
+    /// Nil unless the process runs services.
+    private var gateway: AdminGateway?
+    /// The requests of services, and this turn's responses to them.
+    var requests: [[UInt8]] = []
+    private var serviceResponses: [(ticket: UInt64, response: [UInt8])] = []
     /// The asynchronous results of the authenticator and of the authoriser.
     private let lateResults = Guarded<[(token: UInt64, result: AuthenticationResult)]>([])
     private let verdicts = Guarded<[(token: UInt64, verdict: AccessVerdict)]>([])
@@ -83,6 +92,19 @@ package final class RigPort: WorkerPort {
     deinit { for claim in claims { claim.room.deallocate() } }
 
     // MARK: For the rig
+
+    func connect(_ gateway: AdminGateway) {
+        self.gateway = gateway
+        authoriser = StoredRulesAuthoriser(within: OpenAuthoriser(), store: gateway.configuration)
+    }
+
+    func passResponses(observe: (UInt64, [UInt8]) -> Void) {
+        guard !serviceResponses.isEmpty else { return }
+        for (ticket, response) in exchange(&serviceResponses, with: []) {
+            observe(ticket, response)
+            gateway?.complete(ticket, response)
+        }
+    }
 
     package func open(_ key: ConnectionKey) {
         let connection = Connection(key)
@@ -110,16 +132,17 @@ package final class RigPort: WorkerPort {
     /// Whether any event would wake the worker. A test's authenticator or authoriser may do so at
     /// any time.
     var isReadyToPoll: Bool {
-        !queries.isEmpty || authenticator != nil || authoriser != nil
+        !queries.isEmpty || authenticator != nil || authoriser != nil && gateway == nil
+            || !requests.isEmpty
             || connections.contains { $0.isReadyToPoll }
     }
 
     /// Removes and returns the output that the client has not read yet.
-    package func takeOutput(_ key: ConnectionKey) -> [UInt8] {
+    package func takeOutput(_ key: ConnectionKey, limit: Int = .max) -> [UInt8] {
         guard let connection = self[key], !connection.output.isEmpty else { return [] }
-        defer { connection.output = [] }
+        defer { connection.output = Array(connection.output.dropFirst(limit)) }
         if connection.output.count > Self.outputHigh { connection.wasFull = true }
-        return connection.output
+        return Array(connection.output.prefix(limit))
     }
 
     package func takeQueries() -> [(token: UInt64, result: AuthenticationResult)] {
@@ -133,7 +156,7 @@ package final class RigPort: WorkerPort {
     }
 
     package func takeVerdicts() -> [(token: UInt64, verdict: AccessVerdict)] {
-        guard authoriser != nil else { return [] }
+        guard gateway == nil, authoriser != nil else { return [] }
         return verdicts.withLock { verdicts in
             defer { verdicts = [] }
             return verdicts
@@ -232,6 +255,7 @@ package final class RigPort: WorkerPort {
 
     package func resumeInput(_ connection: ConnectionKey) {
         self[connection]?.isPaused = false
+        self[connection]?.heldInput = 0
     }
 
     package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {
@@ -254,14 +278,17 @@ package final class RigPort: WorkerPort {
         authoriser?.permissions(for: client) ?? .everything
     }
 
-    package var hasCurrentAccessRules: Bool { true }
+    package var hasCurrentAccessRules: Bool { gateway?.configuration.isCurrent ?? true }
 
-    package var hasAccessRules: Bool { authoriser != nil }
+    package var hasAccessRules: Bool { gateway?.inspector.hasRules ?? (authoriser != nil) }
 
-    package var authoriserEpoch: UInt64 { authoriser?.epoch ?? 0 }
+    package var authoriserEpoch: UInt64 {
+        gateway?.configuration.restrictionCount ?? authoriser?.epoch ?? 0
+    }
 
     package func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
-        (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
+        gateway?.configuration.restrictedTenants(since: epoch)
+            ?? (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
     }
 
     package func authorize(
@@ -282,7 +309,14 @@ package final class RigPort: WorkerPort {
     package func listenerName(_ listener: UInt16) -> String { "rig" }
 
     package func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
+        if gateway != nil, ConnectorTicket.matches(ticket) {
+            return serviceResponses.append((ticket, response))
+        }
         adminResponses.append((ticket, response))
+    }
+
+    package func connectorReport(of queue: [UInt8]) -> [UInt8] {
+        gateway?.connectors.report(of: queue) ?? []
     }
 
     package func fill(_ snapshot: inout MetricsSnapshot) {}

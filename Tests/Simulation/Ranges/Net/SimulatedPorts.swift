@@ -249,7 +249,9 @@ extension MemoryStateStore {
     }
 
     /// Every row in the bounds, in key order.
-    func forEachRow(in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Void) {
+    package func forEachRow(
+        in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> Void
+    ) {
         scan(bounds, ScanLimits(bytesMax: .max, rowsMax: .max)).forEach(body)
     }
 }

@@ -1,9 +1,10 @@
 import Base
 import Broker
 import NodeAPI
+import Policy
 
 /// Does for the nodes of a rig what the shell does about once a second: it measures each node's
-/// disk, and gossips the result.
+/// memory and disk, and gossips the result.
 ///
 /// Owned by a `Rig` with `RigOptions.measuresDisks`. Bounded by the rig's nodes.
 final class RigMonitor {
@@ -12,9 +13,11 @@ final class RigMonitor {
         let isFront: Bool
         let load = NodeLoad()
         let peers = PeerDirectory()
+        let accounts = TenantAccountTable()
         fileprivate var heardAt: [NodeID: Instant] = [:]
     }
 
+    private static let memoryUnit = 256 << 10
     private static let interval = Duration.seconds(1)
     /// Gossip declares a node dead after about this long.
     private static let silenceMax = Duration.seconds(5)
@@ -45,10 +48,25 @@ final class RigMonitor {
         }
     }
 
+    /// A model of a process's memory: the packets that it has begun to read, and all else that it has
+    /// charged to tenants. It is rounded, because some charges depend on the allocator.
+    func memory(of node: Int, _ rig: Rig) -> Int {
+        let charged = processes[node]?.accounts.all.values.reduce(0) {
+            $0 + $1[.memory] - $1[.uploads]
+        }
+        let connections = rig.rigWorkers[rig.workers(of: node)].flatMap(\.port.connections)
+        return connections.reduce(charged ?? 0) { $0 + $1.heldInput } / Self.memoryUnit
+            * Self.memoryUnit
+    }
+
     private func measure(_ node: Int, _ rig: Rig) {
         guard let process = processes[node] else { return }
         let workers = rig.workers(of: node)
         process.peers.follow(rig.host(of: node).nodeRegistry)
+        if rig.options.limits.current.memory > 0 {
+            rig.beginTurn(workers.lowerBound)
+            rig.rigWorkers[workers.lowerBound].worker.recordMemoryUse(memory(of: node, rig))
+        }
         guard !process.isFront else { return }
         let space = rig.disks[node].space
         process.load.recordDiskSpace(space)

@@ -1,0 +1,283 @@
+import Base
+import MQTT
+
+/// An acknowledged message, with the steps in which it was sent and acknowledged.
+struct AcknowledgedMessage: Sendable {
+    var payload: String
+    var qos: QoS
+    var step: Int
+    var acknowledgedAt: Int
+}
+
+/// Records the publishes, acknowledgements and deliveries of a run's clients, and checks the
+/// delivery guarantees. It reads no broker state.
+///
+/// A payload is `publisher topic qos serial`. The first three fields identify a sequence
+/// (`OrderingKey`), in which serials increase by one.
+struct Journal: Sendable {
+    /// One PUBLISH as its publisher sent it.
+    private struct Sent {
+        var topic: String
+        var qos: QoS
+        var step: Int
+        /// Counts the publishes of all clients.
+        var number: Int
+        /// The number of the publisher's connection, starting at 1.
+        var connection: Int
+        var code: ReasonCode?
+        var acknowledgedAt: Int?
+    }
+
+    private var sent: [String: Sent] = [:]
+    /// The operator has accepted that acknowledged data may be lost.
+    var allowsDataLoss = false
+    /// The messages in `repeated` may arrive after later ones.
+    var allowsLateRepeats = false
+    /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
+    var allowsFullQueues = false
+    /// The step in which every worker first had `ClusterVersion.budgets`.
+    var upgradedAt = Int.max
+    /// No member of a group leaves, so no message is redelivered to another one.
+    var checksOrderOfMembers = false
+    /// Payloads that their publishers sent again after a reconnect.
+    var repeated: Set<String> = []
+    private(set) var failures: [String] = []
+    private(set) var acknowledgedCount = 0
+    /// The number of required deliveries that were checked.
+    private(set) var owedCount = 0
+
+    /// The steps in which nodes crashed or were partitioned.
+    private var deaths: [Int] = []
+    /// The steps in which nodes came back. Some of them then lead their former ranges again.
+    private var returns: [Int] = []
+
+    /// The spans of steps during which the network was partitioned. The last span may still be
+    /// open.
+    private var separations: [Range<Int>] = []
+
+    /// The steps in which the leader of some range changed.
+    private var moves: [Int] = []
+
+    private static let failuresMax = 20
+
+    init() {}
+
+    var sentCount: Int { sent.count }
+
+    mutating func fail(_ text: String) {
+        if failures.count < Self.failuresMax { failures.append(text) }
+    }
+
+    mutating func recordSent(
+        _ payload: String, topic: String, qos: QoS, step: Int, connection: Int
+    ) {
+        sent[payload] = Sent(
+            topic: topic, qos: qos, step: step, number: sent.count, connection: connection)
+    }
+
+    /// Names the publisher and the QoS of a message, and gives its place among their messages.
+    func position(of payload: String) -> (sequence: String, number: Int)? {
+        sent[payload].map { ("\(payload.prefix { $0 != " " }) \($0.qos.rawValue)", $0.number) }
+    }
+
+    mutating func recordDeath(_ step: Int) { deaths.append(step) }
+
+    mutating func recordSeparation(_ step: Int) {
+        deaths.append(step)
+        if separations.last?.upperBound != .max { separations.append(step ..< .max) }
+    }
+
+    mutating func recordReturn(_ step: Int) { returns.append(step) }
+
+    mutating func recordHealing(_ step: Int) {
+        returns.append(step)
+        guard let open = separations.last, open.upperBound == .max else { return }
+        separations[separations.count - 1] = open.lowerBound..<step
+    }
+
+    mutating func recordMove(_ step: Int) { moves.append(step) }
+
+    /// Whether a message was sent in a version in which QoS 2 may reach an ordered group twice.
+    func precedesUpgrade(_ payload: String) -> Bool { sent[payload]?.step ?? .max < upgradedAt }
+
+    /// Whether a QoS 2 message may be delivered again to members of an ordered group. That is
+    /// allowed if the node that was forwarding it crashed or lost leadership, because the next
+    /// leader may choose another member. A message that was sent to a partitioned node also arrives
+    /// when that node is back.
+    func mayComeAgain(_ payload: String, at step: Int) -> Bool {
+        guard let original = sent[payload] else { return false }
+        return (deaths + returns + moves).contains { original.step <= $0 && $0 <= step }
+    }
+
+    /// The number of steps within which a node returns a member's unacknowledged messages to the
+    /// group, including the time for a leader election.
+    private static let returnSteps = 2_500
+
+    /// Whether a node crashed while only a group member may have held the message, or while the
+    /// message was being returned to the group. A partition can block the return for as long as it
+    /// lasts.
+    func mayEndWithNode(_ message: AcknowledgedMessage) -> Bool {
+        let start =
+            separations.first { $0.contains(message.acknowledgedAt) }?.upperBound
+            ?? message.acknowledgedAt
+        return deaths.contains { message.step <= $0 && $0 - Self.returnSteps < start }
+    }
+
+    mutating func recordAcknowledged(_ actor: SimulatedActor) {
+        for (payload, step) in zip(actor.client.acknowledgedInOrder, actor.acknowledgedAt) {
+            sent[payload]?.acknowledgedAt = step
+        }
+        for (payload, code) in actor.client.acknowledged {
+            // A PUBREL that is resent after its PUBCOMP was lost finds the exchange already
+            // complete.
+            let isEnded = code == .packetIdentifierNotFound
+            // `ReasonChecker` judges the refusal.
+            if code.isFailure, !isEnded { continue }
+            sent[payload]?.code = code
+            acknowledgedCount += 1
+        }
+    }
+
+    /// Records the acknowledgement of a message that no client sent with PUBLISH. All subscribers
+    /// must then receive it.
+    mutating func recordAcknowledged(_ payload: String, at step: Int? = nil) {
+        sent[payload]?.code = .success
+        sent[payload]?.acknowledgedAt = step
+        acknowledgedCount += 1
+    }
+
+    // MARK: Delivery checks
+
+    private struct OrderingKey: Hashable {
+        var name: Substring
+        /// The subscriber's connection number, or 0 for a persistent session, whose connections
+        /// count as one.
+        var connection: Int
+        /// The publisher's connection number for QoS 0, and 0 otherwise. QoS 0 is ordered only
+        /// within one connection: a message that waits on one worker may be overtaken by messages
+        /// that its publisher sends through another worker after a reconnect.
+        var publisherConnection: Int
+    }
+
+    /// Checks that QoS 2 and QoS 0 messages are not duplicated, and that the messages of each
+    /// publisher and QoS arrive in order.
+    mutating func checkReceived(_ actor: SimulatedActor) {
+        var order = ArrivalOrder()
+        var seen: [OrderingKey: Set<Int>] = [:]
+        let mayReorder = !actor.isPlainSubscriber && !checksOrderOfMembers
+        for (message, step) in zip(actor.client.received, actor.receivedAt) {
+            guard let space = message.payload.lastIndex(of: " "),
+                let original = sent[message.payload],
+                let serial = Int(message.payload[message.payload.index(after: space)...])
+            else {
+                fail("\(actor.client.clientID) received \(message), which was never sent")
+                continue
+            }
+            let orderingKey = OrderingKey(
+                name: message.payload[..<space],
+                connection: actor.isStored ? 0 : message.connection,
+                publisherConnection: original.qos == .atMostOnce ? original.connection : 0)
+            let isFirst = seen[orderingKey, default: []].insert(serial).inserted
+            let isExcused =
+                message.qos == .atLeastOnce
+                || message.qos == .exactlyOnce && actor.isOrderedMember
+                    && precedesUpgrade(message.payload)
+                    && mayComeAgain(message.payload, at: step)
+            if !isFirst, !isExcused {
+                fail("\(actor.client.clientID) received \(message.payload) twice")
+            }
+            // A group member may receive messages that another member left unacknowledged. A
+            // message that was sent before the subscription may arrive late if its publisher
+            // resends it.
+            let isLater =
+                original.step > actor.firstSubscribed[orderingKey.connection] ?? .max
+            // A full queue may have rejected the message, and the publisher may have disconnected
+            // before it received the rejection. The queue may then accept a later message before
+            // the resent one.
+            let mayHaveBeenRefused =
+                allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
+                && repeated.contains(message.payload)
+            let connections = "\(orderingKey.connection) \(orderingKey.publisherConnection)"
+            if isFirst, let later = order.record(message.payload, key: connections, self),
+                !mayReorder, isLater, !mayHaveBeenRefused
+            {
+                fail(
+                    "\(actor.client.clientID) received \(message.payload) after \(later): "
+                        + "sent at \(original.step), came at \(step)")
+            }
+        }
+    }
+
+    /// Checks that the subscriber received every acknowledged message that was sent after its
+    /// SUBACK.
+    mutating func checkDelivered(_ actor: SimulatedActor) {
+        guard let since = actor.subscribedSince else { return }
+        let received = Set(actor.client.received.map(\.payload))
+        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(actor.filter, $0) }
+        var lost: [(payload: String, one: Sent)] = []
+        for (payload, one) in sent
+        where one.step > since && one.code != nil && topics.contains(one.topic) {
+            owedCount += 1
+            if !received.contains(payload) { lost.append((payload, one)) }
+        }
+        for (payload, one) in lost.sorted(by: { $0.payload < $1.payload }) {
+            fail(
+                "\(actor.client.clientID) never received \(payload), acknowledged with "
+                    + "\(one.code.map { "\($0)" } ?? ""), subscribed at step \(since), "
+                    + "sent at \(one.step)")
+        }
+    }
+
+    /// Checks that no connection of a clean session skipped an acknowledged message and received
+    /// later ones. `checkDelivered` checks only the last connection of such a session.
+    mutating func checkGaps(_ actor: SimulatedActor) {
+        guard !actor.isStored else { return }
+        var serials: [OrderingKey: Set<Int>] = [:]
+        for message in actor.client.received where message.qos != .atMostOnce {
+            guard let space = message.payload.lastIndex(of: " "),
+                let serial = Int(message.payload[message.payload.index(after: space)...])
+            else { continue }
+            let orderingKey = OrderingKey(
+                name: message.payload[..<space], connection: message.connection,
+                publisherConnection: 0)
+            serials[orderingKey, default: []].insert(serial)
+        }
+        var missed: [String] = []
+        for (orderingKey, received) in serials {
+            for serial in (received.min() ?? 0)...(received.max() ?? 0)
+            where !received.contains(serial) {
+                let payload = "\(orderingKey.name) \(serial)"
+                guard let one = sent[payload], one.code != nil,
+                    one.step > actor.firstSubscribed[orderingKey.connection] ?? .max
+                else { continue }
+                missed.append("\(payload) on connection \(orderingKey.connection)")
+            }
+        }
+        for gap in missed.sorted() { fail("\(actor.client.clientID) skipped \(gap)") }
+    }
+
+    /// The acknowledged messages whose topics match the filter.
+    func acknowledged(_ filter: String) -> [AcknowledgedMessage] {
+        sent.filter { $0.value.code != nil && Self.matches(filter, $0.value.topic) }
+            .map { payload, sent in
+                AcknowledgedMessage(
+                    payload: payload, qos: sent.qos, step: sent.step,
+                    acknowledgedAt: sent.acknowledgedAt ?? sent.step)
+            }
+            .sorted { $0.payload < $1.payload }
+    }
+
+    /// A minimal matcher for the workload's filters: `+` matches one level, and a final `#` matches
+    /// the rest.
+    static func matches(_ filter: String, _ topic: String) -> Bool {
+        let levels = topic.split(separator: "/")
+        let wanted = filter.split(separator: "/")
+        for (position, level) in wanted.enumerated() {
+            if level == "#" { return true }
+            guard position < levels.count, level == "+" || level == levels[position] else {
+                return false
+            }
+        }
+        return wanted.count == levels.count
+    }
+}

@@ -1,0 +1,44 @@
+/// A fault of the product that the simulator finds, and that is not fixed yet.
+///
+/// Each has a scenario of its name in `Tests/Simulation/Scenarios`, which must fail. The draw
+/// avoids only the combination that causes it.
+package enum KnownIssue: CaseIterable, Sendable {
+    case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
+        uploadsExceedMemory, ackTimeoutEndsGroup
+    case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters,
+        survivorHangsWithoutFsync
+    case unseenRefusalReorders
+
+    func avoid(in scenario: inout SimulatedScenario) {
+        switch self {
+        case .outageAgeDropsAfterOutage:
+            if scenario.has(.destinationOutage) { scenario[.outageMaxAgeSeconds] = 0 }
+
+        case .unseenRefusalReorders: if scenario.has(.fullDisk) { scenario[.allowsLateRepeats] = 1 }
+        case .uploadsExceedMemory:
+            if 2 * scenario[.tenants] * scenario[.uploadBytes] > scenario[.memoryMiB] << 20 {
+                scenario[.memoryMiB] = 0
+            }
+        case .ackTimeoutEndsGroup:
+            if scenario.has(.groupEndsWithMembers) { scenario[.ackTimeoutSeconds] = 0 }
+        case .replayLosesWithoutGap:
+            if scenario.has(.dropsOldest), scenario.has(.queueLength) {
+                scenario[.readersGetNews] = 0
+            }
+        case .falseGapAfterClockStep: if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
+        case .twoUnfitNodesStopFiveVoters: if scenario.has(.fullDisk) { scenario[.voters] = 3 }
+        case .survivorHangsWithoutFsync:
+            guard scenario.has(.noFsync), let node = scenario.faults.first?.nodes.first else {
+                return
+            }
+            for index in scenario.faults.indices where scenario.faults[index].kind == .powerLoss {
+                scenario.faults[index].nodes = [node]
+            }
+        case .removingStreamLosesMessages:
+            if scenario.has(.removeSinkStream) { scenario[.drainsBeforeRemoval] = 1 }
+        case .retainedValueGoesBack:
+            // The other checks of retained messages need the same race, so only this one is off.
+            if scenario.has(.retainedWrites) { scenario[.allowsOlderRetained] = 1 }
+        }
+    }
+}

@@ -1,0 +1,69 @@
+import Base
+
+/// A number in a `SimulatedScenario`. A switch is 0 or 1, and a limit of 0 is the product's default.
+enum Setting: Int, CaseIterable {
+    // MARK: Topology
+
+    /// The nodes that store data. The first `storeNodes` of them serve no clients.
+    case nodes
+    case storeNodes, frontNodes, loops, ranges, voters, routeCopies
+    /// The newest cluster version of the release with which the nodes start.
+    case version
+    case inMemory, noFsync, synchronizedClocks
+    /// 1 is the default balancer, and 2 one that acts at once.
+    case balancer
+    case verification, events
+
+    // MARK: Timing
+
+    /// The least length of the load. It lasts at least until the last fault is due to end.
+    case loadMilliseconds
+    /// How long the run goes on after it has settled, so that late duplicates can show.
+    case lingerMilliseconds
+    case lateMailPercent, mailDelayMilliseconds, lateLoginPercent, lateThreadPercent
+    /// The requests that range hosts drop, reject or delay.
+    case hostFaultPercent
+
+    // MARK: Limits
+
+    case logMemoryBytes
+    case checkpointBytes, fanOutSlice, storedSlice, matchVisits, tinyDeduplication, memoryMiB
+    /// `SessionInboxSize` for the workloads `fleet` and `streams`, and its policy.
+    case queueLength, dropsOldest
+
+    // MARK: Workloads
+
+    /// How often each publisher sends, for each time that its workload acts.
+    case publishPercent
+    /// For `sessions`: how often a client is cut, leaves or is taken over, each for one step.
+    case churnPerMille
+    case crowd, sharedGroups, retainedWrites, adminRequests
+    /// The length of the queues in `sessions`, which then has slow consumers, and the index of
+    /// their `SlowConsumerRule`.
+    case slowQueueLength, slowConsumerRule
+    /// A new subscriber may get older values after the retained one; see `KnownIssue`.
+    case allowsOlderRetained
+    /// A message that its publisher has resent may arrive after later ones; see `KnownIssue`.
+    case allowsLateRepeats
+    /// For `fleet`. The devices are those of each tenant.
+    case tenants, devices, commandBytes, commandExpirySeconds, uploadBytes, linkBytesPerSecond
+    case earlyAcknowledgements, sleepMilliseconds
+    /// For `sinks` and `streams`.
+    case partitions, sinkReadsStream, outageMaxAgeSeconds, keepSeconds, readersGetNews
+    /// The messages that a destination or a group's members cannot process.
+    case poisonPercent
+    case refusesByClosing
+    /// The operator stops the publisher, and lets the sink drain, before `removeSinkStream`.
+    case drainsBeforeRemoval
+    /// For `groups`.
+    case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, batchMilliseconds
+
+    private static let standards: [Setting: Int] = [
+        .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,
+        .version: Int(VersionRange.supported.newest.rawValue), .tenants: 1, .devices: 2,
+        .partitions: 1,
+    ]
+
+    /// The value that a scenario does not print, and towards which it shrinks.
+    var standard: Int { Self.standards[self] ?? 0 }
+}

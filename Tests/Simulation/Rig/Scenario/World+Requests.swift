@@ -1,0 +1,105 @@
+import NodeAPI
+import Policy
+import Queues
+
+/// What scripts do as operators and as clients. Each method waits.
+extension World {
+    private static let requestTime = 10_000
+
+    private func anyServingNode() -> Int? {
+        members.filter(rig.isServing).randomElement(using: &random)
+    }
+
+    /// Returns nil without a response. With `asked`, that worker forwards the request.
+    func ask(_ request: NodeRequest, worker: Int? = nil, at asked: Int? = nil) -> AdminResponse? {
+        guard let worker = worker ?? anyServingNode().map({ rig.anyWorker(of: $0, &random) }) else {
+            return nil
+        }
+        let ticket = admin.post(request, to: worker, at: asked)
+        let own = asked ?? worker
+        let restarts = rig.restartCount(of: own)
+        wait(Self.requestTime) {
+            admin.respond(ticket, by: own) != nil || rig.restartCount(of: own) != restarts
+        }
+        return admin.respond(ticket, by: own)
+    }
+
+    /// Runs `body` on a thread of some node, as the HTTP API does.
+    func operate<Value>(_ body: @escaping (NodeChannel) throws -> Value) -> Result<Value, any Error>
+    {
+        let stopped = Result<Value, any Error>.failure(QueueError(.refused(.stopped)))
+        guard let node = anyServingNode(), let process = services.processes[node] else {
+            return stopped
+        }
+        var result: Result<Value, any Error>?
+        services.threads.start(in: process.runtime) {
+            result = Result { try body(NodeChannel(process.gateway)) }
+        }
+        require("a request of the API") { result != nil }
+        return process.runtime.isAlive ? result ?? stopped : stopped
+    }
+
+    /// Repeats `operate` until it succeeds.
+    @discardableResult
+    func insist<Value>(on subject: String, _ body: @escaping (NodeChannel) throws -> Value)
+        -> Value?
+    {
+        var result: Result<Value, any Error>?
+        retry("\(subject): \(result as Any)") {
+            result = operate(body)
+            return (try? result?.get()) != nil
+        }
+        return try? result?.get()
+    }
+
+    /// Returns when every node has the record. Its condition keeps a late copy from doing harm.
+    func store<Record: StoredRecord>(_ record: Record) {
+        let revision = insist(on: "a change of \(Record.kind)") { channel -> UInt64 in
+            let old: Versioned<Record>? = try channel.currentConfiguration().record(record.key)
+            let put = try StoredChange.put(
+                record, if: old.map { .revision($0.revision) } ?? .absent)
+            let response = channel.ask(.changeConfiguration([put]))
+            guard case .configurationChanged(.applied(let revision, _)) = response else {
+                throw QueueError(response)
+            }
+            return revision
+        }
+        require("the change to reach every node") {
+            members.allSatisfy { rig.configuration(of: $0).snapshot.revision >= revision ?? 0 }
+        }
+    }
+
+    // MARK: Clients
+
+    func wait(for packet: String, at client: RigClient, until isDone: () -> Bool) {
+        let hasCome = wait(Self.requestTime) {
+            client.receive()
+            return isDone()
+        }
+        expect(hasCome, "\(client.tenant): \(client.clientID) got no \(packet)")
+    }
+
+    func connect(_ name: String, in tenant: TenantName, on node: Int, expirySeconds: UInt32 = 3_600)
+        -> RigClient
+    {
+        let client = RigClient(rig, in: tenant, name)
+        var due = now
+        wait(for: "CONNACK", at: client) {
+            if client.link == nil, now >= due {
+                due = now + 100
+                client.connect(
+                    to: rig.anyWorker(of: node, &random), cleanStart: false,
+                    expirySeconds: expirySeconds)
+            }
+            return client.isConnected
+        }
+        return client
+    }
+
+    /// Subscribes, and leaves the session offline.
+    func leave(_ client: RigClient, subscribedTo filter: String) {
+        let packetID = client.subscribe([filter], qos: .atLeastOnce)
+        wait(for: "SUBACK", at: client) { client.responses[packetID]?.first?.isFailure == false }
+        client.leave()
+    }
+}

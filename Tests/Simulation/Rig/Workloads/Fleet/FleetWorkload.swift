@@ -1,0 +1,167 @@
+import Base
+import Policy
+
+private let tenant = WorkloadKind.fleet.tenant
+
+/// A backend that broadcasts commands to `FleetDevice`s, while an operator changes their rules,
+/// logins and quota. The devices of further tenants have the same names, and must get nothing.
+///
+/// A device may miss an acknowledged command only because of its expiry, a queue that may have been
+/// full, the quota or a rule, and each such loss must be counted.
+final class FleetWorkload: Workload {
+    private static let secretTopic = "commands/secret"
+    /// Bounds the work of a run with large commands.
+    private static let commandBytesMax = 1 << 20
+
+    private let world: World
+    private let backend: SteadyClient
+    private let devices: [FleetDevice]
+    private var sentBytes = 0
+    /// The only user whom the rules allow to subscribe, once the logins have changed.
+    private var login: String?
+    /// When `secretTopic` was certainly denied, and until when it may have been.
+    private var denial = 0..<0
+    private var deniedUntil = 0
+    private var quotaSpan = 0..<0
+
+    init(_ world: World) {
+        self.world = world
+        let scenario = world.scenario
+        backend = SteadyClient(world.rig, in: tenant, "backend", .publisher, isStored: true)
+        backend.actor.padding = scenario[.commandBytes]
+        if scenario.has(.commandExpirySeconds) {
+            backend.actor.expirySeconds = UInt32(scenario[.commandExpirySeconds])
+        }
+        devices = WorkloadKind.fleet.tenants(in: scenario).flatMap { own in
+            (0..<(own == tenant ? scenario[.devices] : 1)).map {
+                FleetDevice(world, in: own, "device-\($0)")
+            }
+        }
+    }
+
+    var isSettled: Bool { backend.actor.isSettled && devices.allSatisfy(\.actor.isSettled) }
+
+    func act(_ random: inout SeededRandom, _ journal: inout Journal) {
+        backend.act(&random, &journal)
+        for device in devices { device.act(&random, &journal) }
+        guard backend.canPublish, sentBytes < Self.commandBytesMax, world.publishes(&random) else {
+            return
+        }
+        sentBytes += backend.actor.padding
+        backend.actor.publish(
+            random.pick(["commands/all", "commands/all", Self.secretTopic]), .atLeastOnce,
+            world.now, &journal)
+    }
+
+    // MARK: Actions
+
+    func perform(_ action: Fault) {
+        switch action.kind {
+        case .denyTopic:
+            storeRules(deniesSecret: true)
+            let start = world.now
+            world.wait(action.length)
+            denial = start..<world.now
+            storeRules(deniesSecret: false)
+            deniedUntil = world.now
+        case .changeLogins: changeLogins()
+        case .quota:
+            let start = world.now
+            world.store(
+                StoredTenant(
+                    name: tenant,
+                    settings: TenantOverrides([
+                        "TotalPersistentSessionSpaceBytes": "\(action.amount)"
+                    ])))
+            world.wait(action.length)
+            world.store(StoredTenant(name: tenant, settings: TenantOverrides()))
+            quotaSpan = start..<world.now
+        default: break
+        }
+    }
+
+    /// The sessions of sleeping devices keep the old login, which the new rules deny.
+    private func changeLogins() {
+        let clients = devices.map(\.actor.client).filter { $0.tenant == tenant }
+        let links = clients.compactMap(\.link)
+        for client in clients {
+            client.user = "renamed"
+            client.cut()
+        }
+        world.require("the old connections to end") { links.allSatisfy(world.rig.isForgotten) }
+        login = "renamed"
+        storeRules(deniesSecret: false)
+    }
+
+    private func storeRules(deniesSecret: Bool) {
+        var lines = [
+            "default deny",
+            "allow publish #", "allow subscribe commands/#" + (login.map { " user=\($0)" } ?? ""),
+        ]
+        if deniesSecret {
+            lines.insert("deny subscribe \(Self.secretTopic)", at: 1)
+            lines.insert("deny publish \(FleetDevice.willTopic)", at: 1)
+        }
+        world.store(StoredRules(tenant: tenant, text: lines.joined(separator: "\n")))
+    }
+
+    // MARK: Checks
+
+    func verify(_ journal: inout Journal) {
+        journal.allowsFullQueues = world.scenario.has(.queueLength) || world.scenario.has(.quota)
+
+        journal.recordAcknowledged(backend.actor)
+        let commands = journal.acknowledged("commands/#")
+        var missingCount = 0
+        for actor in devices.map(\.actor) {
+            let (name, arrivals) = (actor.client.clientID, actor.firstArrivals)
+            for complaint in actor.client.complaints { journal.fail(complaint) }
+            guard actor.client.tenant == tenant else {
+                if !arrivals.isEmpty {
+                    journal.fail("\(name) of \(actor.client.tenant) got another tenant's message")
+                }
+                continue
+            }
+            journal.checkReceived(actor)
+            for command in commands {
+                guard let time = arrivals[command.payload] else {
+                    missingCount += 1
+                    if !mayLose(command, sentCount: journal.sentCount) {
+                        journal.fail(
+                            "\(name) lost '\(command.payload)' of \(command.step) without a reason")
+                    }
+                    continue
+                }
+                if command.payload.contains(Self.secretTopic), denial.contains(command.step),
+                    denial.contains(time)
+                {
+                    journal.fail(
+                        "\(name) got '\(command.payload)' at \(time), although a rule denied it")
+                }
+            }
+        }
+        let counted = world.dropCount(of: tenant)
+        if counted < missingCount {
+            journal.fail("\(missingCount) commands are missing, but \(counted) drops are counted")
+        }
+    }
+
+    private func mayLose(_ command: AcknowledgedMessage, sentCount: Int) -> Bool {
+        let scenario = world.scenario
+        if command.payload.contains(Self.secretTopic), command.step <= deniedUntil { return true }
+        if scenario.has(.commandExpirySeconds),
+            world.now >= command.step + 1_000 * scenario[.commandExpirySeconds]
+        {
+            return true
+        }
+        // With `dropOldest`, a later message displaces this one.
+        if quotaSpan.overlaps(
+            command.step...(scenario.has(.dropsOldest) ? world.now : command.acknowledgedAt))
+        {
+            return true
+        }
+        // Messages that the session's last login may not read get only half of its queue.
+        let room = scenario[.queueLength] / (login == nil ? 1 : 2)
+        return room > 0 && sentCount + backend.client.resendCount > room
+    }
+}

@@ -1,0 +1,207 @@
+import Base
+import MQTT
+import Policy
+import Queues
+
+private let tenant = WorkloadKind.groups.tenant
+
+/// A declared group whose members are slow, batch, stall, and come and go. Checks that:
+/// - No key is at two connected members at once, unless the node of the first has lost its epoch.
+/// - The first copies of a key are in order.
+/// - Every acknowledged message is processed or is a dead letter, unless the group has ended with
+///   its members because of a fault of nodes.
+/// - A message becomes a dead letter only after `maxDeliveries` connections have ended.
+final class KeyedGroupWorkload: Workload {
+    private final class Member {
+        let client: RigClient
+        let isStored: Bool
+        var readCount = 0
+        /// Its unacknowledged messages, oldest first.
+        var held: [RigMessage] = []
+        var request: UInt16?
+        var connectsAt = 0
+        var acknowledgesAt = 0
+
+        init(_ client: RigClient, isStored: Bool) {
+            self.client = client
+            self.isStored = isStored
+            client.defersAcknowledgements = true
+            client.user = client.clientID
+        }
+
+        var subackCode: ReasonCode? { request.flatMap { client.responses[$0]?.first } }
+    }
+
+    /// Each of these keeps a topic together.
+    private static let strategies: [GroupStrategy] = [.topic, .level(1), .single]
+    /// With a higher `maxDeliveries`, poison would take too long to become a dead letter.
+    private static let poisonDeliveries = 1...5
+
+    private let world: World
+    private let sender: SteadyClient
+    private var members: [Member] = []
+    private var record = StoredGroup("keyed", in: tenant, filter: "keyed/+")
+    private var order = ArrivalOrder()
+    private var delivered: Set<String> = []
+    private var processed: Set<String> = []
+    private var poison: Set<String> = []
+    private var letters: Set<String> = []
+    private var connectTimes: [Int] = []
+    private var stallsUntil = 0
+    /// Whether a member's connection has ended for another reason than `ackTimeout`.
+    private var hasLostConnection = false
+    private var overlaps: [(text: String, worker: Int, restartCount: Int)] = []
+
+    init(_ world: World) {
+        self.world = world
+        sender = SteadyClient(world.rig, in: tenant, "gateway", .publisher, isStored: true)
+        record.keepsWithoutMembers = !world.scenario.has(.groupEndsWithMembers)
+        record.deliveriesMax = world.scenario[.maxDeliveries]
+        record.acknowledgementTimeout = .seconds(world.scenario[.ackTimeoutSeconds])
+    }
+
+    func prepare() {
+        declare(world.random.below(2))
+        members = (0..<3).map {
+            Member(
+                RigClient(world.rig, in: tenant, "member-\($0)"),
+                isStored: $0 > 0 && record.keepsWithoutMembers)
+        }
+    }
+
+    private func declare(_ choice: Int) {
+        record.strategy = Self.strategies[abs(choice) % Self.strategies.count]
+        world.insist(on: "the declaration of a group") { [record] in
+            try GroupAdministration.put(record, if: .always, purges: false, $0)
+        }
+    }
+
+    func perform(_ action: Fault) {
+        if action.kind == .editGroup { return declare(action.amount) }
+        if action.kind == .denyMember { return denyMember(for: action.length) }
+        stallsUntil = world.now + action.length
+        world.wait(action.length)
+    }
+
+    /// The other members must take the topic over.
+    private func denyMember(for span: Int) {
+        world.store(
+            StoredRules(tenant: tenant, text: "default allow\ndeny subscribe keyed/0 user=member-0")
+        )
+        world.wait(span)
+        world.store(StoredRules(tenant: tenant, text: "default allow"))
+    }
+
+    var isSettled: Bool {
+        sender.actor.isSettled
+            && members.allSatisfy { $0.client.isConnected && $0.subackCode?.isFailure == false }
+    }
+
+    func act(_ random: inout SeededRandom, _ journal: inout Journal) {
+        sender.act(&random, &journal)
+        if sender.canPublish, world.publishes(&random) {
+            let payload = sender.actor.publish(
+                "keyed/\(random.below(6))", .atLeastOnce, world.now, &journal)
+            let mayFail =
+                record.keepsWithoutMembers && Self.poisonDeliveries.contains(record.deliveriesMax)
+            if mayFail, random.chance(percent: world.scenario[.poisonPercent]) {
+                poison.insert(payload)
+            }
+        }
+        // A closed connection got its last messages before they moved on to other members.
+        for member in members where !member.client.isConnected { read(member, &journal) }
+        for member in members {
+            read(member, &journal)
+            if member.client.link == nil, world.now >= max(member.connectsAt, stallsUntil) {
+                connect(member, &random)
+            }
+            if member.client.isConnected { work(member, &random) }
+        }
+    }
+
+    private func connect(_ member: Member, _ random: inout SeededRandom) {
+        if member.client.connectionCount > 0, member.client.disconnect?.reasonCode != .quotaExceeded
+        {
+            hasLostConnection = true
+        }
+        member.held = []
+        member.request = nil
+        member.connectsAt = world.now + 250
+        connectTimes.append(world.now)
+        member.client.connect(
+            to: world.rig.anyWorker(of: nil, &random), cleanStart: !member.isStored,
+            expirySeconds: member.isStored ? .max : 0)
+    }
+
+    private func work(_ member: Member, _ random: inout SeededRandom) {
+        if member.request == nil || member.subackCode?.isFailure == true {
+            member.request = member.client.subscribe([record.subscription], qos: .atLeastOnce)
+        } else if world.isLoaded, record.keepsWithoutMembers, random.below(400) == 0 {
+            member.client.cut()
+            member.connectsAt = world.now + random.below(3_000)
+        } else if world.now >= max(member.acknowledgesAt, stallsUntil) {
+            let batches = world.scenario.has(.batchMilliseconds) || !world.isLoaded
+            member.acknowledgesAt =
+                world.now + (batches ? world.scenario[.batchMilliseconds] : random.below(1_000))
+            let payloads = member.held.prefix(batches ? .max : random.below(member.held.count + 1))
+                .map(\.payload)
+            guard poison.isDisjoint(with: payloads) else { return member.client.cut() }
+            processed.formUnion(payloads)
+            member.client.sendDeferred(payloads.count)
+            member.held.removeFirst(payloads.count)
+        }
+    }
+
+    private func read(_ member: Member, _ journal: inout Journal) {
+        member.client.receive()
+        for message in member.client.received[member.readCount...] {
+            check(message, at: member, &journal)
+        }
+    }
+
+    private func check(_ message: RigMessage, at member: Member, _ journal: inout Journal) {
+        member.readCount += 1
+        member.held.append(message)
+        for other in members
+        where other !== member && other.client.isConnected
+            && other.held.contains(where: { $0.topic == message.topic })
+        {
+            let text =
+                "\(message.topic) is at \(other.client.clientID) and "
+                + "\(member.client.clientID), at \(world.now)"
+            let worker = other.client.link?.worker ?? 0
+            overlaps.append((text, worker, world.rig.restartCount(of: worker)))
+        }
+        guard delivered.insert(message.payload).inserted else { return }
+        if let last = order.record(message.payload, key: message.topic, journal) {
+            journal.fail("\(message.payload) came after \(last)")
+        }
+    }
+
+    func finish() {
+        var status: GroupStatus?
+        world.retry("the group to drain: \(status as Any)") {
+            status = try? world.operate { [record] in GroupStatus.read([record.queue], $0)[0] }
+                .get()
+            return status?.messages == 0
+        }
+        letters = world.letters(of: .group(record))
+    }
+
+    func verify(_ journal: inout Journal) {
+        for one in overlaps where world.rig.restartCount(of: one.worker) == one.restartCount {
+            journal.fail(one.text)
+        }
+        journal.recordAcknowledged(sender.actor)
+        let mayHaveEnded = !record.keepsWithoutMembers && hasLostConnection
+        for message in journal.acknowledged(record.filter) {
+            if letters.contains(message.payload) {
+                let ends = connectTimes.count { $0 >= message.step }
+                guard record.deliveriesMax == 0 || ends < record.deliveriesMax else { continue }
+                journal.fail("\(message.payload) is a dead letter after \(ends) disconnects")
+            } else if !processed.contains(message.payload), !mayHaveEnded {
+                journal.fail("\(message.payload) is lost, sent at \(message.step)")
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+import MQTT
+
+private let tenant = WorkloadKind.sessions.tenant
+
+/// The members of one shared subscription. Some connect and disconnect. One steady member always
+/// keeps its subscription, because its session is persistent or it is never disconnected.
+final class SimulatedGroup {
+    /// The steady member is the last one.
+    let members: [SimulatedActor]
+    private(set) var journal: GroupJournal
+
+    init(_ rig: Rig, _ filter: String, members: Int, isSteadyStored: Bool) {
+        let parts = filter.split(separator: "/", maxSplits: 2)
+        let name = parts.count > 1 ? String(parts[1]) : filter
+        journal = GroupJournal(filter: filter)
+        self.members =
+            (0..<members).map {
+                SimulatedActor(
+                    rig, in: tenant, "member-\(name)\($0)", .subscriber(filter), isStored: false)
+            } + [
+                SimulatedActor(
+                    rig, in: tenant, "steady-\(name)", .subscriber(filter),
+                    isStored: isSteadyStored,
+                    isLeftAlone: !isSteadyStored)
+            ]
+    }
+
+    /// The filter without the share prefix and the group name.
+    var innerFilter: String {
+        journal.filter.split(separator: "/", maxSplits: 2).last.map(String.init) ?? ""
+    }
+
+    func note(_ step: Int) {
+        guard let steady = members.last else { return }
+        journal.note(members, steady: steady, step)
+    }
+
+    func verify(
+        _ owed: [AcknowledgedMessage], _ repeated: Set<String>,
+        _ journal: inout Journal
+    ) {
+        let failures =
+            self.journal.losses(
+                owed, isStored: members.map(\.isStored),
+                mayEndWithNode: { [members] message in
+                    journal.mayEndWithNode(message)
+                        || members.contains { $0.mayHaveHeld(message.step) }
+                })
+            + self.journal.repeats(
+                precedesUpgrade: journal.precedesUpgrade, isRepeated: repeated.contains,
+                mayComeAgain: journal.mayComeAgain)
+        for failure in failures { journal.fail(failure) }
+    }
+}
