@@ -16,6 +16,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case willRefused
 
     // Messages
+    case outboxAwaitsVersion, waitingMessageReturned
     case publishOutcomeUnknown, waitingPublishCancelled, deliveryLost, earlierWillAwaited
     case tenantWindowExpired
 

@@ -12,6 +12,13 @@ extension Worker {
         cluster.isRegisteringVersions = isProposed
     }
 
+    /// Until the node registry arrives, a process that has started assumes the oldest version.
+    var knowsActiveVersion: Bool {
+        if sendBuffer.versions.active == sendBuffer.versions.supported.newest { return true }
+        if options.isClustered { return host.isKnown }
+        return options.versions == nil || host.nodeRegistry.activeVersion != nil
+    }
+
     /// A standalone node has no record. It registers only to choose its first version.
     private var needsToRegisterVersions: Bool {
         let registry = host.nodeRegistry
