@@ -371,6 +371,11 @@ extension Worker {
             record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
         var options = Delivery(
             qos: queued.qos, retain: queued.retain, subscriptionIDs: queued.subscriptionIDs)
+        if queued.flight != 0, session.pointee.flags.contains(.checksDelivery),
+            returnIfDenied(message, queued, session)
+        {
+            return
+        }
         guard permitsDelivery(message, queued.qos, session) else {
             if queued.flight != 0 { groupAcknowledgements.discardWaiting(queued.flight, session) }
             return

@@ -513,6 +513,8 @@ final class ShareState {
         return lastWaiting
     }
 
+    func membership(ofWaiting number: UInt32) -> GroupMembership? { waiting[number]?.membership }
+
     func takeWaiting(_ number: UInt32) -> SharedInFlightMessage? {
         waiting.removeValue(forKey: number)
     }

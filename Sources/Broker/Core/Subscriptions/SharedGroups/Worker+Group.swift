@@ -184,7 +184,7 @@ extension Worker {
         }
     }
 
-    /// Returns to its group a message that was still queued, and so unsent, when the session ended.
+    /// Returns to its group a message that is still queued, and so unsent.
     func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {

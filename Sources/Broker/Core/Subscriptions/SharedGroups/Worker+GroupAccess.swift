@@ -84,6 +84,21 @@ extension Worker {
         }
     }
 
+    /// Gives a message back that was waiting in the connection's queue when the rules changed, if the
+    /// member may no longer read it. Returns whether it did.
+    @inline(never)
+    func returnIfDenied(
+        _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
+    ) -> Bool {
+        guard sendBuffer.versions.active >= .isolation,
+            let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
+            !mayRead(message, queued.qos, membership, session)
+        else { return false }
+        CoverageMark.waitingMessageReturned.reach()
+        returnQueuedToGroup(queued.flight, session)
+        return true
+    }
+
     /// Returns an entry of a persistent member's own queue to the ordered group that it came from,
     /// if the member may not read it. Returns whether it did.
     func returnIfDenied(
