@@ -17,6 +17,8 @@ package final class RigRoles {
     private var joining: [Int: UInt64] = [:]
     /// The running nodes that have proposed that they have left.
     private var handedOver: Set<Int> = []
+    /// A node that will store data writes its new ID to its disk before it asks to join.
+    private var storedIDs: [Int: UInt64] = [:]
     private var requests: UInt64 = 0
     private var due = Instant.zero
     /// How often a front node has started with the ID of an earlier one.
@@ -38,6 +40,7 @@ package final class RigRoles {
     }
 
     func recordExit(of node: Int) {
+        if let id = joining[node], configured[node].storesData { storedIDs[node] = id }
         joining[node] = nil
         handedOver.remove(node)
     }
@@ -46,7 +49,7 @@ package final class RigRoles {
     func beginJoin(of node: Int) -> Bool {
         guard disposable.contains(node) else { return false }
         requests += 1
-        joining[node] = 100 * requests
+        joining[node] = storedIDs.removeValue(forKey: node) ?? 100 * requests
         return true
     }
 

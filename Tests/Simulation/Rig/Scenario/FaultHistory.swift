@@ -12,6 +12,8 @@ struct FaultHistory {
     /// The nodes that have restarted because the cluster had declared them dead.
     var fenced: [Int] = []
     var rebooted: Set<Int> = []
+    /// The time for which no node was running.
+    var downtime = 0
     var lost: Set<Int> = []
     /// Set by `ServiceChecker` while the cluster must serve despite an outage.
     var mustServe = false

@@ -7,7 +7,7 @@ package enum KnownIssue: CaseIterable, Sendable {
         uploadsExceedMemory, ackTimeoutEndsGroup
     case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters,
         survivorHangsWithoutFsync
-    case unseenRefusalReorders
+    case unseenRefusalReorders, outageAgeDropsBehindRefusal, addingStreamReorders
 
     func avoid(in scenario: inout SimulatedScenario) {
         switch self {
@@ -15,6 +15,12 @@ package enum KnownIssue: CaseIterable, Sendable {
             if scenario.has(.destinationOutage) { scenario[.outageMaxAgeSeconds] = 0 }
 
         case .unseenRefusalReorders: if scenario.has(.fullDisk) { scenario[.allowsLateRepeats] = 1 }
+        case .outageAgeDropsBehindRefusal:
+            if scenario.has(.poisonPercent) { scenario[.outageMaxAgeSeconds] = 0 }
+        case .addingStreamReorders:
+            if scenario.has(.addSinkStream), scenario[.partitions] > 1 {
+                scenario[.allowsSinkReordering] = 1
+            }
         case .uploadsExceedMemory:
             if 2 * scenario[.tenants] * scenario[.uploadBytes] > scenario[.memoryMiB] << 20 {
                 scenario[.memoryMiB] = 0

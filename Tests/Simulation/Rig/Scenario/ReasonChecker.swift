@@ -79,7 +79,10 @@ final class ReasonChecker {
     private func hasReason(_ refusal: Refusal) -> Bool {
         let workload = WorkloadKind(of: refusal.client.tenant)
         let isDisturbed = world.isDisturbed(since: world.now)
-        guard let code = refusal.code else { return isDisturbed }
+        // A DISCONNECT cannot be sent in the middle of a download.
+        guard let code = refusal.code else {
+            return isDisturbed || refusal.client.slowLink != nil && limitsQueues(of: workload)
+        }
         if isDisturbed, Self.unavailable.contains(code) { return true }
         // A shortage of memory may refuse those who cause it, before the acknowledgement.
         let lacksMemory = workload == .fleet && scenario.has(.memoryMiB)

@@ -89,7 +89,11 @@ final class ScenarioRun {
     private func note(_ text: String) { timeline.append("\(world.now) \(text)") }
 
     private func step() {
+        let before = world.now
         world.rig.step()
+        if world.rig.dead.count == world.rig.options.nodes {
+            world.history.downtime += world.now - before
+        }
         for node in world.rig.reviveEnded() {
             note("fenced \(node)")
             world.history.fenced.append(node)

@@ -45,6 +45,8 @@ enum Setting: Int, CaseIterable {
     case allowsOlderRetained
     /// A message that its publisher has resent may arrive after later ones; see `KnownIssue`.
     case allowsLateRepeats
+    /// The same for any message of a sink.
+    case allowsSinkReordering
     /// For `fleet`. The devices are those of each tenant.
     case tenants, devices, commandBytes, commandExpirySeconds, uploadBytes, linkBytesPerSecond
     case earlyAcknowledgements, sleepMilliseconds
@@ -56,7 +58,7 @@ enum Setting: Int, CaseIterable {
     /// The operator stops the publisher, and lets the sink drain, before `removeSinkStream`.
     case drainsBeforeRemoval
     /// For `groups`.
-    case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, batchMilliseconds
+    case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,

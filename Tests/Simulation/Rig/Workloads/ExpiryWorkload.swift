@@ -90,12 +90,18 @@ final class ExpiryWorkload: Workload {
         publishedAt = now
     }
 
+    /// Without synchronized clocks, nothing ages while all machines reboot.
+    private var uncountedTime: Int {
+        world.history.rebooted.isEmpty || world.scenario.has(.synchronizedClocks)
+            ? 0 : world.history.downtime
+    }
+
     /// Checks the age of newly received messages. Each payload holds its expiry time. Redeliveries
     /// are exempt, because their delivery began before they expired.
     private func checkAges(_ journal: inout Journal) {
         let slowness = UInt64(rig.slowestLink.nanoseconds / 1_000_000) * Self.slowLinkTrips
         for message in client.received[checkedCount...] where !message.isDuplicate {
-            let end = UInt64(message.payload) ?? 0
+            let end = (UInt64(message.payload) ?? 0) + UInt64(uncountedTime)
             if now > end + (rig.areClocksApart ? Self.clockSkewSlack : Self.slack + slowness) {
                 journal.fail("a message arrived \(now - end) ms after it expired")
             }
@@ -106,7 +112,8 @@ final class ExpiryWorkload: Workload {
     /// Checks that no message is still retained, once the longest expiry interval has passed since
     /// the last publish.
     func finish() {
-        world.wait(Int(publishedAt) - Int(now) + (Self.expirySecondsMax + 1) * 1_000)
+        world.wait(
+            Int(publishedAt) - Int(now) + (Self.expirySecondsMax + 1) * 1_000 + uncountedTime)
         world.require("the ranges to remove expired messages", within: 10_000) {
             var count = 0
             world.forEachLeader { count += ($1 as? RetainMachine)?.expiringCount ?? 0 }

@@ -48,6 +48,8 @@ final class KeyedGroupWorkload: Workload {
     private var letters: Set<String> = []
     private var connectTimes: [Int] = []
     private var stallsUntil = 0
+    /// A message that a member has passed on may arrive after newer ones.
+    private var deniedTopic = ""
     /// Whether a member's connection has ended for another reason than `ackTimeout`.
     private var hasLostConnection = false
     private var overlaps: [(text: String, worker: Int, restartCount: Int)] = []
@@ -85,9 +87,10 @@ final class KeyedGroupWorkload: Workload {
 
     /// The other members must take the topic over.
     private func denyMember(for span: Int) {
+        deniedTopic = members[0].held.last?.topic ?? "keyed/0"
         world.store(
-            StoredRules(tenant: tenant, text: "default allow\ndeny subscribe keyed/0 user=member-0")
-        )
+            StoredRules(
+                tenant: tenant, text: "default allow\ndeny subscribe \(deniedTopic) user=member-0"))
         world.wait(span)
         world.store(StoredRules(tenant: tenant, text: "default allow"))
     }
@@ -130,7 +133,12 @@ final class KeyedGroupWorkload: Workload {
         connectTimes.append(world.now)
         member.client.connect(
             to: world.rig.anyWorker(of: nil, &random), cleanStart: !member.isStored,
-            expirySeconds: member.isStored ? .max : 0)
+            expirySeconds: member.isStored ? .max : 0
+        ) {
+            if world.scenario.has(.memberWindow) {
+                $0.properties.receiveMaximum = UInt16(clamping: world.scenario[.memberWindow])
+            }
+        }
     }
 
     private func work(_ member: Member, _ random: inout SeededRandom) {
@@ -173,7 +181,9 @@ final class KeyedGroupWorkload: Workload {
             overlaps.append((text, worker, world.rig.restartCount(of: worker)))
         }
         guard delivered.insert(message.payload).inserted else { return }
-        if let last = order.record(message.payload, key: message.topic, journal) {
+        if let last = order.record(message.payload, key: message.topic, journal),
+            message.topic != deniedTopic
+        {
             journal.fail("\(message.payload) came after \(last)")
         }
     }

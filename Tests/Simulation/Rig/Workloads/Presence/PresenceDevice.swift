@@ -104,7 +104,8 @@ final class PresenceDevice {
     private func reviewSuperseded() {
         for (link, restarts, will) in superseded
         where !rig.isOpen(link) && rig.isAlive(link, in: restarts) {
-            if !rig.rigWorkers[link.worker].worker.isReady {
+            let worker = rig.rigWorkers[link.worker].worker
+            if !worker.isReady || worker.isDraining {
                 requiredWills.removeAll { $0 == will }
             }
         }

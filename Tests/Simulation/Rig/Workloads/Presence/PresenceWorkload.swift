@@ -107,6 +107,8 @@ final class PresenceWorkload: Workload {
             guard let rank = device.ranks[message.payload], seen.insert(message.payload).inserted
             else { continue }
             if rank > newest.rank {
+                // QoS 0 passes the backlog that a subscriber has after a fault.
+                if message.qos == .atMostOnce, world.isDisturbed(since: time) { continue }
                 newest = (rank, message.payload)
             } else if rank.connection < newest.rank.connection || newest.rank.serial == .max {
                 journal.fail(

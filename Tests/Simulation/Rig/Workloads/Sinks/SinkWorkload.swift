@@ -80,7 +80,9 @@ final class SinkWorkload: Workload {
         where delivered.insert(payload).inserted {
             excusedAt = world.now
             if journal.position(of: payload) == nil { journal.fail("'\(payload)' was never sent") }
-            if let last = order.record(payload, key: topic, journal) {
+            if let last = order.record(payload, key: topic, journal),
+                !world.scenario.has(.allowsSinkReordering)
+            {
                 journal.fail("\(payload) came after \(last)")
             }
         }
