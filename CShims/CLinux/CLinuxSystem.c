@@ -7,6 +7,7 @@
 #include <malloc.h>
 #include <net/if.h>
 #include <netdb.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -304,6 +305,15 @@ void apus_ignore_broken_pipes(void) { signal(SIGPIPE, SIG_IGN); }
 void apus_name_thread(const char *name) { pthread_setname_np(pthread_self(), name); }
 
 void apus_be_punctual(void) { prctl(PR_SET_TIMERSLACK, 1000UL, 0UL, 0UL, 0UL); }
+
+void apus_eventfd_wait(int descriptor, int other, int milliseconds) {
+    struct pollfd entries[] = {
+        {.fd = descriptor, .events = POLLIN}, {.fd = other, .events = POLLIN}};
+    eventfd_t signals;
+    if (poll(entries, 2, milliseconds) > 0 && entries[0].revents) {
+        eventfd_read(descriptor, &signals);
+    }
+}
 
 void apus_pause(int64_t nanoseconds) {
     struct timespec time = {

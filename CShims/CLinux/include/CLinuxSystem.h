@@ -113,6 +113,9 @@ void apus_name_thread(const char *name);
 // Reduces this thread's timer slack (50 microseconds by default), so that the kernel does not delay
 // its timers to save wake-ups.
 void apus_be_punctual(void);
+// Waits until an eventfd or the other descriptor is readable, and resets the eventfd. A negative
+// descriptor is ignored.
+void apus_eventfd_wait(int descriptor, int other, int milliseconds);
 // Sleeps for the given time, or until a signal arrives.
 void apus_pause(int64_t nanoseconds);
 uint64_t apus_thread_number(void);

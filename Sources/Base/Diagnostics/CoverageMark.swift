@@ -24,6 +24,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkAwaitsOtherPositions
     case streamPositionAbandoned, groupDeadLetter, definitionConflict
 
+    /// Called on the thread that reaches a mark.
     package typealias Observer = @Sendable (CoverageMark) -> Void
 
     /// An optimized build crashes if it binds a task-local value whose type is a function.

@@ -82,7 +82,7 @@ package final class AdminGateway: Sendable {
         table = Guarded(Table(configuration: configuration))
         self.access = access
         self.runtime = runtime
-        connectors = ConnectorGateway(seed: runtime.random())
+        connectors = ConnectorGateway(seed: runtime.randomNumber())
         searchTurns = SearchTurns(runtime)
         scanTurns = SearchTurns(runtime)
     }

@@ -8,7 +8,7 @@ import Base
 package protocol ServiceRuntime: Sendable {
     var now: Instant { get }
     var wallTime: WallTime { get }
-    func random() -> UInt64
+    func randomNumber() -> UInt64
     /// Runs `body` on a new thread. Returns false if there is none. `name` has at most 15 bytes.
     func start(name: String, _ body: @escaping @Sendable () -> Void) -> Bool
     func wait(for span: Duration)

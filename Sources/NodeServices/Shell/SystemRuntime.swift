@@ -8,7 +8,7 @@ package struct SystemRuntime: ServiceRuntime {
     package var now: Instant { EventLoop.clock }
     package var wallTime: WallTime { Clocks.wall }
 
-    package func random() -> UInt64 { SecureRandom.uint64() }
+    package func randomNumber() -> UInt64 { SecureRandom.uint64() }
 
     package func start(name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
         DetachedThread.start(name: name, body)

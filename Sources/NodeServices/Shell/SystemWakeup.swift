@@ -1,7 +1,6 @@
 import Base
 import CLinux
 import EventLoops
-import Glibc
 
 /// The `Wakeup` of a real process. A signal costs a system call only if the thread is waiting.
 package final class SystemWakeup: Wakeup {
@@ -29,14 +28,12 @@ package final class SystemWakeup: Wakeup {
             return state.isWaiting
         }
         guard waits else { return }
-        var entries = [descriptor, other ?? -1].map {
-            pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
-        }
+
         // If the process had no descriptor left, signals are found by polling.
         let milliseconds = Int32(clamping: (left - 1) / 1_000_000 + 1)
-        _ = poll(&entries, 2, descriptor < 0 ? min(milliseconds, 10) : milliseconds)
+        apus_eventfd_wait(
+            descriptor, other ?? -1, descriptor < 0 ? min(milliseconds, 10) : milliseconds)
         state.withLock { $0.isWaiting = false }
-        var signals: UInt64 = 0
-        if entries[0].revents != 0 { _ = read(descriptor, &signals, 8) }
+
     }
 }

@@ -24,7 +24,7 @@ package final class LocalSubscription: Sendable {
     ) throws(QueueError) {
         try administration.channel.require(.isolation, for: "sinks and sources")
         let origin = SinkQueueID.origin(
-            name: "$subscription", number: administration.channel.runtime.random())
+            name: "$subscription", number: administration.channel.runtime.randomNumber())
         let id = SinkQueueID.partition(0, of: 1, origin: origin)
         queue = ManagedQueue(AdminSessionName(tenant: tenant, clientID: id), administration.channel)
         let limits = QueueLimits(bytes: queueBytes, .dropOldest)

@@ -54,7 +54,7 @@ struct PartitionThread {
     private init(_ run: PartitionRun, _ connector: any Connector) {
         self.run = run
         self.connector = connector
-        upkeep = Backoff(seed: run.channel.runtime.random())
+        upkeep = Backoff(seed: run.channel.runtime.randomNumber())
         if let sink = run.definition.sink, let sender = connector as? any SinkConnector {
             delivery = SinkDelivery(run, sink, sender)
             if sink.source != nil { feeder = StreamFeeder(run, sink) }

@@ -49,7 +49,7 @@ package struct SinkAdministration {
     )
         throws(QueueError) -> (status: ConnectorStatus, isNew: Bool)
     {
-        let new = definition.record(number: channel.runtime.random() >> 16)
+        let new = definition.record(number: channel.runtime.randomNumber() >> 16)
         if let problem = new.problem { throw QueueError(.definitionInvalid, problem) }
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)

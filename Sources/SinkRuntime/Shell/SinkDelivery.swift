@@ -34,7 +34,7 @@ final class SinkDelivery {
             case .kafka, .republish: LoopGuard(run.record)
             case .http, .postgres, .custom: nil
             }
-        machine = SinkMachine(sink, loopGuard: loopGuard, seed: run.channel.runtime.random())
+        machine = SinkMachine(sink, loopGuard: loopGuard, seed: run.channel.runtime.randomNumber())
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure }

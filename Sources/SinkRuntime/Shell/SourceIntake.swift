@@ -24,8 +24,8 @@ final class SourceIntake {
     init(_ run: PartitionRun, _ connector: any SourceConnector) {
         self.run = run
         self.connector = connector
-        machine = SinkMachine(seed: run.channel.runtime.random())
-        backoff = Backoff(seed: run.channel.runtime.random())
+        machine = SinkMachine(seed: run.channel.runtime.randomNumber())
+        backoff = Backoff(seed: run.channel.runtime.randomNumber())
     }
 
     var failure: ConnectorFailure? {

@@ -31,7 +31,8 @@ final class ReplyQueue {
     /// Blocks until the queue exists. Without `partition`, it takes every topic of its filters.
     init(_ tenant: TenantName, partition: Int?, _ channel: NodeChannel) throws(QueueError) {
         try channel.require(.isolation, for: "requests")
-        let origin = SinkQueueID.origin(name: "$subscription", number: channel.runtime.random())
+        let origin = SinkQueueID.origin(
+            name: "$subscription", number: channel.runtime.randomNumber())
         let count = partition == nil ? 1 : ReplyLimits.partitions
         let id = SinkQueueID.partition(partition ?? 0, of: count, origin: origin)
         let queue = ManagedQueue(AdminSessionName(tenant: tenant, clientID: id), channel)

@@ -38,7 +38,7 @@ final class RigRuntime: ServiceRuntime, @unchecked Sendable {
 
     func recordExit() { timeAfterExit = now }
 
-    func random() -> UInt64 { generator.next() }
+    func randomNumber() -> UInt64 { generator.next() }
 
     func start(name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
         isAlive && threads.start(in: self, body)

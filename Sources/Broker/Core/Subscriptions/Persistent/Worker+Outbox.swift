@@ -67,8 +67,8 @@ extension Worker {
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
         clock.settleDowntime()
-        // An earlier process may have begun this fan-out. The rules of an older version would choose
-        // other receivers, which cannot recognize the repetition.
+        // An earlier process may have begun this fan-out. The rules of an older version would
+        // choose other receivers, which cannot recognize the repetition.
         guard knowsActiveVersion else {
             CoverageMark.outboxAwaitsVersion.reach()
             return putBack(task)

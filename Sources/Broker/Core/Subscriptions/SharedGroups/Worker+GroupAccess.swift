@@ -84,8 +84,8 @@ extension Worker {
         }
     }
 
-    /// Gives a message back that was waiting in the connection's queue when the rules changed, if the
-    /// member may no longer read it. Returns whether it did.
+    /// Gives a message back that was waiting in the connection's queue when the rules changed, if
+    /// the member may no longer read it. Returns whether it did.
     @inline(never)
     func returnIfDenied(
         _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
