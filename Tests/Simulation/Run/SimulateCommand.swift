@@ -115,7 +115,8 @@ struct SimulateCommand {
             flags.contains("--marks") ? CoverageMark.allCases.filter { !marks.contains($0) } : []
         for mark in missed { line("no scenario has reached the mark \(mark)") }
         line(
-            "\(count) scenarios, \(faults) faults, \(marks.count) of \(CoverageMark.allCases.count) marks, "
+            "\(count) scenarios, \(faults) faults, "
+                + "\(marks.count) of \(CoverageMark.allCases.count) marks, "
                 + "\(failed.count) failed" + failed.sorted().map { " \($0)" }.joined())
         return failed.isEmpty && missed.isEmpty
     }
@@ -133,7 +134,8 @@ struct SimulateCommand {
         }
         let smallest = scenario.shrunk { IsolatedRun($0).failureKind == kind }
         line(
-            "\n# Shrunk from seed \(scenario.seed). Save it in Tests/Simulation/Scenarios.\n\(smallest)\n\n"
+            "\n# Shrunk from seed \(scenario.seed). Save it in Tests/Simulation/Scenarios.\n"
+                + "\(smallest)\n\n"
                 + IsolatedRun(smallest).text)
         return false
     }

@@ -48,8 +48,8 @@ final class RigMonitor {
         }
     }
 
-    /// A model of a process's memory: the packets that it has begun to read, and all else that it has
-    /// charged to tenants. It is rounded, because some charges depend on the allocator.
+    /// A model of a process's memory: the packets that it has begun to read, and all else that it
+    /// has charged to tenants. It is rounded, because some charges depend on the allocator.
     func memory(of node: Int, _ rig: Rig) -> Int {
         let charged = processes[node]?.accounts.all.values.reduce(0) {
             $0 + $1[.memory] - $1[.uploads]

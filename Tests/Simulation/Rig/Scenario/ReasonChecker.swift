@@ -72,7 +72,8 @@ final class ReasonChecker {
         guard !hasReason(refusal) else { return }
         let code = refusal.code.map { "\($0)" } ?? "no code"
         world.fail(
-            "\(refusal.client.tenant): nothing explains \(code) in a \(refusal.kind) of \(refusal.client.clientID)"
+            "\(refusal.client.tenant): nothing explains \(code) in a \(refusal.kind) "
+                + "of \(refusal.client.clientID)"
         )
     }
 
@@ -115,7 +116,8 @@ final class ReasonChecker {
                     }
                     world.expect(
                         count == 0,
-                        "\(workload): nothing explains \(count) drops as \(reason) \(event?.logLine ?? "")"
+                        "\(workload): nothing explains \(count) drops as \(reason) "
+                            + (event?.logLine ?? "")
                     )
                 }
             }

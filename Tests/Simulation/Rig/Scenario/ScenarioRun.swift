@@ -204,7 +204,8 @@ final class ScenarioRun {
         }
         world.expect(
             hasSettled,
-            "the run does not settle: \(world.obstacles + unsettled), \(unfinished) pending in ranges"
+            "the run does not settle: \(world.obstacles + unsettled), "
+                + "\(unfinished) pending in ranges"
         )
         note("settled")
         world.wait(world.scenario[.lingerMilliseconds])

@@ -1,6 +1,7 @@
 import Base
 
-/// A number in a `SimulatedScenario`. A switch is 0 or 1, and a limit of 0 is the product's default.
+/// A number in a `SimulatedScenario`. A switch is 0 or 1, and a limit of 0 is the product's
+/// default.
 enum Setting: Int, CaseIterable {
     // MARK: Topology
 

@@ -7,8 +7,8 @@ import Base
 /// therefore compared with margins for that. Afterwards, the faulty node must cost nothing.
 ///
 /// There is one known cost. A node that keeps stopping serves clients in between, and after each
-/// stop a SUBACK waits until its lease on the routes has expired. The wait of a new client near such
-/// a stop therefore counts with those of the detection time.
+/// stop a SUBACK waits until its lease on the routes has expired. The wait of a new client near
+/// such a stop therefore counts with those of the detection time.
 struct ClientExperience {
     /// The longest wait of each kind and phase is compared. The raw value is its name in reports.
     enum Wait: String, CaseIterable {

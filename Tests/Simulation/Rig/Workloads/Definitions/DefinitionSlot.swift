@@ -51,8 +51,8 @@ struct DefinitionSlot {
         }
     }
 
-    /// Stores a variant as the API does, or without one deletes the definition. A sink is paused, so
-    /// that it keeps its messages.
+    /// Stores a variant as the API does, or without one deletes the definition. A sink is paused,
+    /// so that it keeps its messages.
     func change(to variant: Int?, newNumber: Int, _ channel: NodeChannel) throws -> (
         any ManagedDefinition
     )? {

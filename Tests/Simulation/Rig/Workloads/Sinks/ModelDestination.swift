@@ -22,7 +22,8 @@ final class ModelDestination {
 
         func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
             defer {
-                runtime.wait(for: .milliseconds(runtime.random() % Self.latencyMillisecondsMax))
+                runtime.wait(
+                    for: .milliseconds(runtime.randomNumber() % Self.latencyMillisecondsMax))
             }
             guard runtime.isAlive, destination.outageCount == 0 else {
                 return SendResult(

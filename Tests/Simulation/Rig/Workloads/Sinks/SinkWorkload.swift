@@ -141,7 +141,7 @@ final class SinkWorkload: Workload {
     private func awaitDrain() {
         var partitions: [ConnectorStatus.Partition]?
         world.retry(
-            "the sink to drain: \(partitions?.map { "\($0.queue.messages) \($0.report.state) \($0.report.lastError)" } ?? [])"
+            "the sink to drain: \(partitions?.map(\.report) ?? [])"
         ) {
             partitions = try? world.operate { channel in
                 let stored = channel.configuration.snapshot.connectors.filter {
