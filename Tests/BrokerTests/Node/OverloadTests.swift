@@ -390,8 +390,8 @@ struct OverloadTests {
         if let older { rig.send(older, ClientPackets.connect(.v311, "older")) }
         let start = rig.now
         for _ in 0..<3 { rig.step() }
-        #expect(newer.map(rig.take)?.dropFirst(2).prefix(2) == [0, 0x88])
-        #expect(older.map(rig.take) == [0x20, 2, 0, 3])
+        #expect(newer.map { rig.take($0) }?.dropFirst(2).prefix(2) == [0, 0x88])
+        #expect(older.map { rig.take($0) } == [0x20, 2, 0, 3])
         #expect(links.count { !rig.isOpen($0) } == 1, "one at once, then ten a second")
         var heard: [Rig.Link: [UInt8]] = [:]
         let isDrained = rig.run {
