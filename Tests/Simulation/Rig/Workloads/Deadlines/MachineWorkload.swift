@@ -77,6 +77,7 @@ final class MachineWorkload: Workload {
         switch fault.kind {
         case .slowDisk, .thinLink:
             expect(world.history.fenced.isEmpty, "\(world.history.fenced) were declared dead")
+            if fault.kind == .slowDisk, world.random.chance(percent: 50) { checkElections() }
         case .lostTail:
             expect(resume("backend") == 20, "acknowledged messages were lost with a log's tail")
         case .hungDisk, .totalOutage: world.wait(LoyalFleet.willTimeMax)
@@ -87,6 +88,26 @@ final class MachineWorkload: Workload {
 
     func verify(_ journal: inout Journal) {
         if fault.kind == .hungDisk || fault.kind == .totalOutage { fleet.checkWills(&journal) }
+    }
+
+    /// With another node dead, elections need the slow disk.
+    private func checkElections() {
+        let (survivor, victim) = (healthy, world.members.last { $0 != faulty } ?? 0)
+        let crash = Fault(kind: .crash, nodes: [victim])
+        world.history.begin(crash)
+        rig.disks[faulty].syncTime = .seconds(1)
+        world.wait(5_000)
+        rig.kill(victim, losesPower: false)
+        world.wait(5_000)
+        world.require("leaders despite a slow disk", within: 40_000) {
+            world.workers(of: survivor).allSatisfy(\.leaderless.isEmpty)
+        }
+        rig.disks[faulty].syncTime = .zero
+        rig.revive(victim)
+        world.history.end(crash)
+        // Its state is ahead of its log now.
+        world.inject(Fault(kind: .powerLoss, nodes: [faulty]))
+        world.require("the recovery", within: 40_000) { world.isWhole }
     }
 
     private func checkClocks() {
