@@ -123,7 +123,7 @@ final class SessionWorkload: Workload {
         let step = rig.steps
         let before = exchange(
             &seen,
-            with: (rig.deaths, rig.dead.count, rig.leaderChanges, !world.history.active.isEmpty))
+            with: (rig.deaths, rig.dead.count, rig.leaderChanges, rig.isHoldingMail))
         if seen.deaths > before.deaths { journal.recordDeath(step) }
         if seen.dead < before.dead { journal.recordReturn(step) }
         if seen.leaderChanges != before.leaderChanges { journal.recordMove(step) }
