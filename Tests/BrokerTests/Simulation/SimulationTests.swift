@@ -18,7 +18,8 @@ struct SimulationTests {
     @Test(
         "a drawn scenario passes",
         arguments: [
-            "inMemory", "sessions", "slowQueueLength", "wills", "presence", "flood", "fleet",
+            "inMemory", "fresh", "sessions", "slowQueueLength", "wills", "presence", "flood",
+            "fleet",
             "sinks", "sources", "streams", "groups", "definitions",
             "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
         ], Seed.series(2))
