@@ -294,7 +294,14 @@ package struct TimerWheel: ~Copyable {
     }
 
     private mutating func addChunk() {
-        if chunkCount == chunkCapacity { chunks.reallocate(doubling: &chunkCapacity) }
+        if chunkCount == chunkCapacity {
+            let larger = UnsafeMutablePointer<UnsafeMutablePointer<Node>>.allocate(
+                capacity: chunkCapacity * 2)
+            larger.moveInitialize(from: chunks, count: chunkCount)
+            chunks.deallocate()
+            chunks = larger
+            chunkCapacity *= 2
+        }
         chunks[chunkCount] = .allocate(capacity: Self.chunkSize)
         chunkCount += 1
     }
