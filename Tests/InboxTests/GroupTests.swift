@@ -173,6 +173,19 @@ struct GroupTests {
         #expect(leased().map(\.text) == ["1"])
     }
 
+    @Test("a full queue disconnects no member while all are revoked", arguments: [false, true])
+    func fullWhileRevoked(isRevoked: Bool) throws {
+        let incarnation = try #require(join("anna"))
+        credit("anna", token: 1, 5)
+        if isRevoked { report("anna", token: 1, .init(level: .revoked)) }
+        let terms = InsertTerms(
+            limits: .init(messagesMax: 10, bytesMax: 0, policy: .disconnect), isAwaited: true)
+        let receiver = InsertCommand.Receiver(
+            clientID: group.clientID, incarnation: incarnation, options: DeliveryOptions(qos: 1))
+        for number in 0...10 { _ = host.insert("\(number)", to: [receiver], terms: terms) }
+        #expect(host.takeEvictions().isEmpty == isRevoked)
+    }
+
     @Test("a member's access follows the fields of its credit")
     func accessBytes() {
         var message = GroupCreditMessage(group: group, member: [7], connectionToken: 1, credit: 5)

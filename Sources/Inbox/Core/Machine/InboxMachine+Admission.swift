@@ -246,7 +246,10 @@ extension InboxMachine {
             let connection = connections[pointer: session.pointee.connection].pointee
             evict(connection.address, connection.token, OwnerEpoch(session.pointee.ownerEpoch))
         }
-        for member in session.pointee.leases?.members ?? [] {
+        // If the rules deny every member, the group counts as offline. Disconnecting clean members
+        // would then only end the group, and drop its backlog.
+        guard let leases = session.pointee.leases, leases.hasReader else { return }
+        for member in leases.members {
             evict(member.address, member.token, member.ownerEpoch)
         }
     }
