@@ -16,7 +16,7 @@ enum RepositoryReader {
     private static let ignored: Set<String> = [".git", "Package.resolved", "data"]
     private static let textEndings: Set<String> = [
         "swift", "c", "h", "md", "yml", "yaml", "sh", "txt", "json", "js", "html", "css", "py",
-        "service", "cfg", "modulemap", "suppressions", "",
+        "service", "cfg", "modulemap", "suppressions", "scenario", "",
     ]
 
     static func read(root: URL) -> Repository {
