@@ -37,7 +37,7 @@ struct Fault: Equatable, CustomStringConvertible {
         /// Moves replicas between the loops of their nodes.
         case homeMoves
         /// Workloads carry out the remaining ones.
-        case destinationOutage, consumerStall
+        case destinationOutage, consumerStall, denyCleanMembers
         case editSink, addSinkStream, removeSinkStream, replayLetters, editGroup, denyMember,
             denyTopic,
             changeLogins, quota
@@ -47,6 +47,7 @@ struct Fault: Equatable, CustomStringConvertible {
             switch self {
             case .destinationOutage, .editSink, .addSinkStream, .removeSinkStream, .replayLetters:
                 .sinks
+            case .denyCleanMembers: .sessions
             case .consumerStall, .editGroup, .denyMember: .groups
             case .denyTopic, .changeLogins, .quota: .fleet
             default: nil

@@ -69,7 +69,8 @@ final class FaultInjector {
         case .rangeChanges: changeRanges()
         case .homeMoves: moveHomes()
         case .destinationOutage, .consumerStall, .editSink, .addSinkStream, .removeSinkStream,
-            .replayLetters, .editGroup, .denyMember, .denyTopic, .changeLogins, .quota:
+            .replayLetters, .editGroup, .denyCleanMembers, .denyMember, .denyTopic, .changeLogins,
+            .quota:
             break
         }
     }

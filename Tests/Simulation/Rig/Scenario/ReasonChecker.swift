@@ -131,6 +131,7 @@ final class ReasonChecker {
         case .overflow: return limitsQueues(of: workload)
         case .resourceExhausted, .queueBudget: return workload == .fleet && scenario.has(.quota)
         case .noSubPermission:
+            if workload == .sessions { return scenario.has(.denyCleanMembers) }
             return workload == .fleet
                 && (scenario.has(.denyTopic)
                     || scenario.has(.changeLogins) && limitsQueues(of: workload))

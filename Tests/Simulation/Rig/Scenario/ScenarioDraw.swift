@@ -220,6 +220,9 @@ package struct ScenarioDraw {
     private mutating func drawActions() {
         for kind in Fault.Kind.allCases
         where !kind.strikesNodes && kind.workload.map(scenario.workloads.contains) != false {
+            if kind == .denyCleanMembers, scenario[.version] < ClusterVersion.budgets.rawValue {
+                continue
+            }
             if random.chance(percent: kind.workload == nil ? 20 : 40) { add(kind) }
         }
     }

@@ -58,6 +58,7 @@ final class SessionWorkload: Workload {
             SimulatedGroup(rig, $0, members: 2, isSteadyStored: !$0.contains("/b/"))
         }
         actors += groups.flatMap(\.members)
+        for member in groups.flatMap({ $0.members.dropLast() }) { member.client.user = "member" }
         guard scenario.has(.slowQueueLength) else { return }
         add("slow-stored", .subscriber("t/#"), isStored: true, isLeftAlone: true)
         add("slow-clean", .subscriber("t/#"), isStored: false, isLeftAlone: true)
@@ -105,6 +106,14 @@ final class SessionWorkload: Workload {
                 settled: settledWrites.filter { $0.key.hasSuffix("/1") })
         }
         for actor in actors where !isQuiet { disturb(actor, &random) }
+    }
+
+    /// The steady member of each group must take the topic over.
+    func perform(_ action: Fault) {
+        world.store(
+            StoredRules(tenant: tenant, text: "default allow\ndeny subscribe t/0 user=member"))
+        world.wait(action.length)
+        world.store(StoredRules(tenant: tenant, text: "default allow"))
     }
 
     private var settledWrites: [String: Int] {
