@@ -56,6 +56,7 @@ extension Worker {
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .clusterView:
             host.receive(kind, body, from: sender, now: now)
+            if host.hasUnreachablePeers || cluster.hasEpochsSetAside { applyNodeEpochs() }
             updateDrainState()
         case .nodeMoved: receiveMove(body)
         case .ticketSecrets: port.ticketSecretsReceived(body)

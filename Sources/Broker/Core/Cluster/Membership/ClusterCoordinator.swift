@@ -10,6 +10,9 @@ struct ClusterCoordinator {
     private var peerEpochs: [NodeID: LivenessEpoch] = [:]
     /// Nodes whose newest known epoch has ended.
     private var lostPeers: Set<NodeID> = []
+    /// The unregistered epochs of nodes that are out of reach. Each counts again as soon as its
+    /// node is reached, which is before it can serve clients.
+    private var epochsSetAside: [NodeID: LivenessEpoch] = [:]
     /// The last leader of each inbox range that requested an owner resync.
     private var resyncLeaders: [RangeID: (term: UInt64, leader: WorkerAddress)] = [:]
     var ownerScans = OwnerScans()
@@ -47,6 +50,20 @@ struct ClusterCoordinator {
     mutating func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
         if let epoch { peerEpochs[node] = max(epoch, peerEpochs[node] ?? epoch) }
         lostPeers.insert(node)
+    }
+
+    var hasEpochsSetAside: Bool { !epochsSetAside.isEmpty }
+
+    /// Acts as if no process of the node had been met after the epoch `ended`.
+    mutating func setAsideEpoch(of node: NodeID, after ended: LivenessEpoch) {
+        guard let known = peerEpochs[node], known > ended else { return }
+        epochsSetAside[node] = known
+        peerEpochs[node] = ended
+    }
+
+    /// Nil if that epoch or a later one has become known meanwhile.
+    mutating func takeEpochSetAside(of node: NodeID) -> LivenessEpoch? {
+        epochsSetAside.removeValue(forKey: node).flatMap { $0 > peerEpochs[node] ?? $0 ? $0 : nil }
     }
 
     // MARK: Owner resync

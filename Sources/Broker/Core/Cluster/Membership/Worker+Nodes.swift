@@ -47,8 +47,16 @@ extension Worker {
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
         guard host.isKnown else { return }
+        let view = host.clusterView
         for (node, entry) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
+            // A process that died before its epoch was registered is never fenced. It has had no
+            // clients, and must not keep the deliveries for its predecessor's sessions waiting.
+            if entry.isOver, view.service == .serving, view.unreachable.contains(node) {
+                cluster.setAsideEpoch(of: node, after: entry.ended)
+            } else if let epoch = cluster.takeEpochSetAside(of: node) {
+                peerChanged(node, to: epoch)
+            }
             let known = cluster.epoch(of: node)
             if let known, known > entry.ended { continue }
             if known != nil || entry.isOver, !cluster.isLost(node) {
