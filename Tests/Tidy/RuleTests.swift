@@ -36,7 +36,9 @@ struct RuleTests {
     @Test("every banned token is found", arguments: CallRules.bans.map(\.token))
     func banIsFound(token: String) {
         let text = token.hasSuffix("(") ? "\(token)1)" : token
-        let repository = Repository(samples: [("Sources/MQTT/A.swift", "x = \(text)")])
+        let scope = CallRules.bans.first { $0.token == token }?.within.first { !$0.isEmpty }
+        let path = (scope ?? "Sources/MQTT/") + "A.swift"
+        let repository = Repository(samples: [(path, "x = \(text)")])
         #expect(CallRules.banned.check(repository).count >= 1)
     }
 
