@@ -14,6 +14,8 @@ final class ReplayRequest {
     /// Filled in as the responses of the partitions arrive.
     var bounds: StreamBounds
     var openQueries = 0
+    /// How often each partition has asked for the check of its position to be repeated.
+    var repeatedChecks: [Int: Int] = [:]
     var cursor: StreamCursor?
 
     /// `offset` is the user property `stream-offset`.

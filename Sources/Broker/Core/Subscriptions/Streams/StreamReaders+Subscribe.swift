@@ -92,6 +92,24 @@ extension StreamReaders {
         boundReceived(isKnown: state != nil, task, position)
     }
 
+    /// A read must be repeated if its rows are trimmed meanwhile. The limit prevents a busy loop.
+    private static var repeatedChecksMax: Int { 4 }
+
+    /// Returns false if the subscription must be refused instead.
+    func repeatCheck(of partition: Int, _ task: SubscribeTask, _ position: Int) -> Bool {
+        guard let request = task.entries[position].replay, let session = worker.find(task.session),
+            request.repeatedChecks[partition, default: 0] < Self.repeatedChecksMax
+        else { return false }
+        request.repeatedChecks[partition, default: 0] += 1
+        let tenant = worker.tenants.name(of: session.pointee.tenant)
+        guard let (_, read) = request.bounds.checks(of: [partition], tenant: tenant).first else {
+            return false
+        }
+        return send(
+            .streamRead(read), to: read.partition,
+            .check(task, entry: position, partition: partition))
+    }
+
     func checked(_ page: StreamPage?, of partition: Int, _ task: SubscribeTask, _ position: Int) {
         if let page { task.entries[position].replay?.bounds.record(page, of: partition) }
         boundReceived(isKnown: page != nil, task, position)

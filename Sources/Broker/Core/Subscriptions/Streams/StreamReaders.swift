@@ -204,6 +204,9 @@ final class StreamReaders {
         case .state(let task, let entry, let partition):
             stateReceived(.decode(result), of: partition, task, entry)
         case .check(let task, let entry, let partition):
+            if InboxResult.status(of: result) == .crowded, repeatCheck(of: partition, task, entry) {
+                return
+            }
             checked(.decode(result), of: partition, task, entry)
         case .rebind(let subscription): rebound(subscription, .decode(result))
         case .open(let task, let entry): opened(result, task, entry)
