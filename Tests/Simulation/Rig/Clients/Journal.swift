@@ -33,6 +33,9 @@ struct Journal: Sendable {
     var allowsDataLoss = false
     /// The messages in `repeated` may arrive after later ones.
     var allowsLateRepeats = false
+    /// Messages that a rule may have denied. If its drop is not stored before a crash, such a
+    /// message comes after later ones once the rule is lifted.
+    var denied: Set<String> = []
     /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
     var allowsFullQueues = false
     /// The step in which every worker first had `ClusterVersion.budgets`.

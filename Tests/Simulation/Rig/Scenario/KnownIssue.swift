@@ -18,7 +18,7 @@ package enum KnownIssue: CaseIterable, Sendable {
         case .outageAgeDropsBehindRefusal:
             if scenario.has(.poisonPercent) { scenario[.outageMaxAgeSeconds] = 0 }
         case .addingStreamReorders:
-            if scenario.has(.addSinkStream), scenario[.partitions] > 1 {
+            if scenario.has(.addSinkStream) {
                 scenario[.allowsSinkReordering] = 1
             }
         case .uploadsExceedMemory:

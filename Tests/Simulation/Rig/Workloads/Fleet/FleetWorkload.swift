@@ -48,9 +48,12 @@ final class FleetWorkload: Workload {
             return
         }
         sentBytes += backend.actor.padding
-        backend.actor.publish(
+        let payload = backend.actor.publish(
             random.pick(["commands/all", "commands/all", Self.secretTopic]), .atLeastOnce,
             world.now, &journal)
+        if payload.contains(Self.secretTopic), world.scenario.has(.denyTopic) {
+            journal.denied.insert(payload)
+        }
     }
 
     // MARK: Actions

@@ -105,7 +105,7 @@ final class PresenceDevice {
         for (link, restarts, will) in superseded
         where !rig.isOpen(link) && rig.isAlive(link, in: restarts) {
             let worker = rig.rigWorkers[link.worker].worker
-            if !worker.isReady || worker.isDraining {
+            if !worker.isReady || mayPostponeWill {
                 requiredWills.removeAll { $0 == will }
             }
         }
