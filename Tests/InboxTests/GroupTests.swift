@@ -179,7 +179,7 @@ struct GroupTests {
         credit("anna", token: 1, 5)
         if isRevoked { report("anna", token: 1, .init(level: .revoked)) }
         let terms = InsertTerms(
-            limits: .init(messagesMax: 10, bytesMax: 0, policy: .disconnect), isAwaited: true)
+            limits: .init(messagesMax: 10, bytesMax: 0, policy: .backpressure), isAwaited: true)
         let receiver = InsertCommand.Receiver(
             clientID: group.clientID, incarnation: incarnation, options: DeliveryOptions(qos: 1))
         for number in 0...10 { _ = host.insert("\(number)", to: [receiver], terms: terms) }
