@@ -56,7 +56,7 @@ enum HealthEndpoint {
             isShort = isShort || health.isShortOfMemory
             leaderless.formUnion(health.leaderless)
             obstacles.formUnion(health.obstacles)
-            let found = clusterReasons(health, of: address.node)
+            let found = clusterReasons(health)
             reasons += found.filter { new in !reasons.contains { $0 == new } }
             if health.isLate { reasons.append(("overloaded", "\(loop) is lagging")) }
         }
@@ -75,16 +75,12 @@ enum HealthEndpoint {
         return reasons
     }
 
-    private static func clusterReasons(_ health: WorkerHealth, of node: NodeID) -> [(
-        code: String, detail: String
-    )] {
+    private static func clusterReasons(_ health: WorkerHealth) -> [(code: String, detail: String)] {
         var reasons: [(code: String, detail: String)] = []
         if health.view.isDiskHung {
             reasons.append(("diskHung", "the disk has completed no write for seconds"))
         } else if health.view.service != .serving {
             reasons.append(("partitioned", "the node is not part of a fully connected majority"))
-        } else if health.view.isAloneWithStalls(node) {
-            reasons.append(("diskHung", "the disk has stalled, and its hold-off has not ended"))
         }
         if health.view.isCatchingUp {
             reasons.append(("catchingUp", "the node's replicas are behind their leaders"))

@@ -235,6 +235,14 @@ class DiskTests(MachineTest):
         machine.set()
         faulty.wait_ready()
 
+    def test_a_node_is_ready_during_the_hold_off_after_a_stall(self):
+        healthy, faulty, machine = self.three_nodes()
+        machine.set(sync_milliseconds=600_000)
+        self.write_until(healthy, lambda: "DISK_HUNG" in faulty.log)
+        machine.set()
+        wait_until(lambda: faulty.is_ready() and any(
+            one["isSelf"] and one.get("unfitReason") for one in faulty.api("GET", "/cluster/nodes").json["nodes"]))
+
 
 class LostDataTests(MachineTest):
     def expect_refusal(self, node, words):

@@ -72,12 +72,6 @@ package struct ClusterView: Equatable, Sendable {
         outside.contains(node) || lagging.contains(node) || stopping.contains(node)
     }
 
-    /// Whether a node's disk has stalled recently, while all other nodes are in order. Its new
-    /// clients are then better off elsewhere.
-    package func isAloneWithStalls(_ node: NodeID) -> Bool {
-        unfit[node]?.reason == .hungDisk && unfit.count == 1 && outside.isEmpty && lagging.isEmpty
-    }
-
     package func encode(into writer: inout ByteWriter) {
         writer.append(service.rawValue)
         let trouble: UInt8 = (isDiskHung ? 4 : 0) | (isReuniting ? 8 : 0) | (unfit.isEmpty ? 0 : 16)

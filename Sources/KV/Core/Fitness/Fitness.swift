@@ -2,7 +2,7 @@
 ///
 /// ```
 ///   stop, drain, links, disk, crashes -> Fitness -> heartbeats -> transfers, elections
-///                                                -> ClusterView -> balancer, readiness, status
+///                                                -> ClusterView -> balancer, status
 /// ```
 /// Nothing here affects safety. Owned by a `ConsensusMachine`, whose ticks give all times.
 /// Invariant: after a disk fault, the node stays unfit until its `HoldOff` has ended.
