@@ -34,7 +34,8 @@ package struct Unfitness: Equatable, Sendable {
             case .fullDisk: "its free disk space fell below limits.diskReserve"
             case .slowDisk: "its disk was far slower than those of the other nodes"
             case .drained: "an operator has drained it"
-            case .crashLoop: "it has crashed repeatedly"
+            case .crashLoop:
+                "it has restarted repeatedly, after crashes or after being unresponsive"
             }
         }
     }
