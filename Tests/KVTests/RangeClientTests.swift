@@ -528,6 +528,32 @@ struct RangeClientTests {
         #expect(isolated.asked() == [range.id, upper.id])
     }
 
+    @Test("the gap that half a split leaves in the map is tolerated for a limited time")
+    func gapInMap() {
+        let isolated = IsolatedClient()
+        func isTolerated() -> Bool {
+            isolated.client.hasOnlyRecentGaps(in: .inbox, at: isolated.now)
+        }
+        var lower = isolated.client.map[.inbox][0]
+        lower.boundaryVersion = 2
+        var upper = lower
+        upper.id = RangeID(store: .inbox, number: 2)
+        lower.bounds = KeyBounds(start: [], end: [9])
+        upper.bounds = KeyBounds(start: [9], end: nil)
+        isolated.learn([lower])
+        #expect(isTolerated())
+        isolated.now = isolated.now + RangeLimits.mapGapTimeMax
+        lower.leaderTerm += 1
+        isolated.learn([lower])
+        #expect(!isTolerated())
+        isolated.learn([upper])
+        upper.boundaryVersion = 3
+        upper.bounds = KeyBounds(start: [9], end: [20])
+        isolated.learn([upper])
+        #expect(isTolerated(), "the next split has its own time")
+        #expect(!isolated.client.hasOnlyRecentGaps(in: .retain, at: isolated.now))
+    }
+
     @Test("random responses never crash a client", arguments: 1...4 as ClosedRange<UInt64>)
     func randomResponses(seed: UInt64) {
         var random = SeededRandom(seed: seed)

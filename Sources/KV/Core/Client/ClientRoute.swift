@@ -44,6 +44,8 @@ final class ClientRoute {
     var heardAt = Instant.zero
     /// Whether the route is in the client's list of routes to flush.
     var isDirty = false
+    /// When the client first learned that the range has been split.
+    private(set) var splitSeenAt: Instant?
 
     init(descriptor: RangeDescriptor, nextNumber: UInt64) {
         self.descriptor = descriptor
@@ -110,6 +112,12 @@ final class ClientRoute {
     func learn(_ update: RangeDescriptor) {
         descriptor = update
         isLeaderGuessed = false
+    }
+
+    /// `other` is a descriptor that overlaps this route.
+    func recordSplit(ifShownBy other: RangeDescriptor, now: Instant) {
+        guard splitSeenAt == nil, other.boundaryVersion > descriptor.boundaryVersion else { return }
+        splitSeenAt = now
     }
 
     /// Called on a timeout. Tries another member unless the range has responded recently, since a

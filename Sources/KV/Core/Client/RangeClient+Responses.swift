@@ -19,7 +19,7 @@ extension RangeClient {
             } else if kind == .rangeMap {
                 let update = try RangeMapMessage.decode(body)
                 recordHomes(update, on: sender)
-                learn(update)
+                learn(update, now: now)
             }
         } catch {
             damagedFrames += 1
@@ -43,7 +43,7 @@ extension RangeClient {
             try complete(route.inFlight[index], body, &reader, completions)
             progressed(route, index, now)
         case .staleBoundary:
-            learn(try RangeDescriptor.decodeList(body, reader: &reader))
+            learn(try RangeDescriptor.decodeList(body, reader: &reader), now: now)
             let isCurrent = response.boundaryVersion == route.descriptor.boundaryVersion
             if isCurrent, response.nextNumber > 0, let tiles = newerTiles(of: route) {
                 let successors = route.cut(into: tiles, next: response.nextNumber, by: splitter)
@@ -147,7 +147,7 @@ extension RangeClient {
                 bytes: ByteRange(offset: start, count: rest.byteCount),
                 outstanding: closed.outstanding)
         case .staleBoundary:
-            learn(try RangeDescriptor.decodeList(body, reader: &reader))
+            learn(try RangeDescriptor.decodeList(body, reader: &reader), now: now)
             scheduleQueryRetry(request, now)
         case .notLeader:
             grantors.forget(sender, of: response.query.range)

@@ -22,6 +22,19 @@ extension RangeClient {
         map.range(store, at: key) ?? route(store, key)?.descriptor.id
     }
 
+    /// Whether every gap in the map of a store comes from a recent split, one half of which is not
+    /// known yet. Requests for its keys wait in the lane of the unsplit range.
+    package func hasOnlyRecentGaps(in store: StoreKind, at now: Instant) -> Bool {
+        var end: [UInt8]? = KeyBounds.all.start
+        for route in routes[Int(store.rawValue)] {
+            let bounds = route.descriptor.bounds
+            let isOverdue = route.splitSeenAt.map { $0 + RangeLimits.mapGapTimeMax <= now } == true
+            if bounds.start != end || isOverdue && map.tiling(store, bounds) == nil { return false }
+            end = bounds.end
+        }
+        return end == nil
+    }
+
     /// Index of the last route that starts at or before the key; -1 if there is none.
     private func lastRoute(_ store: StoreKind, atOrBefore key: UnsafeRawBufferPointer) -> Int {
         let list = routes[Int(store.rawValue)]
@@ -59,7 +72,7 @@ extension RangeClient {
     /// Adopts newer descriptors and updates every route that can be updated safely. Returns false
     /// if no descriptor was newer.
     @discardableResult
-    package func learn(_ descriptors: [RangeDescriptor]) -> Bool {
+    package func learn(_ descriptors: [RangeDescriptor], now: Instant) -> Bool {
         guard map.insert(descriptors) else { return false }
         mapChanges &+= 1
         unlogged.mapChanged()
@@ -71,7 +84,10 @@ extension RangeClient {
                 // Nothing has been proposed to this part of the key space, so its lane starts at 1.
                 replace([], with: [ClientRoute(descriptor: descriptor, nextNumber: 1)], in: store)
             }
-            for route in overlapping(store, changed.bounds) { follow(route) }
+            for route in overlapping(store, changed.bounds) {
+                route.recordSplit(ifShownBy: changed, now: now)
+                follow(route)
+            }
         }
         return true
     }

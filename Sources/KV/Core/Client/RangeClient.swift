@@ -72,7 +72,7 @@ package final class RangeClient {
         random = SeededRandom(seed: seed)
         let highest = StoreKind.allCases.map(\.rawValue).max() ?? 0
         routes = Array(repeating: [], count: Int(highest) + 1)
-        learn(map.all)
+        learn(map.all, now: .zero)
         for descriptor in map.all {
             if let leader = descriptor.leader { recordHomes([descriptor], on: leader) }
         }

@@ -156,4 +156,7 @@ package enum RangeLimits {
     package static let outcomeTimeMax: Duration = .seconds(60)
     /// A query without a response within this time fails.
     package static let queryTimeMax: Duration = .seconds(10)
+    /// How long a node stays ready while it knows only one half of a split. By then, requests for
+    /// the other half begin to fail.
+    package static let mapGapTimeMax = queryTimeMax
 }

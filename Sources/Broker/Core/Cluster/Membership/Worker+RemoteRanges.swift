@@ -20,7 +20,7 @@ extension Worker {
     func receiveRemoteRanges(_ body: RawSpan, from sender: WorkerAddress) {
         guard let ranges = try? RangeMapMessage.decode(body) else { return }
         host.receive(.remoteRanges, body, from: sender, now: now)
-        if client.learn(ranges) { hasRangeUpdates = true }
+        if client.learn(ranges, now: now) { hasRangeUpdates = true }
         routeLease.requestReview()
     }
 }

@@ -11,14 +11,11 @@ extension Worker {
             && StoreKind.allCases.allSatisfy(knowsRanges)
     }
 
-    /// One half of a split can be known before the other. That leaves a short gap in the map, but
-    /// its keys still have the route of the unsplit range.
+    /// One half of a split can be known before the other. That leaves a gap in the map, which is
+    /// tolerated for `RangeLimits.mapGapTimeMax`.
     private func knowsRanges(of store: StoreKind) -> Bool {
         guard client.map.tiling(store, .all) == nil else { return true }
-        let starts = [KeyBounds.all.start] + client.map[store].compactMap(\.bounds.end)
-        let hasRoutes = starts.allSatisfy { start in
-            start.withRawSpan { client.range(store, at: $0) != nil }
-        }
+        let hasRoutes = client.hasOnlyRecentGaps(in: store, at: now)
         if hasRoutes { CoverageMark.gapInRangeMap.reach() }
         return hasRoutes
     }
