@@ -19,7 +19,7 @@ public final class ApusNode: Sendable {
     public enum StopReason: Sendable {
         /// `stop` was called.
         case requested
-        /// The other nodes declared this node dead, or a range was recovered. Start it again with
+        /// The other nodes declared this node dead, or a range has lost data. Start it again with
         /// the same configuration.
         case restartRequired
         /// The node has left its cluster or was evicted. It can join again only with an empty data

@@ -76,7 +76,7 @@ struct RangeClientTests {
 
         func respond(
             _ number: UInt64, _ status: ProposalStatus, results: Int = 1,
-            hint: WorkerAddress? = nil,
+            hint: WorkerAddress? = nil, next: UInt64? = nil,
             from sender: WorkerAddress = here
         ) {
             let envelope = CommandEnvelope(
@@ -85,7 +85,8 @@ struct RangeClientTests {
                     node: NodeID(7), epoch: LivenessEpoch(1), worker: WorkerIndex(0)),
                 number: number, time: .zero, count: results)
             var writer = ByteWriter()
-            ProposalResponse(status, to: envelope, nextNumber: number + 1).encode(into: &writer)
+            ProposalResponse(status, to: envelope, nextNumber: next ?? number + 1)
+                .encode(into: &writer)
             if status == .applied {
                 writer.append(bigEndian: UInt32(results))
                 for _ in 0..<results { writer.append(lengthPrefixed32: [UInt8(9)].span.bytes) }
@@ -552,6 +553,43 @@ struct RangeClientTests {
         isolated.learn([upper])
         #expect(isTolerated(), "the next split has its own time")
         #expect(!isolated.client.hasOnlyRecentGaps(in: .retain, at: isolated.now))
+    }
+
+    @Test("a probe tells lost writes from a delayed rejection", arguments: [false, true])
+    func lostWrites(isLost: Bool) {
+        let isolated = IsolatedClient()
+        for number in 1...2 as ClosedRange<UInt64> {
+            #expect(isolated.propose(number) == nil)
+            #expect(isolated.sent() == [number])
+        }
+        isolated.respond(1, .applied)
+        isolated.respond(2, .gap, next: 1)
+        #expect(isolated.client.rangeWithLostWrites == nil)
+        isolated.now = isolated.now + .milliseconds(10)
+        isolated.tick()
+        let probe = RangeClient.probeBase + 2
+        #expect(isolated.sent() == [probe, 2])
+        isolated.respond(probe, .gap, next: isLost ? 1 : 2)
+        #expect((isolated.client.rangeWithLostWrites != nil) == isLost)
+    }
+
+    @Test("an idle lane is checked only after the restart of a replica without fsync")
+    func idleLane() {
+        let isolated = IsolatedClient()
+        func sent(afterRestartOf node: UInt64) -> [UInt64] {
+            isolated.client.checkLanes(afterRestartOf: NodeID(node), now: isolated.now)
+            return isolated.sent()
+        }
+        #expect(isolated.propose(1) == nil)
+        #expect(isolated.sent() == [1])
+        isolated.respond(1, .applied)
+        #expect(sent(afterRestartOf: 7) == [])
+        isolated.client.relaxedStores = [.inbox]
+        #expect(sent(afterRestartOf: 8) == [])
+        #expect(sent(afterRestartOf: 7) == [2])
+        isolated.respond(2, .applied, results: 0)
+        #expect(isolated.taken() == ["1 done"])
+        #expect(isolated.client.rangesWithPendingCommands.isEmpty)
     }
 
     @Test("random responses never crash a client", arguments: 1...4 as ClosedRange<UInt64>)

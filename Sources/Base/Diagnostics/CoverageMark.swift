@@ -5,7 +5,7 @@
 package enum CoverageMark: String, CaseIterable, Sendable {
     // Ranges
     case snapshotInstalled, fenceInSnapshot, snapshotBegun, replicaRemoved
-    case rangeSplit, duplicateProposal, gapInRangeMap
+    case rangeSplit, duplicateProposal, gapInRangeMap, laneAheadOfRange
 
     // Inboxes
     case streamMovedInSplit, queueMovedInSplit, bodyCopiedInSplit, ownerAnnounced

@@ -94,7 +94,7 @@ package struct NodeOptions: Sendable {
     package var nodeWasFenced: @Sendable () -> Void = {}
     /// Called instead of `nodeWasFenced` after a range recovery.
     package var hasRecovered: @Sendable () -> Void = {}
-    /// Called on any thread when the node must start again under a new identity.
+    /// Called on any thread when the node must start again, under a new identity or epoch.
     package var mustRejoin: @Sendable (_ reason: String) -> Void = { _ in }
     /// Restarts the process after the state store was found damaged. Called on any thread. If it is
     /// nil, the process exits instead.
@@ -389,13 +389,15 @@ extension NodeOptions {
         options.versions = versions
         options.peerDirectory = peerDirectory
         options.configurationStore = configurationStore
+        let client = RangeClient(address: address, epoch: epoch, map: map, seed: seed)
+        // A front node does not know the `fsync` options of the stores.
+        client.relaxedStores = role == .front ? Set(StoreKind.allCases) : consensus.relaxedStores
         return Worker(
             port: port,
             options: options,
             parts: WorkerParts(
-                now: now, wallTime: wallTime, sendBuffer: sendBuffer,
-                client: RangeClient(address: address, epoch: epoch, map: map, seed: seed),
-                host: host, usage: usage))
+                now: now, wallTime: wallTime, sendBuffer: sendBuffer, client: client, host: host,
+                usage: usage))
     }
 
     /// Derives an independent random stream for each worker. Worker seeds must not differ by a

@@ -11,7 +11,7 @@ package struct NodeEnvironment: Sendable {
         case fenced
         /// A range recovery has finished. The node must start again.
         case recovered
-        /// The node must start again, and will join under a new identity.
+        /// The node must start again, and will join under a new identity or epoch.
         case rejoining(reason: String)
         /// Other nodes have taken over this node's replicas. It should drain and stop.
         case left

@@ -38,6 +38,7 @@ extension Worker {
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
             client.receive(kind, body, from: sender, now: now, completions: completions)
+            if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
         case .rangeMap:
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: completions)

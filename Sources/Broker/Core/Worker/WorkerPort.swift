@@ -69,8 +69,8 @@ package protocol WorkerPort: AnyObject {
     /// are. For another node, this counts the mail to all its workers.
     func mailInTransit(to address: WorkerAddress) -> Int
 
-    /// The cluster has fenced this node's epoch. The node must start a new epoch before it can
-    /// serve again.
+    /// The cluster has fenced this node's epoch, or a range has lost writes of that epoch. The node
+    /// must start a new epoch before it can serve again.
     func nodeWasFenced()
     /// Reports a change of the cluster's members or their addresses.
     func nodeRegistryChanged(_ nodeRegistry: NodeRegistry)

@@ -38,6 +38,8 @@ final class ClientRoute {
     var refusals = 0
     /// Whether the next flush resends the batches in flight.
     var mustResend = false
+    /// Whether the next resend includes a probe; see `RangeClient+LostWrites`.
+    var mustProbe = false
     /// Set after a rejection. No new batch is numbered until one in flight has been applied.
     var isStopped = false
     /// When the range last responded, or when the route last switched to another member.

@@ -35,7 +35,7 @@ extension RangeClient {
                 $0.number == response.number && $0.boundaryVersion == response.boundaryVersion
                     && $0.range == response.range
             })
-        else { return }
+        else { return receiveUnmatched(response) }
         route.heardAt = now
         switch response.status {
         case .applied:
@@ -54,7 +54,10 @@ extension RangeClient {
         case .notLeader:
             route.follow(hint: try reader.readHint(body), from: sender)
             refused(route, now)
-        case .busy, .gap:
+        case .gap:
+            if response.nextNumber < route.inFlight[0].number { route.mustProbe = true }
+            refused(route, now)
+        case .busy:
             refused(route, now)
         case .fenced:
             fence(completions)

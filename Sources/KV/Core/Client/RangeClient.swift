@@ -36,6 +36,10 @@ package final class RangeClient {
     package internal(set) var mapChanges: UInt64 = 0
     /// The node's epoch was fenced: nothing is proposed any more.
     package internal(set) var isFenced = false
+    /// The stores whose replicas may acknowledge writes without an fsync.
+    package var relaxedStores: Set<StoreKind> = []
+    /// A range that has lost batches which it had acknowledged. The node needs a new epoch.
+    package internal(set) var rangeWithLostWrites: RangeID?
     /// Indexed by the store's raw value. Each list is in key order.
     var routes: [[ClientRoute]]
     var routeByRange: [RangeID: ClientRoute] = [:]
@@ -140,7 +144,7 @@ package final class RangeClient {
         }
     }
 
-    private func openBatch(of route: ClientRoute, now: Instant) -> CommandBatch {
+    func openBatch(of route: ClientRoute, now: Instant) -> CommandBatch {
         if let last = route.waiting.last, !last.isFull, now < last.openUntil { return last }
         let batch = pool.popLast() ?? CommandBatch()
         batch.start(at: now)
@@ -229,6 +233,7 @@ package final class RangeClient {
     ) {
         if route.mustResend {
             route.mustResend = false
+            if route.mustProbe { sendProbe(of: route, to: leader, sendBuffer, now) }
             for batch in route.inFlight { send(batch, to: leader, sendBuffer) }
             if route.inFlight.isEmpty {
                 route.retryAt = .distantFuture

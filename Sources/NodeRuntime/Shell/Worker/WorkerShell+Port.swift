@@ -1,6 +1,7 @@
 import Base
 import Broker
 import EventLoops
+import KV
 import MQTT
 import NodeAPI
 import Policy
@@ -98,7 +99,11 @@ extension WorkerShell {
         withLoop { $0.setInputLimit(id(connection), byteCount + room + FixedHeader.sizeMax) }
     }
 
-    func nodeWasFenced() { worker.isRecovering ? options.hasRecovered() : options.nodeWasFenced() }
+    func nodeWasFenced() {
+        if worker.isRecovering { return options.hasRecovered() }
+        guard let range = worker.client.rangeWithLostWrites else { return options.nodeWasFenced() }
+        options.mustRejoin("the stores have gone back: \(range.name) has lost acknowledged writes")
+    }
 
     func backlog(to address: WorkerAddress) -> Int {
         address.node == options.node

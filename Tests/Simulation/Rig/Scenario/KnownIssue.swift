@@ -5,8 +5,7 @@
 package enum KnownIssue: CaseIterable, Sendable {
     case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
         uploadsExceedMemory, ackTimeoutEndsGroup
-    case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters,
-        survivorHangsWithoutFsync
+    case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters
     case unseenRefusalReorders, outageAgeDropsBehindRefusal, addingStreamReorders
 
     func avoid(in scenario: inout SimulatedScenario) {
@@ -33,13 +32,6 @@ package enum KnownIssue: CaseIterable, Sendable {
             }
         case .falseGapAfterClockStep: if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
         case .twoUnfitNodesStopFiveVoters: if scenario.has(.fullDisk) { scenario[.voters] = 3 }
-        case .survivorHangsWithoutFsync:
-            guard scenario.has(.noFsync), let node = scenario.faults.first?.nodes.first else {
-                return
-            }
-            for index in scenario.faults.indices where scenario.faults[index].kind == .powerLoss {
-                scenario.faults[index].nodes = [node]
-            }
         case .removingStreamLosesMessages:
             if scenario.has(.removeSinkStream) { scenario[.drainsBeforeRemoval] = 1 }
         case .retainedValueGoesBack:

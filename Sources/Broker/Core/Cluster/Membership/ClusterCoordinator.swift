@@ -28,6 +28,8 @@ struct ClusterCoordinator {
     var quorum = QuorumWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.
     private(set) var isRecovering = false
+    /// When a recovery last asked this worker for its replicas.
+    private var recoveryInquiryAt: Instant?
 
     // MARK: Peers
 
@@ -93,4 +95,14 @@ struct ClusterCoordinator {
     mutating func beginRegistering() { isRegistering = true }
     mutating func endRegistering() { isRegistering = false }
     mutating func beginRecovery() { isRecovering = true }
+
+    /// A running recovery sends several inquiries a second, so it has ended after this silence.
+    private static var recoverySilenceMax: Duration { .seconds(10) }
+
+    mutating func recordRecoveryInquiry(at now: Instant) { recoveryInquiryAt = now }
+
+    /// Unlike `isRecovering`, this holds on every worker, and before any range has gone back.
+    func mayBeRecovering(at now: Instant) -> Bool {
+        isRecovering || recoveryInquiryAt.map { now < $0 + Self.recoverySilenceMax } == true
+    }
 }

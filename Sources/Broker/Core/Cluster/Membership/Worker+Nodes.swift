@@ -12,6 +12,7 @@ extension Worker {
         if let known = host.nodeRegistry[node], known.ended >= epoch, cluster.isLost(node) {
             return
         }
+        if cluster.epoch(of: node) != epoch { client.checkLanes(afterRestartOf: node, now: now) }
         if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
     }
 

@@ -9,10 +9,21 @@ extension Worker {
     /// Whether ranges are being recovered. The node restarts afterwards.
     package var isRecovering: Bool { cluster.isRecovering }
 
+    /// Restarts the node, whose lanes, session cursors and routes are ahead of a range. A recovery
+    /// must not be interrupted, and ends with a restart of its own. The lane keeps retrying, so
+    /// this is called again.
+    @inline(never)
+    func restartAfterLostWrites() {
+        if !cluster.mayBeRecovering(at: now) { port.nodeWasFenced() }
+    }
+
     func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
         switch sender.node == address.node ? try? RecoveryMessage(body) : nil {
         case .response(let ticket, let response): admin.respond(ticket, .recovery(response))
-        case .expel, .inquiry, .create: host.receive(.recovery, body, from: sender, now: now)
+        case .expel, .create: host.receive(.recovery, body, from: sender, now: now)
+        case .inquiry:
+            cluster.recordRecoveryInquiry(at: now)
+            host.receive(.recovery, body, from: sender, now: now)
         case .begun: cluster.beginRecovery()
         case .recovered(let range, let lastIndex):
             report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
