@@ -70,9 +70,14 @@ package struct ByteWriter: ~Copyable {
         if countStorage &+ more > capacity { grow(more) }
     }
 
+    /// Below this size, one more copy costs too little to reserve memory against it.
+    private static var largeAppendBytes: Int { 256 << 10 }
+
     @usableFromInline
     mutating func grow(_ more: Int) {
-        let size = max(capacity * 2, countStorage + more)
+        // A few fields usually follow a large message, and must not cause another copy of it.
+        let spare = more < Self.largeAppendBytes ? 0 : more / 32
+        let size = max(capacity * 2, countStorage + more + spare)
         let larger = UnsafeMutableRawPointer.allocate(byteCount: size, alignment: 16)
         larger.copyMemory(from: base, byteCount: countStorage)
         base.deallocate()

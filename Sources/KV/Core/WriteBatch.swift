@@ -20,6 +20,16 @@ package struct WriteBatch: ~Copyable {
         count += 1
     }
 
+    /// Inserts a pair whose value is `head` followed by `tail`.
+    package mutating func insert(key: RawSpan, head: RawSpan, tail: UnsafeRawBufferPointer) {
+        bytes.append(3)
+        bytes.append(lengthPrefixed32: key)
+        bytes.append(bigEndian: UInt32(head.byteCount + tail.count))
+        bytes.append(head)
+        bytes.append(tail)
+        count += 1
+    }
+
     package mutating func put(key: RawSpan, value: RawSpan) {
         bytes.append(1)
         bytes.append(lengthPrefixed32: key)

@@ -301,8 +301,7 @@ extension InboxMachine {
                 ? MemberTag(subscriptionIDs: receiver.subscriptionIDs) : .none)
         session.pointee.nextSequence += 1
         beginEntry(index, entry, receiver.subscriptionIDs)
-        if !isShared { value.append(record) }
-        insert(output)
+        if isShared { insert(output) } else { insert(endingWith: record, output) }
         append(entry, to: queue, of: index, placement, output)
         if mayPark, park(index) { putCounters(index, output) }
         guard insertion.isLeader else { return }
@@ -348,8 +347,7 @@ extension InboxMachine {
         key.removeAll()
         InboxKeys.appendBody(&key, bucket: insertion.bucket, id: insertion.bodyID)
         beginValue()
-        value.append(insertion.head.record)
-        insert(output)
+        insert(endingWith: insertion.head.record, output)
     }
 
     /// Fills the scratch key and value with the row of an entry, except for the record.

@@ -138,6 +138,7 @@ extension InboxMachine {
         if let record { value.append(record) }
         cause.encode(into: &value)
         insert(output)
+        if byteCount > RangeLimits.keptBytesMax { value = ByteWriter() }
         extras.outbox.append(
             .init(sequence: sequence, willNumber: willNumber, byteCount: byteCount, cause: cause))
         addWork(index)

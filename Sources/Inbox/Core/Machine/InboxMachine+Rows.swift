@@ -41,6 +41,14 @@ extension InboxMachine {
         key.withSpan { key in value.withSpan { output.writes.insert(key: key, value: $0) } }
     }
 
+    /// Like `insert`, for a value that ends with a message. The message bypasses the scratch
+    /// buffer, which would otherwise stay as large as the range's largest message.
+    func insert(endingWith record: UnsafeRawBufferPointer, _ output: MachineOutput) {
+        key.withSpan { key in
+            value.withSpan { output.writes.insert(key: key, head: $0, tail: record) }
+        }
+    }
+
     /// Deletes the scratch key.
     func delete(_ output: MachineOutput) {
         key.withSpan { output.writes.delete(key: $0) }

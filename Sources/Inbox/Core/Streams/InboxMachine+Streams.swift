@@ -139,8 +139,7 @@ extension InboxMachine {
         beginKey(index, .streamMessage, offset)
         beginValue()
         value.append(bigEndian: time.milliseconds)
-        value.append(record)
-        insert(output)
+        insert(endingWith: record, output)
         if log.open.count == 1 { schedule(index) }
         if !log.tails.isEmpty { notifyTails(of: log, output) }
     }

@@ -116,8 +116,6 @@ final class InsertBatches {
     /// The batches of the current message, followed by spare ones kept for reuse.
     private var batches: [Batch] = []
     private var openCount = 0
-    /// Whether a batch has grown too large to keep for reuse.
-    private var isLarge = false
 
     /// Starts a new message and discards the commands of the previous one.
     func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms) {
@@ -126,9 +124,7 @@ final class InsertBatches {
         self.source = source
         self.expiry = expiry
         openCount = 0
-        guard isLarge || batches.count > WorkerLimits.keptBatchesMax else { return }
-        batches = []
-        isLarge = false
+        if batches.count > WorkerLimits.keptBatchesMax { batches = [] }
     }
 
     /// Adds a receiver to its range's command. Receivers whose range is not known yet share one
@@ -156,13 +152,15 @@ final class InsertBatches {
         return ObjectIdentifier(batch)
     }
 
-    /// Finishes each command and passes it to `body`.
+    /// Finishes each command and passes it to `body`. Its bytes are valid only during that call.
     func forEach(_ body: (Batch) -> Void) {
         for index in 0..<openCount {
             let batch = batches[index]
             batch.encoder.finish()
-            if batch.encoder.bytes.count > WorkerLimits.keptBatchBytesMax { isLarge = true }
             body(batch)
+            if batch.encoder.bytes.count > WorkerLimits.keptBatchBytesMax {
+                batch.encoder = InsertEncoder(tenant: tenant)
+            }
         }
     }
 
