@@ -1,5 +1,6 @@
 import Base
 import Broker
+import KV
 import MQTT
 import Policy
 import Simulation
@@ -106,5 +107,28 @@ struct StoredFanOutTests {
         rig.pass()
         #expect(readers.count { $0.received.count == 1 } == 10)
         #expect(rig.drops(.fanoutLimit) == 20)
+    }
+
+    @Test(
+        "a large message goes to one range after another, and the next one follows it",
+        arguments: [QoS.atLeastOnce, .exactlyOnce], [UInt32(0), 600])
+    func largeMessage(qos: QoS, publisherExpiry: UInt32) throws {
+        let rig = try SettingRig(workers: 1) { $0.fanOut.storedCopyBytesMax = 500_000 }
+        let worker = rig.rig.rigWorkers[0].worker
+        let readers = (0..<24).map { rig.connect("reader-\($0)", expiry: 600) }
+        for reader in readers { #expect(rig.subscribe(reader, "all/#") == "0x2") }
+        let publisher = rig.connect("publisher", expiry: publisherExpiry)
+        let image = String(repeating: "x", count: 600_000)
+        publisher.publish("all/image", image, qos: qos)
+        publisher.publish("all/command", "install", qos: qos)
+        var pendingMax = 0
+        let isDone = rig.settle {
+            pendingMax = max(pendingMax, worker.client.largeBatchBytes(at: .zero))
+            return readers.allSatisfy { $0.received.count == 2 } && publisher.sending.isEmpty
+        }
+        #expect(isDone)
+        #expect((600_000..<1_200_000).contains(pendingMax))
+        let isInOrder = readers.allSatisfy { $0.payloads == [image, "install"] }
+        #expect(isInOrder)
     }
 }

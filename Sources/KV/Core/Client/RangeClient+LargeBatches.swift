@@ -16,4 +16,12 @@ extension RangeClient {
         }
         return byteCount
     }
+
+    /// Whether a command that was proposed to `range` no later than `moment` has no response yet.
+    package func hasPendingCommand(in range: RangeID, proposedBy moment: Instant) -> Bool {
+        guard let route = routeByRange[range],
+            let oldest = route.inFlight.first ?? route.waiting.first
+        else { return false }
+        return oldest.createdAt <= moment
+    }
 }

@@ -43,7 +43,7 @@ struct LargePacketGate {
     /// Returns true if a complete packet may be handled. Otherwise its connection must pause until
     /// `review` returns it.
     mutating func admit(_ session: SessionHandle, size: Int, now: Instant) -> Bool {
-        nextReview = min(nextReview, now + Self.pollInterval)
+        requestReview(now: now)
         guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size)) else {
             if packets.updateValue((size, false), forKey: session.ref) == nil {
                 waiting.append(session.ref, for: session.pointee.tenant)
@@ -53,6 +53,10 @@ struct LargePacketGate {
         packets[session.ref] = nil
         inProgress.append((session.ref, size, now + Self.inProgressTimeMax))
         return true
+    }
+
+    mutating func requestReview(now: Instant) {
+        nextReview = min(nextReview, now + Self.pollInterval)
     }
 
     /// Releases finished packets, and returns the connections whose packets fit now.

@@ -73,12 +73,16 @@ extension Worker {
     private func reviewLargePackets() {
         let resumed = largePackets.review(
             now: now,
-            committing: client.largeBatchBytes(at: now),
+            committing: max(client.largeBatchBytes(at: now), fanOuts.stored.largeBytes),
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0
                     || hasUnroutedPublishes(session.pointee.publisherHash)
             })
+        if fanOuts.stored.hasCommitting {
+            fanOuts.stored.reviewCommitting(client, now: now)
+            largePackets.requestReview(now: now)
+        }
         for waiting in resumed {
             withSession(waiting) { session in resumeInput(session, from: .largePacket) }
         }

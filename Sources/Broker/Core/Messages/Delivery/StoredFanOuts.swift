@@ -1,5 +1,7 @@
 import Base
 import Dist
+import Inbox
+import KV
 import Policy
 
 /// A message that is being inserted into the queues of persistent sessions in slices.
@@ -10,6 +12,12 @@ final class StoredFanOut {
     /// Retained until the last slice. `receivers` points into it.
     let plan: RoutePlan
     var receivers: StoredReceivers
+    /// Whether its copies are too large to be proposed together. `steps` then has the rest of the
+    /// current slice.
+    let isLarge: Bool
+    var steps = InsertSteps()
+    /// Whether `receivers` has yielded its last slice.
+    var isLastSlice = false
     /// If it has a tracker, one leg stays open until the last slice is proposed.
     var progress: FanOutProgress
     /// The connection that is paused until then.
@@ -19,8 +27,9 @@ final class StoredFanOut {
 
     init(
         _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
-        _ progress: FanOutProgress
+        _ progress: FanOutProgress, isLarge: Bool
     ) {
+        self.isLarge = isLarge
         record = message.record()
         record.retain()
         publisherHash = message.publisherHash
@@ -36,12 +45,13 @@ final class StoredFanOut {
 /// ```
 ///   few receivers ───────────────────────────────> proposed; a full window pauses the publisher
 ///   many, or the topic has a queue ──> queue of the topic ──> slices, while the window has room
+///   large, for several ranges ───────> queue of the topic ──> steps, each after the one before
 /// ```
 /// A queue's messages are proposed in order, each to all its receivers before the next one starts.
 /// A publisher's later messages follow it into that queue; see `QueuedPublishers`.
 /// Owned by one worker. Beyond `FanOutLimits.storedBytesMax`, no topic gets a new queue, and the
-/// worker empties a queue when it adds to it. A queue is among the waiters of `windows`, except
-/// while it is being served.
+/// worker empties a queue when it adds to it. A queue is among the waiters of `windows` or in
+/// `committing`, except while it is being served.
 struct StoredFanOuts {
     /// The waiting messages of one topic, oldest first.
     final class Queue {
@@ -74,6 +84,10 @@ struct StoredFanOuts {
     private var queues: [Key: Queue] = [:]
     private var publishers = QueuedPublishers()
     private var byteCount = 0
+    /// The queues that wait for the ranges of their last step.
+    private var committing: [(queue: Queue, ranges: [RangeID], since: Instant)] = []
+    /// The size of the queued messages that are large.
+    private(set) var largeBytes = 0
     /// A message with more stored routes may have to be queued. It is 0 while any message is.
     private(set) var queueAbove: Int
 
@@ -91,6 +105,40 @@ struct StoredFanOuts {
         limits.storedSlice * (1 + payloadBytes / WorkerLimits.storedSliceBytes)
     }
 
+    /// Whether the commands of a message are too large to be proposed together.
+    func isLarge(size: Int, routes: Int, ranges: Int) -> Bool {
+        let commands = min(routes, ranges + routes / InboxLimits.receiversPerCommandMax)
+        return commands > 1 && commands * size > limits.storedCopyBytesMax
+    }
+
+    func commandsPerStep(size: Int) -> Int { max(limits.storedCopyBytesMax / 2 / size, 1) }
+
+    var hasCommitting: Bool { !committing.isEmpty }
+
+    /// Makes a queue wait for its next turn, and before that for the commands in `ranges`.
+    mutating func wait(_ queue: Queue, for ranges: [RangeID], now: Instant) {
+        if ranges.isEmpty {
+            windows.wait(.topic(queue), of: queue.tenant, now: now)
+        } else {
+            committing.append((queue, ranges, now))
+        }
+    }
+
+    /// Continues the queues whose last step is done. A range that does not respond holds up the
+    /// others for at most `LargePacketGate.inProgressTimeMax`.
+    mutating func reviewCommitting(_ client: RangeClient, now: Instant) {
+        for step in exchange(&committing, with: []) {
+            let isPending = step.ranges.contains {
+                client.hasPendingCommand(in: $0, proposedBy: step.since)
+            }
+            if isPending, now < step.since + LargePacketGate.inProgressTimeMax {
+                committing.append(step)
+            } else {
+                wait(step.queue, for: [], now: now)
+            }
+        }
+    }
+
     func hasMessages(of publisher: UInt64) -> Bool { publishers.queue(of: publisher) != nil }
 
     func key(for message: borrowing Message, _ hash: TableHash) -> Key {
@@ -99,10 +147,10 @@ struct StoredFanOuts {
         return Key(tenant: message.tenant, topicHash: earlier ?? topic)
     }
 
-    func mustQueue(_ key: Key, routes: Int, payloadBytes: Int) -> Bool {
+    func mustQueue(_ key: Key, routes: Int, payloadBytes: Int, isLarge: Bool) -> Bool {
         if queues[key] != nil { return true }
         if isOverLimit { return false }
-        return routes > slice(payloadBytes: payloadBytes)
+        return isLarge || routes > slice(payloadBytes: payloadBytes)
             || routes > WorkerLimits.storedAtOnceMax && !windows.hasRoom(key.tenant)
     }
 
@@ -120,6 +168,7 @@ struct StoredFanOuts {
         queue.messages.append(message)
         publishers.add(message.publisherHash, to: key.topicHash)
         byteCount += message.byteCount
+        if message.isLarge { largeBytes += message.record.count }
         queueAbove = 0
         return queue
     }
@@ -128,6 +177,7 @@ struct StoredFanOuts {
     mutating func removeFirst(of queue: Queue) {
         let message = queue.messages.removeFirst()
         byteCount -= message.byteCount
+        if message.isLarge { largeBytes -= message.record.count }
         publishers.remove(message.publisherHash)
         message.record.release()
         if queue.messages.isEmpty { queues[queue.key] = nil }
@@ -150,6 +200,7 @@ struct StoredFanOuts {
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(queues.count, "queues of stored fan-outs")
+        findings.expectNone(largeBytes, "bytes of large stored fan-outs")
         windows.findLeftovers(of: "inserts", &findings)
     }
 }

@@ -37,7 +37,8 @@ extension Worker {
                 tenant: tenants.nameBytes(of: message.tenant)
             )
             isQueued =
-                plan.stored.count > fanOuts.stored.queueAbove
+                (plan.stored.count > fanOuts.stored.queueAbove
+                    || message.payload.count > LargePacketGate.smallBytesMax)
                 && queuesStored(&message, plan, receivers, &progress)
             if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
         }

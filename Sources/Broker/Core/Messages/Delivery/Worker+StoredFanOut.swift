@@ -1,6 +1,7 @@
 import Base
 import Dist
 import Inbox
+import KV
 import MQTT
 import Policy
 
@@ -16,6 +17,21 @@ extension Worker {
     ) -> Int {
         var list = receiverList
         receiverList = []
+        let count = collect(most, of: &receivers, into: &list, &message, &progress)
+        store(&message, list, progress.origin.outboxSource, &progress)
+        if list.count <= WorkerLimits.keptReceiversMax {
+            list.removeAll(keepingCapacity: true)
+            receiverList = list
+        }
+        return count
+    }
+
+    /// Does the work of `storeNext`, but leaves the sessions' inserts to the caller.
+    @inline(__always)
+    private func collect(
+        _ most: Int, of receivers: inout StoredReceivers, into list: inout [StoredReceiver],
+        _ message: inout Message, _ progress: inout FanOutProgress
+    ) -> Int {
         while list.count < most, let receiver = receivers.next() {
             let id = receiver.clientID
             guard QueueRole(id).isPartitioned else {
@@ -43,11 +59,6 @@ extension Worker {
         }
         limitFanOut(&list, message)
         metrics.storedOut &+= UInt64(list.count)
-        store(&message, list, progress.origin.outboxSource, &progress)
-        if list.count <= WorkerLimits.keptReceiversMax {
-            list.removeAll(keepingCapacity: true)
-            receiverList = list
-        }
         return count
     }
 
@@ -72,12 +83,17 @@ extension Worker {
         if progress.origin.isWill { return false }
         let key = fanOuts.stored.key(for: message, hash)
         let size = message.payload.count
-        guard fanOuts.stored.mustQueue(key, routes: plan.stored.count, payloadBytes: size) else {
+        let routes = plan.stored.count
+        let isLarge =
+            fanOuts.stored.isLarge(size: size, routes: routes, ranges: client.map[.inbox].count)
+            && isLogged(message, progress)
+        guard fanOuts.stored.mustQueue(key, routes: routes, payloadBytes: size, isLarge: isLarge)
+        else {
             return false
         }
         plan.retain()
         if progress.waits { _ = track(&progress) }
-        let task = StoredFanOut(&message, plan, receivers, progress)
+        let task = StoredFanOut(&message, plan, receivers, progress, isLarge: isLarge)
         if let reading = input.reading, beginYield(sessions[reading], for: .storedFanOut) {
             task.publisher = sessions[reading].ref
         }
@@ -99,18 +115,21 @@ extension Worker {
                 publishersLeft -= 1
                 input.waitForTurn(publisher)
             case .topic(let queue):
-                receiversLeft -= max(storeSlice(of: queue), 1)
+                let slice = storeSlice(of: queue)
+                receiversLeft -= max(slice.count, 1)
                 guard queue.first != nil else { continue }
-                fanOuts.stored.windows.wait(.topic(queue), of: queue.tenant, now: now)
+                fanOuts.stored.wait(queue, for: slice.ranges, now: now)
+                if fanOuts.stored.hasCommitting { largePackets.requestReview(now: now) }
             }
         }
         return true
     }
 
-    /// Proposes the next slice of a queue's first message. Returns the number of its receivers.
+    /// Proposes the next slice or step of a queue's first message. Returns the number of its
+    /// receivers, and the ranges that the queue should wait for.
     @discardableResult
-    private func storeSlice(of queue: StoredFanOuts.Queue) -> Int {
-        guard let task = queue.first else { return 0 }
+    private func storeSlice(of queue: StoredFanOuts.Queue) -> (count: Int, ranges: [RangeID]) {
+        guard let task = queue.first else { return (0, []) }
         let record = task.record
         var message = Message(record: record.bytes, tenant: queue.tenant, block: record)
         let settings = tenants[queue.tenant]
@@ -120,15 +139,37 @@ extension Worker {
             routes > settings.pointee.settings.persistentFanoutMax
             || routes > settings.pointee.settings.persistentFanoutBytesMax / record.count
         let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
-        let count =
-            cancel(message, task.progress.origin)
-            ? 0 : storeNext(most, of: &task.receivers, &message, &task.progress)
-        guard count < most else { return count }
+        var slice: (count: Int, ranges: [RangeID]) = (0, [])
+        if !cancel(message, task.progress.origin) {
+            if task.isLarge {
+                slice = storeStep(of: task, sliceSize: most, &message)
+            } else {
+                slice.count = storeNext(most, of: &task.receivers, &message, &task.progress)
+                task.isLastSlice = slice.count < most
+            }
+            guard task.isLastSlice, task.steps.isEmpty else { return slice }
+        }
         fanOuts.stored.removeFirst(of: queue)
         task.plan.release()
         if let publisher = task.publisher { input.waitForTurn(publisher) }
         publishesRouted(of: task.publisherHash)
         if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
-        return count
+        return slice
+    }
+
+    /// Proposes a large message to its next few ranges.
+    private func storeStep(of task: StoredFanOut, sliceSize: Int, _ message: inout Message) -> (
+        count: Int, ranges: [RangeID]
+    ) {
+        if task.steps.isEmpty {
+            var list: [StoredReceiver] = []
+            let count = collect(
+                sliceSize, of: &task.receivers, into: &list, &message, &task.progress)
+            task.isLastSlice = count < sliceSize
+            task.steps = InsertSteps(list, tenant: tenants.nameBytes(of: message.tenant), client)
+        }
+        let step = task.steps.take(fanOuts.stored.commandsPerStep(size: task.record.count))
+        store(&message, step.receivers, task.progress.origin.outboxSource, &task.progress)
+        return (step.receivers.count, step.ranges)
     }
 }

@@ -137,10 +137,7 @@ final class InsertBatches {
         let bucket = tenant.withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: receiver.clientID)
         }
-        let range = InboxKeys.withRoutingKey(bucket) {
-            client.range(.inbox, at: $0) ?? RangeID(store: .inbox, number: 0)
-        }
-        let batch = open(range, bucket, message)
+        let batch = open(Self.range(of: bucket, client), bucket, message)
         batch.encoder.addReceiver(
             clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
             subscriptionIDs: receiver.subscriptionIDs)
@@ -150,6 +147,13 @@ final class InsertBatches {
             packets.removeFirst(like: message).appendRecord(into: &$0)
         }
         return ObjectIdentifier(batch)
+    }
+
+    @inline(__always)
+    static func range(of bucket: UInt16, _ client: RangeClient) -> RangeID {
+        InboxKeys.withRoutingKey(bucket) {
+            client.range(.inbox, at: $0) ?? RangeID(store: .inbox, number: 0)
+        }
     }
 
     /// Finishes each command and passes it to `body`. Its bytes are valid only during that call.
