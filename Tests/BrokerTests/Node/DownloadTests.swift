@@ -7,9 +7,12 @@ import Testing
 
 @Suite("Large stored messages for slow clients")
 struct DownloadTests {
-    private func device(_ node: RefusalRig, keepAlive: UInt16 = 0) throws -> RigWire {
-        let device = try node.subscriber {
-            $0.properties.sessionExpiryInterval = 3_600
+    private func device(
+        _ node: RefusalRig, _ name: String = "subscriber", keepAlive: UInt16 = 0,
+        expiry: UInt32 = 3_600
+    ) throws -> RigWire {
+        let device = try node.subscriber(name) {
+            $0.properties.sessionExpiryInterval = expiry
             $0.keepAlive = keepAlive
         }
         node.rig.rigWorkers[0].port[device.link.key]?.socketBytes = 0
@@ -61,6 +64,33 @@ struct DownloadTests {
             }
         }
         let isComplete = received == payloads
+        #expect(isComplete)
+    }
+
+    @Test("slow clients share one copy while it has room, and again after a shortage")
+    func sharedCopy() throws {
+        var limits = NodeLimits()
+        limits.memory = 1_000 << 20
+        let tenants = RigOptions().tenants
+        let node = try RefusalRig {
+            $0.limits = NodeLimitStore(limits)
+            $0.tenants = tenants
+        }
+        let devices = try (0..<3).map { try device(node, "device-\($0)") }
+        let image = (0..<900_000).map { UInt8($0 % 251) }
+        try publish([image], node)
+        for (quota, copies) in [(100 << 20, 1), (1 << 20, 0), (100 << 20, 1)] {
+            var overrides = TenantOverrides()
+            try overrides.set("TotalSessionMemoryBytes", to: "\(quota)")
+            try tenants.update { [overrides] table throws(SettingError) in
+                try table.store(overrides, for: .standard)
+            }
+            node.pass()
+            for device in devices { device.read() }
+            stall(node)
+            #expect(node.rig.accounts.account(of: .standard).bufferedBytes / image.count == copies)
+        }
+        let isComplete = devices.allSatisfy { $0.delivery()?.payload == image }
         #expect(isComplete)
     }
 

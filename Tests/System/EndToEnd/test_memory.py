@@ -21,22 +21,23 @@ class SlowDeviceTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.server = cls.cluster.certificate()
-        return certificates.listener("secure", cls.server) | {"tenants.cameras.TotalSessionMemoryBytes": "1MiB"}
+        return certificates.listener("secure", cls.server) | {
+            "tenants.cameras.TotalSessionMemoryBytes": "1MiB", "tenants.tight.TotalSessionMemoryBytes": "5MiB"}
 
     def test_a_stalled_download_holds_little_memory_and_other_packets_follow_it(self):
-        sender = self.connect(self.node, user="maker/sender")
+        sender = self.connect(self.node, user="tight/sender")
         secure = {"listener": "secure", "tls": harness.trusting(self.server)}
         for name, options, qos in [("plain", {}, 1), ("secure", secure, 1), ("exact", {}, 2)]:
-            device = self.connect(self.node, name, user="maker/device", clean=False, **options)
+            device = self.connect(self.node, name, user="tight/device", clean=False, **options)
             device.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65_536)
             device.subscribe(name, qos)
             payloads = [os.urandom(size) for size in (3 << 20, 10, 1 << 20, 70_000)]
             self.assertEqual([sender.publish(name, payload, qos) for payload in payloads], [0] * 4)
-            wait_until(lambda: 0 < gauge(self.node, "buffered") <= 64 << 10, "the image is only on disk")
+            wait_until(lambda: 0 < gauge(self.node, "buffered", "tight") <= 64 << 10, "the image is only on disk")
             device.send(PINGREQ)
             device.expect(PINGRESP)
             self.assertTrue([device.receive().payload for _ in payloads] == payloads)
-            wait_until(lambda: gauge(self.node, "buffered") == 0, "the download is released")
+            wait_until(lambda: gauge(self.node, "buffered", "tight") == 0, "the download is released")
 
     def test_a_client_that_acknowledges_nothing_still_gets_its_window(self):
         device = self.connect(self.node, "batches", clean=False, receive_maximum=100)

@@ -6,8 +6,9 @@ import Base
 ///   record:   [ written to the port ][ cached ][ only in the store ]
 ///                                    ^ position
 /// ```
-/// It arrives whole. If the client does not take it promptly, the cache is dropped, and the rest is
-/// read again whenever the socket has room. Owned by the connection's `StoredState`.
+/// It arrives whole, and stays while memory is plentiful. Otherwise, if the client does not take it
+/// promptly, the cache is dropped, and the rest is read again whenever the socket has room. Owned
+/// by the connection's `StoredState`.
 final class Download {
     /// What a slow reader may keep in memory, besides one piece.
     static var heldBytesMax: Int { 64 << 10 }
@@ -26,6 +27,8 @@ final class Download {
     let session: SessionRef
     let sequence: UInt64
     let size: Int
+    /// The record's key in `SharedRecords`.
+    let key: UInt64
     /// 0 until the packet's header has been written.
     private(set) var position = 0
     private var cache: (record: HeldRecord, start: Int)?
@@ -39,20 +42,24 @@ final class Download {
     /// ends, because it deletes the stored message.
     var earlyAcknowledgement: Worker.StoredAcknowledgement?
 
-    init(_ record: HeldRecord, sequence: UInt64, session: SessionRef) {
+    init(_ record: HeldRecord, key: UInt64, sequence: UInt64, session: SessionRef) {
+        self.key = key
         self.session = session
         self.sequence = sequence
         size = record.block.count
         cache = (record, 0)
     }
 
-    /// Whether so many readers share a block that each one's part is small. Two of its references
-    /// belong to the first reader.
+    /// Whether so many readers share a block that each one's part is small.
     static func isCheap(_ block: SharedBlock) -> Bool {
-        block.count <= heldBytesMax * max(block.references - 1, 1)
+        block.count <= heldBytesMax * readers(of: block)
     }
 
+    /// Two of a shared block's references belong to its first reader.
+    private static func readers(of block: SharedBlock) -> Int { max(block.references - 1, 1) }
+
     var hasStalled: Bool { stalledAt > 0 }
+    var isIdle: Bool { idleReviews >= Self.idleReviewsMax }
     var isComplete: Bool { position == size }
     var cachedRecord: HeldRecord? { cache?.record }
 
@@ -73,8 +80,9 @@ final class Download {
         return position..<(position == 0 ? size : min(position + count, size))
     }
 
-    func keep(_ slice: HeldRecord) {
-        cache = (slice, position)
+    /// Takes the whole message, or a slice that starts at `position`.
+    func keep(_ record: HeldRecord) {
+        cache = (record, record.block.count == size ? 0 : position)
         idleReviews = 0
     }
 
@@ -84,13 +92,18 @@ final class Download {
         if cachedBytes?.isEmpty == true { cache = nil }
     }
 
-    /// Counts a review at which the client took nothing, and drops the cache if it is slow.
-    func recordIdle(isMemoryFull: Bool) {
+    /// Counts a review at which the client took nothing, and drops the cache if it is slow. A whole
+    /// message stays if it is cheap or there is room for it. Returns the bytes that become free.
+    func recordIdle(isMemoryFull: Bool, hasRoom: Bool) -> Int {
         idleReviews += 1
-        guard isMemoryFull || idleReviews >= Self.idleReviewsMax else { return }
+        guard isMemoryFull || isIdle else { return 0 }
         stalledAt = position
-        guard let block = cache?.record.block, block.count > size / Self.readsMax else { return }
-        if block.count < size || !Self.isCheap(block) { cache = nil }
+        guard let block = cache?.record.block, block.count > size / Self.readsMax,
+            block.count < size || !(hasRoom || Self.isCheap(block))
+        else { return 0 }
+        let freed = Self.readers(of: block) == 1 ? block.count : 0
+        cache = nil
+        return freed
     }
 
     func cancel() { cache = nil }

@@ -23,7 +23,9 @@ extension Worker {
         else { return nil }
         block.retain()
         output.memory.charge(block, to: session.pointee.tenant)
-        let download = Download(HeldRecord(block), sequence: entry.sequence, session: session.ref)
+        let download = Download(
+            HeldRecord(block), key: SharedRecords.key(of: block.bytes, hash),
+            sequence: entry.sequence, session: session.ref)
         list(download)
         return download
     }
@@ -87,33 +89,55 @@ extension Worker {
                     sequence: download.sequence,
                     kind: kind == .received ? .pubrecReceived : .acknowledged))
         }
-        if download.cachedRecord.map({ Download.isCheap($0.block) }) == false {
+        if !download.isIdle, download.cachedRecord.map({ Download.isCheap($0.block) }) == false {
             writePiece(of: download, bufferedMax: WorkerLimits.outputHighWatermark, session)
         }
         endDownload(session)
     }
 
-    /// Drops the caches of the downloads that wait for their clients.
+    /// Drops the caches of the downloads that wait for their clients, newest first, until the rest
+    /// has room.
     func reviewDownloads() {
-        downloads = downloads.filter { download in
+        guard !downloads.isEmpty else { return }
+        let shares = nodeLoad.shares(limits)
+        var freed = 0
+        for download in downloads.reversed() {
             if let session = find(download.session) {
-                review(download, session)
+                let hasRoom = mayCache(-freed, session.pointee.tenant, shares)
+                freed += review(download, hasRoom: hasRoom, session)
             } else {
                 download.cancel()
             }
             download.isListed = download.cachedRecord != nil
-            return download.isListed
         }
+        downloads = downloads.filter(\.isListed)
     }
 
-    private func review(_ download: Download, _ session: SessionHandle) {
+    /// Returns the bytes that become free.
+    private func review(_ download: Download, hasRoom: Bool, _ session: SessionHandle) -> Int {
         let isFull = output.memory.isFull(session.pointee.tenant)
         // A message that leaves its queue cannot be read again.
-        guard isFull || session.pointee.stored?.limits.policy != .dropOldest else { return }
+        guard isFull || session.pointee.stored?.limits.policy != .dropOldest else { return 0 }
         output.settle(session)
         guard download.position == 0 || port.stalledOutputBytes(session.pointee.connection) != nil
-        else { return }
-        download.recordIdle(isMemoryFull: isFull)
+        else { return 0 }
+        return download.recordIdle(isMemoryFull: isFull, hasRoom: hasRoom)
+    }
+
+    private func mayCache(_ bytes: Int, _ tenant: TenantSlot, _ shares: MemoryShares) -> Bool {
+        let record = tenants[tenant]
+        return !output.memory.isFull(tenant)
+            && shares.hasRoom(
+                forCache: bytes, used: record.pointee.account.used(.totalSessionMemoryBytes),
+                quota: record.pointee.settings.totalSessionMemoryBytes)
+    }
+
+    /// The whole message if it has room again, which costs the store no more than a slice. A new
+    /// copy needs a quarter more, so that the next review does not drop it.
+    private func partToRead(of download: Download, _ session: SessionHandle) -> Range<Int> {
+        let added = sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
+        return mayCache(added, session.pointee.tenant, nodeLoad.shares(limits))
+            ? 0..<download.size : download.nextRead
     }
 
     // MARK: Reading
@@ -122,7 +146,7 @@ extension Worker {
         guard !download.isReading, storageReads.begin(download.size, session, now: now) else {
             return
         }
-        let (name, part) = (sessionName(session), download.nextRead)
+        let (name, part) = (sessionName(session), partToRead(of: download, session))
         let query: InboxQuery =
             sendBuffer.versions.active >= .definitions
             ? .slice(
@@ -145,10 +169,13 @@ extension Worker {
         guard let (sequence, bytes) = page?.entries.first, sequence == download.sequence else {
             return messageLeftQueue(download, session)
         }
-        let rest = bytes.count == download.size ? bytes[download.nextRead] : bytes[...]
-        let slice = HeldRecord(rest.withUnsafeBytes { SharedBlock.copy(of: $0) })
-        output.memory.charge(slice.block, to: session.pointee.tenant)
-        download.keep(slice)
+        let tenant = session.pointee.tenant
+        let part = bytes.count == download.size ? partToRead(of: download, session) : bytes.indices
+        let block = bytes[part].withUnsafeBytes {
+            $0.count == download.size ? share($0, tenant).block : SharedBlock.copy(of: $0)
+        }
+        output.memory.charge(block, to: tenant)
+        download.keep(HeldRecord(block))
         list(download)
         resume(download)
     }

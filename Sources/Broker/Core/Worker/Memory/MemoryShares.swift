@@ -103,6 +103,14 @@ package struct MemoryShares {
         limit == 0 || bytes <= max(min(left, budget), Self.freeBytes)
     }
 
+    /// Whether a tenant may hold `bytes` more, or fewer if negative, only to save reads. Such
+    /// copies must go well before any tenant is full or stops growing, and so need a `budget`.
+    func hasRoom(forCache bytes: Int, used: Int, quota: Int) -> Bool {
+        limit > 0 && buffered + bytes <= budget / 3 * 2
+            && charged + bytes <= (Self.shareFactor - 1) * (left - bytes)
+            && (quota == 0 || used + bytes <= quota / 2)
+    }
+
     /// What one tenant may copy into outputs in one turn of a worker, before any verdict sees it.
     var turnBytesMax: Int {
         guard limit != 0 else { return .max }

@@ -18,13 +18,20 @@ struct SharedRecords: ~Copyable {
 
     deinit { for block in blocks.values { block.release() } }
 
+    @inline(__always)
+    static func key(of record: UnsafeRawBufferPointer, _ hash: TableHash) -> UInt64 {
+        let head = hash.hash(UnsafeRawBufferPointer(rebasing: record.prefix(sampleBytes)))
+        return hash.hash(UnsafeRawBufferPointer(rebasing: record.suffix(sampleBytes)), salt: head)
+    }
+
+    /// Whether the record with this key is probably in memory. Two records can have one key.
+    func mayContain(_ key: UInt64) -> Bool { blocks[key] != nil }
+
     /// Returns a block with these bytes. The caller owns one reference.
     mutating func block(for record: UnsafeRawBufferPointer, _ hash: TableHash) -> (
         block: SharedBlock, isKnown: Bool
     ) {
-        let head = hash.hash(UnsafeRawBufferPointer(rebasing: record.prefix(Self.sampleBytes)))
-        let key = hash.hash(
-            UnsafeRawBufferPointer(rebasing: record.suffix(Self.sampleBytes)), salt: head)
+        let key = Self.key(of: record, hash)
         if let known = blocks[key], KeyOrder.compare(known.bytes, record) == 0 {
             known.retain()
             return (known, true)
