@@ -146,7 +146,9 @@ extension Worker {
         guard !download.isReading, storageReads.begin(download.size, session, now: now) else {
             return
         }
-        let (name, part) = (sessionName(session), partToRead(of: download, session))
+        let name = sessionName(session)
+        let mayReadAll = nodeLoad.shares(limits).hasRoom(forResponse: download.size)
+        let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
             sendBuffer.versions.active >= .definitions
             ? .slice(

@@ -34,6 +34,9 @@ package struct MemoryShares {
     /// One turn may copy this much even if `budget` is used up.
     private static var turnBytesMin: Int { 2 * freeBytes }
 
+    /// How often a response is copied between the store and its reader.
+    private static var responseCopies: Int { 6 }
+
     private let limit: Int
     private let high: Int
     /// The buffered bytes of all tenants.
@@ -110,6 +113,9 @@ package struct MemoryShares {
             && charged + bytes <= (Self.shareFactor - 1) * (left - bytes)
             && (quota == 0 || used + bytes <= quota / 2)
     }
+
+    /// Whether the copies that a query's response of this size makes fit below the high mark.
+    func hasRoom(forResponse bytes: Int) -> Bool { Self.responseCopies * bytes <= left }
 
     /// What one tenant may copy into outputs in one turn of a worker, before any verdict sees it.
     var turnBytesMax: Int {
