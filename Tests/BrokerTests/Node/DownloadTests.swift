@@ -101,10 +101,32 @@ struct DownloadTests {
         try publish([[UInt8](repeating: 7, count: 500_000)], node)
         for _ in 0..<10 {
             stall(node)
+            node.rig.rigWorkers[0].worker.checkWrites()
             node.rig.skip(.seconds(20))
             device.read()
         }
         #expect(device.delivery()?.payload.count == 500_000)
+    }
+
+    @Test(
+        "a few bytes of a large message count for the keep alive, until the client stops reading",
+        arguments: [UInt32(0), 3_600])
+    func steadyReader(expiry: UInt32) throws {
+        let node = try RefusalRig()
+        let device = try device(node, keepAlive: 10, expiry: expiry)
+        let side = node.rig.rigWorkers[0]
+        try publish([[UInt8](repeating: 7, count: 250_000)], node)
+        node.pass()
+        for quarter in 0..<240 {
+            if quarter < 160, side.port.outputCount(device.link.key) > 20 {
+                side.port[device.link.key]?.output.removeFirst(20)
+            }
+            node.rig.skip(.milliseconds(250))
+            node.pass(2)
+            side.worker.checkWrites()
+            if quarter == 190 { #expect(!node.rig.events.contains { $0.event.kind == .idle }) }
+        }
+        #expect(node.rig.events.count { $0.event.kind == .idle } == 1)
     }
 
     @Test("small messages wait on disk for a client that does not read")

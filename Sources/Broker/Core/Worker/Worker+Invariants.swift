@@ -37,6 +37,7 @@ extension Worker {
         uploads.findLeftovers(&findings)
         largePackets.findLeftovers(&findings)
         lines.findLeftovers(&findings)
+        readProgress.findLeftovers(&findings)
         fanOuts.stored.findLeftovers(&findings)
         awaited.findLeftovers(&findings)
         deferred.findLeftovers(&findings)

@@ -131,6 +131,11 @@ extension Worker {
         {
             session.pointee.lastReceived = now
         }
+        sampleReading(session)
+        if let progress = readProgress.take(session.ref) {
+            session.pointee.lastReceived = max(session.pointee.lastReceived, progress)
+        }
+        let lastSample = session.pointee.lastReceived + .seconds(2 * Int(session.pointee.keepAlive))
         if now - session.pointee.lastReceived < session.pointee.keepAliveSpan {
             armKeepAlive(session)
         } else if now < timeoutsDeferredUntil {
@@ -142,6 +147,10 @@ extension Worker {
             session.pointee.timer = timers.schedule(
                 at: now + WorkerLimits.stallGracePeriod, token: session.token,
                 kind: TimerKind.keepAlive.rawValue)
+        } else if now < lastSample, readProgress.isUndecided(session.ref) {
+            // With many connections, `checkWrites` may not have visited this one yet.
+            session.pointee.timer = timers.schedule(
+                at: lastSample, token: session.token, kind: TimerKind.keepAlive.rawValue)
         } else {
             let seconds = Int(session.pointee.keepAlive)
             let event = Event.disconnect(.idle(keepAlive: seconds))

@@ -176,6 +176,7 @@ extension Worker {
         authorizations.expiries.cancel(session.index, &timers)
         authorizations.requests.end(session.index)
         abandonDownload(session)
+        readProgress.remove(session.ref)
         output.stopWatching(session)
         largePackets.remove(session.ref)
         if !uploads.isEmpty { uploads.remove(session.ref, tenants) }

@@ -11,8 +11,24 @@ extension Worker {
             guard let session = sessions.session(at: cell), session.pointee.phase == .live else {
                 continue
             }
+            sampleReading(session)
             checkWrite(session)
         }
+    }
+
+    /// Records how far a client has read its large messages, by the kernel's count.
+    func sampleReading(_ session: SessionHandle) {
+        guard session.pointee.hasLargeOutput, session.pointee.keepAlive > 0,
+            session.pointee.phase == .live
+        else { return }
+        output.settle(session)
+        let unwritten = session.pointee.stored?.download.map { $0.size - $0.position } ?? 0
+        let unread =
+            unwritten + output.unsentCount(session)
+            + port.kernelOutputCount(session.pointee.connection)
+        let written = Int(truncatingIfNeeded: session.pointee.traffic.bytesOut)
+        readProgress.record(session.ref, written: written, unread: unread, now: now)
+        if unread == 0 { session.pointee.hasLargeOutput = false }
     }
 
     private func checkWrite(_ session: SessionHandle) {

@@ -34,6 +34,9 @@ struct Session: ~Copyable {
     var access: AccessState?
     /// Nil for a Unix socket.
     var peerAddress: IPAddress?
+    /// Whether a large message may still be on its way to the client; see `ReadProgress`. Declared
+    /// here to use the padding after `peerAddress`.
+    var hasLargeOutput = false
     var peerPort: UInt16 = 0
     /// Seconds; 0 when keep alive is off.
     var keepAlive: UInt16 = 0

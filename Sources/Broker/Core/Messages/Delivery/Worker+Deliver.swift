@@ -249,6 +249,7 @@ extension Worker {
     /// is sent from the message's record, which all receivers share.
     private func writeLargePayload(_ message: inout Message, _ session: SessionHandle) {
         let payload = message.payload
+        session.pointee.hasLargeOutput = true
         if session.pointee.windows.isStored, let download = session.pointee.stored?.download,
             download.position == 0
         {

@@ -61,8 +61,6 @@ extension Worker {
         guard let bytes = download.cachedBytes else { return }
         output.settle(session)
         output.stopWatching(session)
-        // A simple client cannot send PINGREQ while it reads a packet, but its reading shows life.
-        if download.hasStalled { session.pointee.lastReceived = now }
         download.advance(
             by: port.fillGap(session.pointee.connection, bytes, bufferedMax: bufferedMax))
         port.watchOutput(session.pointee.connection)
