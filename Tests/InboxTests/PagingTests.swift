@@ -168,6 +168,96 @@ struct PagingTests {
         #expect(clients.map { pair.leader.show($0)?.queuedMessages } == [20, 20])
     }
 
+    private func fleet(_ count: Int) throws -> [TestClient] {
+        try (0..<count).map { try offline("device-\($0)", limits) }
+    }
+
+    private var indexBytes: Int {
+        pair.leader.machine.holdings.reduce(0) { $0 + $1.amounts.indexBytes }
+    }
+
+    @Test(
+        "expiring messages take constant memory, and leave no row", arguments: [0, 600, 3_000],
+        [false, true])
+    func expiringMemory(size: Int, isShared: Bool) throws {
+        let clients = try fleet(6)
+        func insert(_ numbers: Range<Int>) {
+            for receivers in isShared ? [clients] : clients.map({ [$0] }) {
+                pair.insert(numbers, to: receivers, limits: limits, size: size, expiry: 60)
+            }
+        }
+        insert(0..<20)
+        insert(20..<150)
+        #expect(indexBytes < 3_000)
+        #expect(pair.leader.machine.metrics.queueBytes == 0)
+        pair.follower = pair.leader.rebuilt()
+        insert(150..<600)
+        for client in clients { pair.expectSame(client) }
+        pair.pass(seconds: 61)
+        #expect(pair.leader.takeDrops().reduce(0) { $0 + $1.count } == 6 * 600)
+        #expect(pair.leader.store.count == 6 * 2 && indexBytes == 0)
+        #expect(pair.leader.store == pair.follower.store)
+    }
+
+    @Test("a queue is parked again while its messages expire one after the other")
+    func expiresInTurn() throws {
+        let clients = try fleet(3)
+        for number in 0..<100 {
+            pair.insert(number..<number + 1, to: clients, limits: limits, expiry: 40)
+            pair.pass(seconds: 1)
+            guard number > 40 else { continue }
+            #expect(pair.leader.machine.metrics.queueBytes == 0)
+            #expect((39...45).contains(pair.leader.show(clients[1])?.queuedMessages ?? 0))
+        }
+        for client in clients { pair.expectSame(client) }
+    }
+
+    @Test("few queues are scanned at a time, and a new leader scans the rest")
+    func scansResume() throws {
+        let clients = try fleet(20)
+        pair.insert(0..<12, to: clients, limits: limits, expiry: 5)
+        pair.leader.holdsReads = true
+        pair.pass(seconds: 6)
+        #expect(pair.leader.reads.count == 4)
+        let next = ReplicaPair(leader: pair.leader.rebuilt())
+        next.follower = pair.follower
+        next.leader.lead()
+        next.commitLeaderCommands()
+        #expect(next.leader.machine.queueTotals.messages == 0)
+    }
+
+    @Test("queues that share different messages each deliver their own", arguments: 0..<4)
+    func mixedAudiences(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        var clients = try fleet(4)
+        var expected = clients.map { _ in [Int]() }
+        for number in 0..<400 {
+            let chosen = clients.indices.filter { $0 == number % 4 || random.chance(percent: 70) }
+            let expires = number < 100 && random.chance(percent: 30)
+            pair.insert(
+                number..<number + 1, to: chosen.map { clients[$0] }, limits: limits,
+                size: random.below(5_000), expiry: expires ? 5 : nil)
+            for index in chosen where !expires { expected[index].append(number) }
+            if number % 70 == 0 { pair.follower = pair.leader.rebuilt() }
+        }
+        pair.pass(seconds: 6)
+        for index in clients.indices {
+            pair.expectSame(clients[index])
+            try pair.connect(&clients[index], limits: limits)
+            #expect(pair.drain(clients[index]) == expected[index])
+        }
+        #expect(pair.leader.machine.metrics.bodies == 0 && indexBytes == 0)
+    }
+
+    @Test("in version 5, a message that expires keeps its queue's index in memory")
+    func expiryInVersionFive() throws {
+        let anna = try offline("anna", limits)
+        for host in [pair.leader, pair.follower] { host.version = .definitions }
+        pair.insert(0..<20, to: [anna], limits: limits)
+        pair.insert(20..<21, to: [anna], limits: limits, expiry: 5)
+        #expect(pair.leader.machine.describe(anna.session)?.contains("paged") == false)
+    }
+
     @Test("a large message stays one shared body while its entries are paged")
     func sharedBodies() throws {
         let limits = QueueLimits(messagesMax: 16, bytesMax: 0, policy: .backpressure)

@@ -2,7 +2,7 @@
 
 accounts   grows each kind of state, and compares the charges with resident memory and with the directory
 limits     grows each kind through a front node until it is refused, beside another tenant
-queues     compares offline sessions that have 100 messages with empty ones [SESSIONS=100000]
+queues     compares offline sessions that have 100 expiring messages with empty ones [SESSIONS=100000]
 downloads  has TLS devices download their own 1 MiB at 4 KiB/s, from one node and from a front node [DEVICES=2000]
 """
 
@@ -99,10 +99,11 @@ def queues() -> Results:
             count = sum(state.connect(["news"]) for _ in range(int(os.environ.get("SESSIONS", 100_000)) // BATCH))
         empty = at_rest()
         with node.connect("sender", user=USER, timeout=600) as sender:
-            refused = sum(sender.publish("news", os.urandom(50)) != 0 for _ in range(100))
+            refused = sum(sender.publish("news", os.urandom(50), message_expiry=86_400) != 0 for _ in range(100))
         full = at_rest()
         yield not refused and full <= 1.2 * empty, (
-            f"{count} sessions: {empty / MIB:.0f} MiB when empty, {full / empty:.2f} times that with 100 messages each")
+            f"{count} sessions: {empty / MIB:.0f} MiB when empty, "
+            f"{full / empty:.2f} times that with 100 expiring messages each")
 
 
 def resume_slowly(node: harness.Node, number: int, context: ssl.SSLContext) -> ssl.SSLSocket:

@@ -166,13 +166,17 @@ package enum InboxLimits {
     /// An offline queue with more messages is parked: it keeps no index in memory. A shorter one
     /// is delivered without the commit that loads an index.
     package static let unparkedMessagesMax = 8
-    /// Loading an index reads the messages too, so a queue with a larger one is not parked. A
-    /// `PagedBlock` of such messages has no page break, which `PagedBlock.Builder` relies on.
-    static let parkedMessageBytesMax = 2_000
+    /// Loading an index reads the rows with their messages. A queue whose rows are larger on
+    /// average is not parked, because its index is only a thousandth of its size.
+    static let parkedAverageBytesMax = 32 << 10
+    /// A `PagedBlock` of such messages has no page break.
+    static let smallRowBytesMax = 2_000
     /// Parking copies a shared message for each queue. That pays up to this size, and while
     /// `InsertTerms.backlogBytesMax` shows that the tenant has 256 MiB of room.
     static let parkedCopyBytesMax = 512
     static let parkedCopyRoomMin: UInt64 = 1 << 30
+    /// The same for a message that expires. Earlier releases shared those, and quotas rely on that.
+    static let expiringCopyBytesMax = 3 * sharedEntryBytes
     /// A drop-oldest queue is never paged if its message limit is at most this value.
     package static let unpagedDropOldestMax: UInt32 = 65_535
     /// A page of paged entries is full at this many entries or message bytes.

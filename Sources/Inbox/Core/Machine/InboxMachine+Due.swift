@@ -13,10 +13,9 @@ extension InboxMachine {
     func due(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         var due = session.pointee.expiryDeadline ?? .max
-        if session.pointee.connection < 0, let next = session.pointee.queue?.nextExpiry,
-            next != .max
-        {
-            due = min(due, next / 1000 * 1000 + (next % 1000 == 0 ? 0 : 1000))
+        if session.pointee.connection < 0 {
+            let next = min(session.pointee.queue?.nextExpiry ?? .max, scanTime(index).deadline)
+            if next != .max { due = min(due, next / 1000 * 1000 + (next % 1000 == 0 ? 0 : 1000)) }
         }
         if let at = session.pointee.bytes.will?.dueAt, at != 0 { due = min(due, at) }
         if let extras = session.pointee.extras {
@@ -73,6 +72,7 @@ extension InboxMachine {
         let now = time.milliseconds
         let session = sessions[index]
         removeExpiredEntries(index, output)
+        markScanIfDue(index, output)
         removeExpiredKeys(index, output)
         removeWithdrawnDeclaration(index, output)
         publishDelayed(index, position, output)
@@ -91,7 +91,7 @@ extension InboxMachine {
         if changesMeta || session.pointee.kind == .residue { putMetaOrRemove(index, output) }
     }
 
-    private func removeExpiredEntries(_ index: Int32, _ output: MachineOutput) {
+    func removeExpiredEntries(_ index: Int32, _ output: MachineOutput) {
         guard sessions[index].pointee.connection < 0,
             let queue = sessions[index].pointee.queue, queue.nextExpiry <= time.milliseconds
         else { return }

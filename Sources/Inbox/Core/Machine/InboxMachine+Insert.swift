@@ -20,11 +20,19 @@ extension InboxMachine {
         var expiresAt: UInt64
         var isLeader: Bool
 
-        /// A parked queue needs its own copy of a shared message, which must be cheap.
-        var startsParking: Bool {
-            guard let terms = head.terms, expiresAt == 0 else { return false }
-            guard isShared else { return head.record.count <= InboxLimits.parkedMessageBytesMax }
-            return head.record.count <= InboxLimits.parkedCopyBytesMax
+        func startsParking(in version: ClusterVersion) -> Bool {
+            guard head.terms != nil else { return false }
+            if version >= .retention { return true }
+            return expiresAt == 0
+                && (isShared ? isCheapToCopy : head.record.count <= InboxLimits.smallRowBytesMax)
+        }
+
+        /// Whether each offline queue gets its own copy, which needs no memory at all.
+        var isCheapToCopy: Bool {
+            guard let terms = head.terms else { return false }
+            let bytesMax =
+                expiresAt == 0 ? InboxLimits.parkedCopyBytesMax : InboxLimits.expiringCopyBytesMax
+            return head.record.count <= bytesMax
                 && terms.backlogBytesMax >= InboxLimits.parkedCopyRoomMin
         }
     }
@@ -231,7 +239,7 @@ extension InboxMachine {
         else { return 0 }
         var room = ampleRoom(index, queue, terms)
         let most =
-            entry.expiresAt == 0 && mayPark(index)
+            mayPark(index) && (entry.expiresAt == 0 || version >= .retention)
             ? min(InboxLimits.unparkedMessagesMax, residentMax(index)) : residentMax(index)
         room.messages = min(room.messages, count, most - queue.residentCount)
         guard room.messages > 0, room.bytes > 0 else { return 0 }
@@ -288,9 +296,13 @@ extension InboxMachine {
         let isCopied =
             record.count <= InboxLimits.copiedMessageBytesMax
             || record.count * insertion.head.receiverCount <= InboxLimits.copiedFanOutBytesMax
-        let mayPark =
-            mayPark(index) && insertion.startsParking
-        let isShared = insertion.isShared && (placement == .resident && !mayPark || !isCopied)
+        let mayPark = mayPark(index) && insertion.startsParking(in: version)
+        // Parking alone must not make a queue take much more of its tenant's space.
+        let prefersSharing =
+            mayPark
+            ? !insertion.isCheapToCopy && queue.messages < InboxLimits.residentEntriesOffline
+            : placement == .resident
+        let isShared = insertion.isShared && (prefersSharing || !isCopied)
         if isShared { retainBody(&insertion, for: index, output) }
         let entry = SessionQueue.Entry(
             sequence: session.pointee.nextSequence, expiresAt: insertion.expiresAt,

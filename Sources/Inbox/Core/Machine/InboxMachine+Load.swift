@@ -154,6 +154,7 @@ extension InboxMachine {
         let (first, end, dueAt) = (row.u64(), row.u64(), row.u64())
         if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
         loading.isParked = row.remaining > 0 && row.flag()
+        if row.remaining > 0 { loading.scanTime = ScanTime(milliseconds: row.u64()) }
     }
 
     /// Returns the queue of a record, creating it if needed.
@@ -168,7 +169,7 @@ extension InboxMachine {
     private func loadEntry(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
         defer {
             if loading.isParked, let paged = sessions[index].pointee.queue?.paged, !paged.isParked {
-                paged.isParked = true
+                paged.park(until: loading.scanTime)
                 packLater(index)
             }
         }
@@ -259,6 +260,7 @@ struct LoadPosition {
     fileprivate var pagedFrom = UInt64.max
     fileprivate var recentFrom = UInt64.max
     fileprivate var isParked = false
+    fileprivate var scanTime = ScanTime.never
     /// The prefix of the record's keys.
     private var prefix: [UInt8] = []
     /// The summaries of paged entries that have not been reached yet, in ascending order.

@@ -24,6 +24,11 @@ extension InboxMachine {
         return min(most, max(Int(messagesMax) / 4, 4))
     }
 
+    /// An offline queue that is not parked loads entries until it has this many in memory.
+    func residentMinOffline(_ index: Int32) -> Int {
+        min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
+    }
+
     /// Where a new entry goes.
     enum EntryPlacement {
         case resident
@@ -62,8 +67,11 @@ extension InboxMachine {
             queue.appendRecent(entry)
             if queue.paged?.recent.count == 1 { putCounters(index, output) }
         }
-        if placement != .resident, placement == .recent || !entry.mayBeParked {
+        guard placement != .resident, let paged = queue.paged, paged.isParked else { return }
+        if placement == .recent || version < .retention && !entry.isSmallAndLasting {
             unpark(index, output)
+        } else {
+            planScan(for: entry, paged, of: index, output)
         }
     }
 
@@ -71,7 +79,11 @@ extension InboxMachine {
     /// counters.
     func pageOut(_ index: Int32) {
         guard !park(index) else { return }
-        if sessions[index].pointee.queue?.paged?.isParked == true { packLater(index) }
+        if let paged = sessions[index].pointee.queue?.paged, paged.isParked {
+            // The leader has skipped a scan that was due while the client was connected.
+            if paged.scanTime == .due { paged.park(until: .init(milliseconds: time.milliseconds)) }
+            packLater(index)
+        }
         let session = sessions[index]
         // Page out only under `backpressure`. A stored policy from format 1 means that a log of
         // that format may be replaying.
@@ -89,19 +101,29 @@ extension InboxMachine {
             paged.loading == .idle
         else { return }
         let wanted = entriesWanted(index, queue)
-        guard wanted > 0 else { return }
+        guard wanted > 0 else { return requestScan(index, output) }
         guard hasRoomForRead else {
             paged.loading = .waitingToRead
             return waitToRead(index)
         }
         let (sequences, pages) = paged.nextRead(wanted: wanted)
+        _ = readRows(sequences, pages: pages, paged, of: index, output)
+    }
+
+    /// Reads the oldest paged entries, and returns the read's token.
+    func readRows(
+        _ sequences: Range<UInt64>, pages: Int, _ paged: PagedEntries, of index: Int32,
+        _ output: MachineOutput
+    ) -> UInt64 {
         let keys = sequences.map { sequence in
             beginKey(index, .entry, sequence)
             return key.array
         }
         paged.loading = .inFlight
-        _ = read(
-            index, keys, byteCount: pages * InboxLimits.indexPageBytes,
+        // A page ends with the row that fills it, so pages of large rows exceed their size.
+        let byteCount = pages * InboxLimits.indexPageBytes
+        return read(
+            index, keys, byteCount: byteCount, bytesMax: 2 * byteCount,
             .pagedEntries(first: sequences.lowerBound), output)
     }
 
@@ -124,7 +146,7 @@ extension InboxMachine {
         // While no subscriber is connected, entries are removed only by expiry and by the drop
         // policy.
         guard queue.paged?.isParked != true || session.pointee.limits.displacesMessages,
-            queue.residentCount < min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
+            queue.residentCount < residentMinOffline(index)
         else { return 0 }
         return max(excess(index, queue), 1)
     }
@@ -172,11 +194,14 @@ extension InboxMachine {
                         byteCount: row.byteCount, flags: row.flags, member: row.member))
                 deleteBlock(startingAt: sequence, of: index, output)
             }
-            paged.isParked = false
-            park(index)
+            paged.unpark()
+            let isScan = version >= .retention && mayPark(index)
+            if isScan { removeExpiredEntries(index, output) }
+            park(index, isAfterScan: isScan)
             putCounters(index, output)
             dropExcess(index, queue, output)
             schedule(index)
+            if isScan { trim(index) }
         }
         paged.loading = .idle
         resumeDelivery(index, output)
@@ -216,6 +241,7 @@ extension InboxMachine {
             sessions.forEach(inBucket: bucket) { index in
                 left -= 1
                 if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
+                requestScan(index, output)
             }
             restartsReadsAt = sessions.firstOccupiedBucket(from: bucket + 1)
         }
@@ -227,7 +253,7 @@ extension InboxMachine {
     /// the counters.
     func discard(_ paged: PagedEntries, of index: Int32, _ output: MachineOutput) {
         paged.pageOutRecent()
-        for shared in paged.sharedBodies { releaseBody(shared.body, output) }
+        while let body = paged.popSharedBody() { releaseBody(body, output) }
         let extras = extras(index)
         // The two spans can be merged, because every row between those of an earlier queue and
         // these has already been deleted.

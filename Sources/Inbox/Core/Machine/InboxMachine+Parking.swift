@@ -5,7 +5,7 @@ import KV
 ///
 /// ```
 ///   indexed ──more than a few messages──> parked: all paged ──end of the call──> `PackedQueue`
-///      ^────── the client returns, or a message needs the index ──────┘
+///      ^────── the client returns, or a message has expired ──────────┘
 /// ```
 /// Parking is replicated, and exists from `ClusterVersion.definitions` on. Code that needs the
 /// `SessionQueue` of an offline session calls `unpackQueue` first.
@@ -23,22 +23,34 @@ extension InboxMachine {
 
     /// Parks a queue if nothing needs its index. After true, the caller stores the counters.
     @discardableResult
-    func park(_ index: Int32) -> Bool {
+    func park(_ index: Int32, isAfterScan: Bool = false) -> Bool {
         let session = sessions[index]
-        guard let queue = session.pointee.queue, queue.paged == nil,
-            queue.messages > InboxLimits.unparkedMessagesMax, mayPark(index),
-            queue.entries[queue.head...].allSatisfy({ $0.isRemoved || $0.mayBeParked })
+        guard let queue = session.pointee.queue,
+            isAfterScan || queue.messages > InboxLimits.unparkedMessagesMax, mayPark(index),
+            isReadyToPark(index, queue),
+            queue.park(
+                sentThrough: session.pointee.sentThrough, end: session.pointee.nextSequence,
+                scansInBatches: isAfterScan && queue.isBelowHalf(session.pointee.limits))
         else { return false }
-        queue.pageOut(
-            keeping: 0, sentThrough: session.pointee.sentThrough, end: session.pointee.nextSequence)
-        queue.paged?.isParked = true
+        schedule(index)
         packLater(index)
-        return queue.paged != nil
+        return true
+    }
+
+    private func isReadyToPark(_ index: Int32, _ queue: SessionQueue) -> Bool {
+        guard version >= .retention else {
+            return queue.paged == nil
+                && queue.entries[queue.head...].allSatisfy { $0.isRemoved || $0.isSmallAndLasting }
+        }
+        guard !queue.isCostlyToLoad else { return false }
+        guard let paged = queue.paged else { return true }
+        // The entries in memory decide the time of the next scan.
+        return !paged.isParked && queue.residentCount >= residentMinOffline(index)
     }
 
     func unpark(_ index: Int32, _ output: MachineOutput) {
         guard let paged = sessions[index].pointee.queue?.paged, paged.isParked else { return }
-        paged.isParked = false
+        paged.unpark()
         putCounters(index, output)
         loadPagedEntries(index, output)
     }
@@ -53,8 +65,10 @@ extension InboxMachine {
     @inline(never)
     private func restoreQueue(_ index: Int32) {
         let session = sessions[index]
+        let (queue, shared) = packed.take(of: session)
+        if let shared { line(index).amounts.indexBytes -= shared.bodies.memoryBytes }
         session.pointee.queue = SessionQueue(
-            packed.take(of: session), end: session.pointee.nextSequence, queueTotals, line(index))
+            queue, shared, end: session.pointee.nextSequence, queueTotals, line(index))
         packLater(index)
     }
 
@@ -75,12 +89,13 @@ extension InboxMachine {
         while let parts = packed.nextCandidate() {
             guard parts.session >= 0 else { continue }
             let session = sessions[parts.session]
-            guard session.pointee.connection == -1, let queue = parts.queue?.pack() else {
+            guard session.pointee.connection == -1, let (queue, shared) = parts.queue?.pack() else {
                 continue
             }
             parts.queue?.releaseUsage()
+            if let shared { line(parts.session).amounts.indexBytes += shared.bodies.memoryBytes }
             session.pointee.queue = nil
-            packed.put(queue, of: session)
+            packed.put(queue, shared, of: session)
         }
     }
 

@@ -111,6 +111,9 @@ extension InboxMachine {
             value.append(bigEndian: discarded?.sequences.upperBound ?? 0)
             value.append(bigEndian: discarded?.dueAt ?? 0)
             if paged?.isParked == true { value.append(UInt8(1)) }
+            if let time = paged?.scanTime, time != .never {
+                value.append(bigEndian: time.milliseconds)
+            }
         }
         put(output)
         for block in paged?.takeNewBlocks() ?? [] where version >= .isolation {

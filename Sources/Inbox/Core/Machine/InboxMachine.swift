@@ -53,6 +53,7 @@ package final class InboxMachine: RangeMachine {
     var connections = Slab<SessionConnection>()
     var bodies = BodyTable()
     var packed = PackedQueues()
+    var expiryScans = ExpiryScans()
     var streams = RangeStreams()
     var delayedBytes = 0
     /// See `setDateOffset`.
@@ -294,6 +295,7 @@ package final class InboxMachine: RangeMachine {
         guard let read = reads.removeValue(forKey: token) else { return }
         readBytes -= read.byteCount
         // Serve the waiting records before this one requests its next page.
+        if !expiryScans.isIdle { continueScans(after: token, output) }
         pumpWaiting(output)
         if case .peek(let peek) = read.purpose { peek.complete(values, output) }
         if case .delayed(let page, let ticket) = read.purpose {
@@ -316,6 +318,7 @@ package final class InboxMachine: RangeMachine {
         (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
         restartsReadsAt = nil
+        expiryScans = ExpiryScans()
         owners.removeAll(&tenants)
         owners.earlyPushes.sendAll(output.sendBuffer)
         if let position { owners.earlyPushes.ledTerm = position.term }

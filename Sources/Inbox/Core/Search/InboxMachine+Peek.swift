@@ -89,21 +89,25 @@ extension InboxMachine {
         }
     }
 
-    /// Selects paged entries. Their sizes are not in memory, so an index page bounds the read.
+    /// Selects paged entries. Their sizes are not in memory, so an index page bounds the rows.
     private func select(
         _ paged: PagedEntries, of index: Int32, from start: UInt64, limit: Int,
         _ page: inout EntryPage, _ peek: inout PendingPeek
     ) {
-        let end = min(paged.pageEnd(after: start), start + UInt64(limit))
-        for sequence in start..<end {
+        let sequences = start..<min(paged.pageEnd(after: start), start + UInt64(limit))
+        let shared = paged.sharedBodies?.bodies(of: sequences)
+        for sequence in sequences where page.bytes < InboxLimits.indexPageBytes {
+            let body = shared?[Int(sequence - start)] ?? -1
             // `hasIDs` makes the page include the entry's own row, which holds its flags.
             let entry = SessionQueue.Entry(
-                sequence: sequence, expiresAt: 0, body: paged.sharedBody(of: sequence),
-                byteCount: 0, flags: SessionQueue.Entry.hasIDs)
+                sequence: sequence, expiresAt: 0, body: body,
+                byteCount: body < 0 ? 0 : bodies[body].pointee.byteCount,
+                flags: SessionQueue.Entry.hasIDs)
             add(entry, of: index, to: &page)
             peek.flags.append(nil)
         }
-        page.bytes = InboxLimits.indexPageBytes
+        let end = start + UInt64(page.entries.count)
+        page.bytes += InboxLimits.indexPageBytes
         peek.next = end < paged.end || !paged.recent.isEmpty ? end : 0
     }
 }

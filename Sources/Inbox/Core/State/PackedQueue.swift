@@ -1,10 +1,18 @@
 import Base
 
-/// A parked queue in 16 bytes. Its entries are the session's newest sequences, and are all paged.
+/// A parked queue in 24 bytes. Its entries are the session's newest sequences, and are all paged.
 struct PackedQueue {
     /// A longer queue is so large on disk that its `SessionQueue` does not matter.
     static var messagesMax: UInt32 { 4_096 }
 
+    /// What a queue with shared bodies needs in addition.
+    struct Shared {
+        let bodies: BodyRuns
+        /// What the queue counts towards its tenant's storage.
+        let storedBytes: Int
+    }
+
+    let scanTime: ScanTime
     let bytes: UInt32
     let messages: UInt16
     let qos0Messages: UInt16
@@ -18,6 +26,8 @@ struct PackedQueue {
 /// it is offline. Each replica packs by itself, and packing changes no replicated state.
 struct PackedQueues: ~Copyable {
     private var cells = Slab<PackedQueue>()
+    /// By cell. It ends at the last cell that has had shared bodies.
+    private var shared: [PackedQueue.Shared?] = []
     /// The records whose queues the current call has parked or unpacked.
     private var candidates: [SessionParts] = []
 
@@ -32,14 +42,23 @@ struct PackedQueues: ~Copyable {
         return cell < 0 ? nil : cells[pointer: cell].pointee
     }
 
-    mutating func put(_ queue: PackedQueue, of session: UnsafeMutablePointer<Session>) {
+    mutating func put(
+        _ queue: PackedQueue, _ part: PackedQueue.Shared?, of session: UnsafeMutablePointer<Session>
+    ) {
         invariant(session.pointee.connection == -1, "a packed queue needs an offline session")
-        session.pointee.connection = Self.flipped(cells.insert(queue))
+        let cell = cells.insert(queue)
+        session.pointee.connection = Self.flipped(cell)
+        guard let part else { return }
+        while shared.count <= cell { shared.append(nil) }
+        shared[Int(cell)] = part
     }
 
     /// The session must have a packed queue.
-    mutating func take(of session: UnsafeMutablePointer<Session>) -> PackedQueue {
-        cells.remove(Self.flipped(exchange(&session.pointee.connection, with: -1)))
+    mutating func take(of session: UnsafeMutablePointer<Session>) -> (
+        PackedQueue, PackedQueue.Shared?
+    ) {
+        let cell = Self.flipped(exchange(&session.pointee.connection, with: -1))
+        return (cells.remove(cell), cell < shared.count ? shared[Int(cell)].take() : nil)
     }
 
     mutating func releaseEmptyChunks() { cells.releaseEmptyChunks() }

@@ -52,7 +52,7 @@ extension PagedBlock {
         }
 
         fileprivate mutating func remove(_ entry: SessionQueue.Entry) {
-            bytes -= entry.byteCount
+            bytes -= entry.rowBytes
             count -= 1
             if entry.qos == 0 { qos0Messages -= 1 }
             if entry.body >= 0 { sharedCount -= 1 }
@@ -70,31 +70,53 @@ extension PagedBlock {
         private var oldest: Sum
         private var entries: ArraySlice<Entry> = []
 
-        init(after oldest: Sum = Sum()) { self.oldest = oldest }
+        /// The page breaks within `oldest`, and its bytes after the last of them. They stay when
+        /// entries are removed, because the block gets a row only if those are prepended again.
+        private var breaks: [UInt8] = []
+        private var filled: Int
+
+        init(after oldest: Sum = Sum()) {
+            self.oldest = oldest
+            filled = Int(oldest.bytes)
+        }
 
         var count: Int { Int(oldest.count) + entries.count }
-        var memoryBytes: Int { entries.count * MemoryLayout<Entry>.stride }
-        var sum: Sum { entries.reduce(into: oldest) { $0.add($1) } }
+        var memoryBytes: Int { entries.count * MemoryLayout<Entry>.stride + breaks.count }
+        /// Nil if a sum is not enough to restore the builder.
+        var sum: Sum? { entries.isEmpty && breaks.isEmpty ? oldest : nil }
+
+        /// Forgets the single sizes. No entry before the collected ones may be prepended later.
+        mutating func compact() {
+            while let entry = entries.first, entry.byteCount <= .max - oldest.bytes {
+                fill(with: entry, at: Int(oldest.count))
+                oldest.add(entries.removeFirst())
+            }
+            if entries.isEmpty { entries = [] }
+        }
+
+        private mutating func fill(with entry: Entry, at position: Int) {
+            filled += Int(entry.byteCount)
+            guard filled >= Self.pageBytes else { return }
+            breaks.append(UInt8(position))
+            filled = 0
+        }
 
         /// Returns the block that the entry completes, if it gets a row.
         mutating func append(_ entry: SessionQueue.Entry) -> PagedBlock? {
-            entries.append((entry.byteCount, entry.qos == 0, entry.body >= 0))
+            entries.append((entry.rowBytes, entry.qos == 0, entry.body >= 0))
             guard PagedBlock.starts(at: entry.sequence + 1) else { return nil }
             defer { self = Builder() }
             guard count == PagedBlock.entryCount, oldest.sharedCount == 0 else { return nil }
             var block = PagedBlock(first: entry.sequence + 1 - PagedBlock.entryCount)
             block.qos0Messages = UInt16(oldest.qos0Messages)
             block.bytes = UInt64(oldest.bytes)
-            var filled = Int(oldest.bytes)
             for (position, one) in zip(Int(oldest.count)..., entries) {
                 if one.isShared { return nil }
                 if one.isQoS0 { block.qos0Messages += 1 }
                 block.bytes += UInt64(one.byteCount)
-                filled += Int(one.byteCount)
-                guard filled >= Self.pageBytes else { continue }
-                block.pageBreaks.append(UInt8(position))
-                filled = 0
+                fill(with: one, at: position)
             }
+            block.pageBreaks = breaks
             return block
         }
 
@@ -106,6 +128,7 @@ extension PagedBlock {
 
         mutating func removeFirst(_ entry: SessionQueue.Entry) {
             if oldest.count > 0 { oldest.remove(entry) } else { entries.removeFirst() }
+            if oldest.count == 0 { (breaks, filled) = ([], 0) }
         }
     }
 }

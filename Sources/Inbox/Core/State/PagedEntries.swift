@@ -10,7 +10,7 @@ import Base
 /// numbers describe them. `recent` lets a queue stop paging while messages keep arriving.
 ///
 /// Owned by one `SessionQueue`. `first`, `end` and `recent` are equal on all replicas. Memory is 8
-/// bytes for each page and 16 for each entry with a shared body; the machine bounds `recent`.
+/// bytes for each page and 16 for each run of shared bodies; the machine bounds `recent`.
 final class PagedEntries {
     /// The leader's progress in loading the next entries. Not replicated.
     enum Loading {
@@ -25,11 +25,16 @@ final class PagedEntries {
     private(set) var end: UInt64
     /// The entries after the paged ones. Their sequence numbers are consecutive and start at `end`.
     private(set) var recent: [SessionQueue.Entry] = []
-    /// Paged entries that refer to a shared body, in sequence order.
-    private(set) var sharedBodies: ArraySlice<(sequence: UInt64, body: Int32)> = []
+    /// The paged entries that refer to a shared body. Nil if there is none.
+    private(set) var sharedBodies: BodyRuns?
+    private var links: BodyLinks
     var loading = Loading.idle
-    /// The leader loads no entry until the client returns. See `InboxMachine+Parking`.
-    var isParked = false
+    /// The leader loads no entry until the client returns, or until `scanTime`. The entries in
+    /// memory are those that can never be paged. See `InboxMachine+Parking`.
+    private(set) var isParked = false
+    private(set) var scanTime = ScanTime.never
+    /// Whether a row was added that is so large that a page may be shorter than a block.
+    private(set) var hasLargeRows = false
 
     /// The exclusive end sequence of each full page. Pages only bound the size of reads, so
     /// replicas may have different page boundaries.
@@ -40,17 +45,21 @@ final class PagedEntries {
     /// The blocks whose rows the current command has yet to write.
     private(set) var newBlocks: [PagedBlock] = []
 
-    init(first: UInt64) {
+    init(first: UInt64, _ links: BodyLinks) {
+        self.links = links
         self.first = first
         end = first
     }
 
     /// Restores the entries of a parked queue.
-    init(parked sequences: Range<UInt64>, lastBlock sum: PagedBlock.Sum) {
-        first = sequences.lowerBound
-        end = sequences.upperBound
+    init(_ packed: PackedQueue, _ bodies: BodyRuns?, end: UInt64, _ links: BodyLinks) {
+        self.links = links
+        self.end = end
+        first = end - UInt64(packed.messages)
+        sharedBodies = bodies
         isParked = true
-        lastBlock = PagedBlock.Builder(after: sum)
+        scanTime = packed.scanTime
+        lastBlock = PagedBlock.Builder(after: packed.lastBlock)
         var pageEnd = first + PagedBlock.entryCount
         while pageEnd <= end {
             pageEnds.append(pageEnd)
@@ -58,19 +67,30 @@ final class PagedEntries {
         }
     }
 
-    /// What restores these entries besides their sequences, or nil if that needs more.
+    func park(until time: ScanTime) {
+        isParked = true
+        scanTime = time
+        lastBlock.compact()
+    }
+
+    func unpark() {
+        isParked = false
+        scanTime = .never
+    }
+
+    /// What restores these entries besides their sequences and bodies, or nil if that needs more.
     var parkedSum: PagedBlock.Sum? {
-        isParked && loading == .idle && recent.isEmpty && sharedBodies.isEmpty && newBlocks.isEmpty
+        isParked && loading == .idle && recent.isEmpty && newBlocks.isEmpty
             ? lastBlock.sum : nil
     }
 
     /// The object without its lists.
-    private static var objectBytes: Int { 176 }
+    private static var objectBytes: Int { 192 }
 
     var memoryBytes: Int {
         Self.objectBytes + lastBlock.memoryBytes + recent.count
             * MemoryLayout<SessionQueue.Entry>.stride
-            + sharedBodies.count * MemoryLayout<(UInt64, Int32)>.stride
+            + (sharedBodies?.memoryBytes ?? 0)
     }
 
     /// The number of paged entries, excluding the recent ones.
@@ -82,15 +102,33 @@ final class PagedEntries {
     /// Adds the newest entry to the paged ones. `recent` must be empty.
     func appendPaged(_ entry: SessionQueue.Entry) {
         end = entry.sequence + 1
-        if entry.body >= 0 { sharedBodies.append((entry.sequence, entry.body)) }
+        recordBody(of: entry)
         if lastPage.add(entry) { pageEnds.append(end) }
         if let block = lastBlock.append(entry) { newBlocks.append(block) }
+        if isParked { lastBlock.compact() }
+    }
+
+    private func recordBody(of entry: SessionQueue.Entry) {
+        if entry.rowBytes > InboxLimits.smallRowBytesMax { hasLargeRows = true }
+        if entry.body >= 0 { appendBody(.init(sequence: entry.sequence, body: entry.body)) }
+    }
+
+    private func appendBody(_ reference: BodyRuns.Reference) {
+        if sharedBodies == nil { sharedBodies = BodyRuns(links) }
+        sharedBodies?.append(reference)
+    }
+
+    /// Removes the oldest reference to a shared body, and returns the body's index.
+    func popSharedBody() -> Int32? {
+        defer { if sharedBodies?.firstSequence == nil { sharedBodies = nil } }
+        return sharedBodies?.popFirst()?.body
     }
 
     /// Adds the entries of a stored block, which starts at `end`.
     func appendPaged(_ block: PagedBlock) {
         if !lastPage.hasRoom(for: block) { endPage(at: block.first) }
         end = block.end
+        if !block.pageBreaks.isEmpty { hasLargeRows = true }
         for last in block.pageBreaks { endPage(at: block.first + UInt64(last) + 1) }
         let isFull = lastPage.add(entries: Int(PagedBlock.entryCount), bytes: Int(block.bytes))
         if isFull { endPage(at: end) }
@@ -120,9 +158,10 @@ final class PagedEntries {
         var ends = entries.filter { page.add($0) }.map { $0.sequence + 1 }
         if ends.last != first { ends.append(first) }
         pageEnds.insert(contentsOf: ends, at: pageEnds.startIndex)
-        sharedBodies.insert(
-            contentsOf: entries.filter { $0.body >= 0 }.map { ($0.sequence, $0.body) },
-            at: sharedBodies.startIndex)
+        let later = sharedBodies.take()
+        for entry in entries { recordBody(of: entry) }
+        if let later { sharedBodies?.append(contentsOf: later) }
+        sharedBodies = sharedBodies ?? later
         var builder = PagedBlock.Builder()
         newBlocks += entries.compactMap { builder.append($0) }
         if lastBlock.count == count { lastBlock.prepend(builder) }
@@ -131,7 +170,7 @@ final class PagedEntries {
 
     /// Removes the oldest paged entry, whose row is `entry`, and gives that its shared body.
     func removeFirst(_ entry: inout SessionQueue.Entry) {
-        entry.body = sharedBodies.first?.sequence == first ? sharedBodies.removeFirst().body : -1
+        entry.body = sharedBodies?.firstSequence == first ? popSharedBody() ?? -1 : -1
         if lastBlock.count == count { lastBlock.removeFirst(entry) }
         if pageEnds.first == first + 1 { pageEnds.removeFirst() }
         first += 1
@@ -153,17 +192,12 @@ final class PagedEntries {
     /// The exclusive end of the page that holds a paged entry.
     func pageEnd(after sequence: UInt64) -> UInt64 { pageEnds.first { $0 > sequence } ?? end }
 
-    /// The index of a paged entry's shared body, or -1.
-    func sharedBody(of sequence: UInt64) -> Int32 {
-        let at = sharedBodies.indices.partitionPoint { sharedBodies[$0].sequence >= sequence }
-        guard at < sharedBodies.endIndex, sharedBodies[at].sequence == sequence else { return -1 }
-        return sharedBodies[at].body
-    }
-
-    /// Remaps the entries' shared body indices to another body table.
-    func replaceBodies(_ replacement: (Int32) -> Int32) {
-        for index in sharedBodies.indices {
-            sharedBodies[index].body = replacement(sharedBodies[index].body)
+    /// Remaps the entries' shared body indices to another body table, which has these links.
+    func replaceBodies(_ replacement: (Int32) -> Int32, _ links: BodyLinks) {
+        self.links = links
+        let old = sharedBodies.take()
+        while let reference = old?.popFirst() {
+            appendBody(.init(sequence: reference.sequence, body: replacement(reference.body)))
         }
         for index in recent.indices where recent[index].body >= 0 {
             recent[index].body = replacement(recent[index].body)
@@ -178,7 +212,7 @@ private struct PageFill {
 
     /// Returns true if the entry completes the page; the next entry begins a new one.
     mutating func add(_ entry: SessionQueue.Entry) -> Bool {
-        add(entries: 1, bytes: Int(entry.byteCount))
+        add(entries: 1, bytes: Int(entry.rowBytes))
     }
 
     func hasRoom(for block: PagedBlock) -> Bool {

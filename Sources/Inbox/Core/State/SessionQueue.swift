@@ -9,6 +9,8 @@ package final class QueueTotals {
     fileprivate(set) var storedBytes = 0
     /// The queue that takes the most space. A larger one is noticed when it next changes.
     fileprivate(set) var largest: (queue: ObjectIdentifier?, bytes: Int) = (nil, 0)
+    /// Kept here so that a queue needs no second reference to its machine.
+    fileprivate let links = BodyLinks()
 }
 
 /// The in-memory index of one session's queue. It holds the state of each entry but never the
@@ -44,8 +46,10 @@ final class SessionQueue {
         var isReleased: Bool { flags & Self.released != 0 }
         var hasIDs: Bool { flags & Self.hasIDs != 0 }
         var isRemoved: Bool { flags & Self.gone != 0 }
-        /// Only an entry in memory can expire.
-        var mayBeParked: Bool { expiresAt == 0 && byteCount <= InboxLimits.parkedMessageBytesMax }
+        /// The bytes of the message in the entry's own row.
+        var rowBytes: UInt32 { body < 0 ? byteCount : 0 }
+        /// Before `ClusterVersion.retention`, any other entry keeps its queue from being parked.
+        var isSmallAndLasting: Bool { expiresAt == 0 && byteCount <= InboxLimits.smallRowBytesMax }
     }
 
     private(set) var entries: [Entry] = []
@@ -90,33 +94,57 @@ final class SessionQueue {
     }
 
     /// Takes over the messages of a packed queue, which the totals and the line still count.
-    init(_ packed: PackedQueue, end: UInt64, _ totals: QueueTotals, _ line: UsageLedger.Line) {
+    init(
+        _ packed: PackedQueue, _ shared: PackedQueue.Shared?, end: UInt64, _ totals: QueueTotals,
+        _ line: UsageLedger.Line
+    ) {
         self.totals = totals
         self.line = line
         messages = UInt32(packed.messages)
         qos0Messages = UInt32(packed.qos0Messages)
         bytes = UInt64(packed.bytes)
-        storedBytes = Int(packed.bytes)
+        storedBytes = shared?.storedBytes ?? Int(packed.bytes)
         wasNearlyFull = packed.wasNearlyFull
-        paged = PagedEntries(parked: end - UInt64(messages)..<end, lastBlock: packed.lastBlock)
+        paged = PagedEntries(packed, shared?.bodies, end: end, totals.links)
     }
 
     deinit { leaveTotals() }
 
     /// Moves all messages into the result, and leaves the queue empty. Returns nil if the queue has
     /// more state than that can hold. The range's largest queue stays, because splits depend on it.
-    func pack() -> PackedQueue? {
-        guard residentCount == 0, messages <= PackedQueue.messagesMax,
-            totals.largest.queue != ObjectIdentifier(self), let sum = paged?.parkedSum
+    func pack() -> (PackedQueue, PackedQueue.Shared?)? {
+        guard residentCount == 0, messages <= PackedQueue.messagesMax, bytes <= UInt32.max,
+            totals.largest.queue != ObjectIdentifier(self), let paged, let sum = paged.parkedSum,
+            !paged.hasLargeRows || storedBytes < InboxLimits.indexPageBytes
         else { return nil }
+        let shared = paged.sharedBodies.map {
+            PackedQueue.Shared(bodies: $0, storedBytes: storedBytes)
+        }
         let packed = PackedQueue(
+            scanTime: paged.scanTime,
             bytes: UInt32(bytes), messages: UInt16(messages), qos0Messages: UInt16(qos0Messages),
             lastBlock: sum, wasNearlyFull: wasNearlyFull)
         messages = 0
         bytes = 0
         storedBytes = 0
-        paged = nil
-        return packed
+        self.paged = nil
+        return (packed, shared)
+    }
+
+    /// Whether loading the index again would cost more than keeping it.
+    var isCostlyToLoad: Bool { storedBytes > Int(messages) * InboxLimits.parkedAverageBytesMax }
+
+    /// Pages out all that it can, and parks it. Returns false if nothing is paged.
+    func park(sentThrough: UInt64, end: UInt64, scansInBatches: Bool) -> Bool {
+        let (resident, wasPaged) = (entries[head...], paged != nil)
+        pageOut(keeping: 0, sentThrough: sentThrough, end: end)
+        guard let paged else { return false }
+        // The expiries of entries that were already paged are unknown. They are read when any
+        // older entry expires, even one that stays in memory.
+        let known = wasPaged ? resident : resident.drop { $0.sequence < paged.first }
+        paged.park(until: ScanTime(for: known, inBatches: scansInBatches))
+        chargeIndex()
+        return true
     }
 
     private func leaveTotals() {
@@ -173,7 +201,7 @@ final class SessionQueue {
 
     /// Adds the newest entry without keeping it in memory. Recent entries are paged out with it.
     func appendPaged(_ entry: Entry) {
-        let paged = paged ?? PagedEntries(first: entry.sequence)
+        let paged = paged ?? PagedEntries(first: entry.sequence, totals.links)
         self.paged = paged
         if !paged.recent.isEmpty { paged.pageOutRecent() }
         paged.appendPaged(entry)
@@ -182,7 +210,7 @@ final class SessionQueue {
 
     /// Adds the paged entries of a block while the queue is being loaded.
     func appendPaged(_ block: PagedBlock) {
-        let paged = paged ?? PagedEntries(first: block.first)
+        let paged = paged ?? PagedEntries(first: block.first, totals.links)
         self.paged = paged
         paged.appendPaged(block)
         qos0Messages += UInt32(block.qos0Messages)
@@ -264,7 +292,7 @@ final class SessionQueue {
             residentCount -= 1
         }
         guard at < entries.count else { return }
-        let paged = paged ?? PagedEntries(first: end)
+        let paged = paged ?? PagedEntries(first: end, totals.links)
         self.paged = paged
         paged.prepend(entries[at...])
         entries = Array(entries[head..<at])
@@ -405,13 +433,13 @@ final class SessionQueue {
         }
     }
 
-    /// Remaps the entries' shared body indices to another body table.
+    /// Remaps the entries' shared body indices to another body table, after `move`.
     func replaceBodies(_ replacement: (Int32) -> Int32) {
         for index in head..<entries.count
         where !entries[index].isRemoved && entries[index].body >= 0 {
             entries[index].body = replacement(entries[index].body)
         }
-        paged?.replaceBodies(replacement)
+        paged?.replaceBodies(replacement, totals.links)
     }
 
     /// Recomputes the exact value of `nextExpiry`.
