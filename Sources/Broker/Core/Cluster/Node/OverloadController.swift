@@ -43,6 +43,7 @@ struct OverloadController: ~Copyable {
     private var hasTimer = false
     /// On the loop that measures memory: whether any `TenantAccount.stopped` may be set.
     var hasStoppedTenants = false
+    private var hasStoppedPublishes = false
     /// Set if the latest message that a queue refused had no space in its tenant's allowance.
     var tenantOverBudget: (tenant: TenantSlot, at: Instant)?
 
@@ -80,6 +81,12 @@ struct OverloadController: ~Copyable {
         if exists != hasCause { nodeLoad.countWorkersWithCause(exists ? 1 : -1) }
         hasCause = exists
         if exists { armTimer(&timers, now: now) }
+    }
+
+    /// Makes all loops check publishes, also if the memory is short only on another node.
+    mutating func recordStoppedPublishes(_ exist: Bool) {
+        if exist != hasStoppedPublishes { nodeLoad.countWorkersWithCause(exist ? 1 : -1) }
+        hasStoppedPublishes = exist
     }
 
     // MARK: Loop lag

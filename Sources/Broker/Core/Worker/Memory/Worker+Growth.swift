@@ -27,14 +27,17 @@ extension Worker {
         let shares = nodeLoad.shares(limits)
         let remote = options.peerDirectory.stoppedTenants
         var local = StoppedTenants()
+        var stopsPublishes = false
         if shares.commonPressure == .over { local.stopAll() }
         if overload.hasStoppedTenants || !remote.isEmpty || hasTenantAtShare {
             for (name, account) in options.accounts.all {
                 let stops = shares.stops(of: account)
                 if !stops.isEmpty { local.add(stops, for: name) }
                 account.stopped = remote.isEmpty ? stops : stops.union(remote[name])
+                if account.stopped.contains(.publishes) { stopsPublishes = true }
             }
         }
+        overload.recordStoppedPublishes(stopsPublishes)
         overload.hasStoppedTenants = !local.isEmpty || !remote.isEmpty
         options.peerDirectory.ownStoppedTenants = local
     }
@@ -64,12 +67,12 @@ extension Worker {
 }
 
 extension MemoryShares {
-    /// Offline queues lose messages when they stop, so they do that only if they are the cause.
+    /// Publishes add only to the indexes of queues, so they stop only if those are the cause.
     fileprivate func stops(of account: TenantAccount) -> TenantAccount.Stops {
         let indexes = account[.queueIndexes]
         guard !mayGrow(account[.replicas] + indexes) else { return [] }
         let dominantBytes = max(charged / 4, budget)
         return indexes > dominantBytes && !mayGrow(indexes)
-            ? [.storedState, .offlineQueues] : .storedState
+            ? [.storedState, .publishes] : .storedState
     }
 }

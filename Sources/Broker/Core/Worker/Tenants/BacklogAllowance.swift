@@ -25,18 +25,13 @@ package struct BacklogAllowance: Equatable {
     /// The bytes that the tenant may still add.
     private let room: Int
     private let isLimitedByQuota: Bool
-    private let lacksMemory: Bool
     /// Whether the tenant is within its share of the disk.
     package let hasDiskSpace: Bool
     private let used: Int
 
     /// `used` is what the tenant has queued, of all its bytes `onDisk`. Those exclude streams,
     /// which `limits.streamBytes` bounds. Quota 0 is unlimited.
-    package init(
-        used: Int, quota: Int, _ space: NodeLoad.QueueSpace, onDisk: Int = 0,
-        lacksMemory: Bool = false
-    ) {
-        self.lacksMemory = lacksMemory
+    package init(used: Int, quota: Int, _ space: NodeLoad.QueueSpace, onDisk: Int = 0) {
         self.used = used
         let left = min(space.left, .max / Self.refusalFactor)
         let guaranteed = min(space.budget / Self.guaranteedDivisor, Self.guaranteedBytesMax)
@@ -50,7 +45,7 @@ package struct BacklogAllowance: Equatable {
         self.room = room
         queueBytesMax = UInt64(max(room, 0) * Self.factor)
         guard room <= 0 else {
-            level = lacksMemory ? .atLimit : .withinLimit
+            level = .withinLimit
             return
         }
         let exceedsQuota = quota > 0 && used - quota >= quota / 4
@@ -77,8 +72,7 @@ package struct BacklogAllowance: Equatable {
 
     /// Names the limit that stops the tenant's queues first.
     var cause: EventCause {
-        if lacksMemory { return .memoryShare }
-        return isLimitedByQuota
+        isLimitedByQuota
             ? EventCause(
                 "the tenant's quota has too little space for the queued messages",
                 "TotalPersistentSessionSpaceBytes")

@@ -175,8 +175,7 @@ struct TenantRegistry: ~Copyable {
         return BacklogAllowance(
             used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
             quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space,
-            onDisk: record.pointee.account.diskBytesWithoutStreams,
-            lacksMemory: record.pointee.account.stopped.contains(.offlineQueues))
+            onDisk: record.pointee.account.diskBytesWithoutStreams)
     }
 
     /// Whether an embedding program has installed a throttler.
@@ -225,10 +224,12 @@ struct TenantRegistry: ~Copyable {
 
     func memoryVerdict(_ slot: TenantSlot, _ shares: MemoryShares) -> MemoryShares.Verdict {
         let record = cache[slot]
-        return shares.verdict(
+        var verdict = shares.verdict(
             buffered: record.pointee.account.bufferedBytes, of: record.pointee.account[.memory],
             used: record.pointee.account.used(.totalSessionMemoryBytes),
             quota: record.pointee.settings.totalSessionMemoryBytes)
+        if record.pointee.account.stopped.contains(.publishes) { verdict.pressure = .over }
+        return verdict
     }
 
     var hasUnpublishedUsage: Bool { !ledger.isUnchanged }
