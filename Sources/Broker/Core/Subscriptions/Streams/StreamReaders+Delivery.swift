@@ -20,6 +20,8 @@ extension StreamReaders {
         if let stored = session.pointee.stored {
             return !worker.nodeLoad.isDiskFull
                 && (stored.sentThrough >= subscription.fedThrough || stored.isIdle)
+                && worker.backlogAllowance(subscription.tenant).admitsReplay(
+                    toIdleReader: stored.isIdle)
         }
         return session.pointee.windows.queue.isEmpty
             && (subscription.options.maximumQoS == .atMostOnce
@@ -148,7 +150,9 @@ extension StreamReaders {
         let identifiers = [subscription.stored.subscription.subscriptionID].filter { $0 != 0 }
         // A limit of 0 is none, and wraps around to the largest number.
         let messagesMax = (stored.limits.messagesMax &- 1) / Self.pagesPerQueue
-        let bytesMax = (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue)
+        let bytesMax = min(
+            (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue),
+            worker.backlogAllowance(subscription.tenant).replayPageBytes)
         offer(page, subscription, session) { message in
             guard
                 insert.messageCount == 0

@@ -18,6 +18,10 @@ package struct BacklogAllowance: Equatable {
     /// A tenant may always use this fraction of the budget, up to this many bytes.
     private static let guaranteedDivisor = 32
     private static let guaranteedBytesMax = 16 << 20
+    /// This many pages of replays fit into the room, because pages in flight are not yet counted.
+    private static let replayPages = 16
+    /// A smaller page would need a commit for nearly every message.
+    private static let replayPageBytesMin = 4 << 10
 
     /// The size up to which one of the tenant's queues may grow.
     package let queueBytesMax: UInt64
@@ -64,6 +68,15 @@ package struct BacklogAllowance: Equatable {
 
     /// Whether the tenant may still queue as much again as it has queued.
     var hasHalfLeft: Bool { level == .withinLimit && used <= room }
+
+    /// Whether a replay may queue a page. Its messages can wait in their stream, so the last fifth
+    /// of the space goes only to a reader that has finished all its messages.
+    func admitsReplay(toIdleReader isIdle: Bool) -> Bool {
+        admitsEveryQueue || isIdle && level != .beyondLimit
+    }
+
+    /// The size at which a replay's page takes no further message.
+    var replayPageBytes: UInt64 { UInt64(max(room / Self.replayPages, Self.replayPageBytesMin)) }
 
     /// Delayed messages may wait for months, so they leave at least as much room as they take.
     package func hasRoom(besidesDelayed bytes: Int) -> Bool {

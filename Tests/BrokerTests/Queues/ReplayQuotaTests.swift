@@ -1,0 +1,41 @@
+import Base
+import MQTT
+import Policy
+import Queues
+import Simulation
+import Testing
+
+@Suite("Replays and the tenant's space for queues")
+struct ReplayQuotaTests {
+    private static let quota = 200_000
+
+    @Test("a reader that acknowledges nothing stays within the quota, and another reads everything")
+    func stalledReader() throws {
+        var defaults = TenantOverrides()
+        try defaults.set("TotalPersistentSessionSpaceBytes", to: "\(Self.quota)")
+        var table = TenantTable()
+        table.configure(defaults: defaults, tenants: [:], acceptsUnknown: true)
+        let cluster = try QueueStage {
+            $0.nodes = 1
+            $0.versions = [.supported]
+            $0.tenants = TenantStore(table)
+        }
+        let stream = StoredStream("s", in: .standard, number: 1, topics: ["a"])
+        cluster.trace(Reconciler(try cluster.store(stream)))
+        let stage = cluster.stage
+        let publisher = stage.client("publisher")
+        for _ in 0..<40 {
+            publisher.publish("a", String(repeating: "x", count: 10_000), qos: .atLeastOnce)
+            stage.pass([publisher], for: .milliseconds(20))
+        }
+        let stalled = stage.client("stalled", expiry: 600)
+        stalled.acknowledges = false
+        #expect(stage.subscribe(stalled, "$replay/s/earliest/+/#") == [.grantedQoS2])
+        stage.pass([stalled], for: .seconds(2))
+        let used = stage.rig.accounts.account(of: .standard).used(.totalPersistentSessionSpaceBytes)
+        #expect(!stalled.received.isEmpty && used < Self.quota)
+        let reader = stage.client("reader", expiry: 600)
+        #expect(stage.subscribe(reader, "$replay/s/earliest/+/#") == [.grantedQoS2])
+        stage.settle([reader]) { reader.received.count == 40 }
+    }
+}
