@@ -79,6 +79,12 @@ extension EventLoop {
             || System.hasInput(record.pointee.descriptor)
     }
 
+    /// Whether the peer has closed or reset the connection, which a paused connection does not
+    /// report. Input may still be unread. Costs a system call.
+    package func hasPeerClosed(_ connection: ConnectionID) -> Bool {
+        findOpen(connection).map { System.hasPeerClosed($0.pointee.descriptor) } ?? false
+    }
+
     /// Whether there is no input in the buffer or the socket, and the kernel will report new input.
     private func awaitsInput(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID

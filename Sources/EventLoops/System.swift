@@ -32,6 +32,18 @@ enum System {
         return recv(descriptor, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0
     }
 
+    /// Whether the socket has received an EOF or has failed. Reads nothing, and does not wait.
+    static func hasPeerClosed(_ descriptor: Int32) -> Bool {
+        // The state is the first byte of `tcp_info`.
+        var state: UInt8 = 0
+        var size: socklen_t = 1
+        if getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &state, &size) == 0 {
+            return state != UInt8(TCP_ESTABLISHED)
+        }
+        // On a Unix socket, an empty send fails once the peer has closed.
+        return sendto(descriptor, &state, 0, Int32(MSG_DONTWAIT | MSG_NOSIGNAL), nil, 0) < 0
+    }
+
     /// Returns the number of bytes received, zero at EOF, or a negated errno.
     static func receive(
         _ descriptor: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int

@@ -38,6 +38,21 @@ struct ReadFairnessTests {
         #expect(rig.run { rig.handler.ended.count == busy.count })
     }
 
+    @Test("a paused connection shows a close behind unread input", arguments: PollerKind.backends)
+    func closeBehindInput(poller: PollerKind) throws {
+        let rig = try LoopRig(poller)
+        let (client, id) = rig.connect()
+        rig.loop.pauseReading(id)
+        rig.turn(3)
+        client.send([1, 2])
+        #expect(rig.run { rig.loop.hasUnreadInput(id) })
+        #expect(!rig.loop.hasPeerClosed(id))
+        client.endSending()
+        #expect(rig.run { rig.loop.hasPeerClosed(id) })
+        rig.loop.resumeReading(id)
+        #expect(rig.run { !rig.handler.ended.isEmpty })
+    }
+
     @Test("input that waits in the socket is reported as unread", arguments: PollerKind.backends)
     func unreadInput(poller: PollerKind) throws {
         let rig = try LoopRig(poller)

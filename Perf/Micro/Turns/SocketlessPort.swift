@@ -55,6 +55,7 @@ final class SocketlessPort: WorkerPort {
     }
     func pauseInput(_: ConnectionKey) {}
     func resumeInput(_: ConnectionKey) {}
+    func hasPeerClosed(_: ConnectionKey) -> Bool { false }
     func hasUnreadInput(_: ConnectionKey) -> Bool { false }
     func setInputLimit(_: ConnectionKey, _: Int) {}
     func backlog(to _: WorkerAddress) -> Int { 0 }

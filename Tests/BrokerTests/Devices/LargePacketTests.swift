@@ -61,6 +61,73 @@ struct LargePacketTests {
         for sender in senders { sender.expectResponses(.puback(0x10)) }
     }
 
+    /// Connects a client of `tenant`, which sends the first 1,000 bytes of `packet`.
+    private func begin(
+        _ packet: [UInt8], _ name: String, of tenant: String = "site", to worker: Int = 0,
+        _ node: RefusalRig
+    ) throws -> RigWire {
+        let wire = try node.open(name, to: worker) { $0.username = Array("\(tenant)/user".utf8) }
+        wire.send(Array(packet[..<1_000]))
+        node.pass(5)
+        return wire
+    }
+
+    @Test("many tenants share one budget, and a small packet passes their large ones")
+    func manyTenants() throws {
+        let node = try smallNode()
+        let packet = Self.publish(600_000)
+        let cameras = try (0..<8).map {
+            try begin(packet, "camera", of: "site\($0)", to: $0 % 2, node)
+        }
+        #expect(cameras.count(where: isPaused) == 4)
+        for tenant in ["site0", "site7", "other"] {
+            let sensor = try begin(Self.publish(20_000), "sensor", of: tenant, node)
+            #expect(!isPaused(sensor))
+        }
+        for camera in cameras { camera.send(Array(packet[1_000...])) }
+        for camera in cameras { camera.expectResponses(.puback(0x10)) }
+    }
+
+    @Test("one tenant's slow uploads leave room for a larger one of another tenant")
+    func otherTenant() throws {
+        let node = try smallNode()
+        let cameras = try (0..<8).map { try begin(Self.publish(300_000), "camera-\($0)", node) }
+        #expect(cameras.count(where: isPaused) == 3)
+        let other = try begin(Self.publish(1_500_000), "camera", of: "other", node)
+        #expect(!isPaused(other))
+    }
+
+    @Test("a large packet gets the room that a smaller one releases on another worker")
+    func largeDoesNotStarve() throws {
+        let node = try smallNode()
+        let packet = Self.publish(300_000)
+        let cameras = try (0..<5).map { try begin(packet, "camera-\($0)", node) }
+        let large = try begin(Self.publish(1_500_000), "large", to: 1, node)
+        #expect(isPaused(large))
+        cameras[0].send(Array(packet[1_000...]))
+        #expect(node.rig.run(200) { !isPaused(large) })
+    }
+
+    @Test("a long wait is logged, and a client that closes meanwhile is read to its end")
+    func closesWhileWaiting() throws {
+        let node = try smallNode()
+        let packet = Self.publish(1_500_000)
+        let slow = try begin(packet, "slow", node)
+        let closing = try begin(packet, "closing", node)
+        closing.send(Array(packet[1_000...]))
+        node.rig.skip(.seconds(2))
+        node.pass()
+        #expect(isPaused(closing))
+        #expect(node.rig.events.contains { $0.event.kind == .overloadStarted })
+        node.rig.rigWorkers[0].port[closing.link.key]?.hasEndedInput = true
+        node.rig.skip(.seconds(2))
+        closing.expectResponses(.puback(0x10))
+        node.rig.skip(.seconds(2))
+        node.pass()
+        #expect(node.rig.events.contains { $0.event.kind == .overloadEnded })
+        #expect(node.rig.isOpen(slow.link))
+    }
+
     @Test("[refusal D31] a sender that stalls loses its reservation only when another needs it")
     func stalledSender() throws {
         let node = try smallNode()

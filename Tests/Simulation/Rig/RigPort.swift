@@ -31,6 +31,8 @@ package final class RigPort: WorkerPort {
         package var isPaused = false
         /// The input waits, as it does on a loop that is busy with other connections.
         package var isReadDelayed = false
+        /// The client has closed its side behind `input`. Only `hasPeerClosed` reports it.
+        package var hasEndedInput = false
         /// The worker has closed the connection. The rig confirms the close in the next turn.
         package var isClosing = false
         /// The client has disconnected. The worker is notified in the next turn.
@@ -256,6 +258,10 @@ package final class RigPort: WorkerPort {
     package func resumeInput(_ connection: ConnectionKey) {
         self[connection]?.isPaused = false
         self[connection]?.heldInput = 0
+    }
+
+    package func hasPeerClosed(_ connection: ConnectionKey) -> Bool {
+        self[connection]?.hasEndedInput == true
     }
 
     package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {

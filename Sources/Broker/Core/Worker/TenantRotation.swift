@@ -108,6 +108,26 @@ struct TenantRotation<Element> {
         return nil
     }
 
+    /// Removes each tenant's oldest elements while they are obsolete. The tenants keep their order.
+    mutating func dropOldest(while isObsolete: (Element) -> Bool) {
+        if let first = only, isObsolete(first.element) {
+            only = nil
+            count = 0
+        }
+        for _ in 0..<queues.count {
+            guard let queue = queues.popFirst() else { break }
+            while queue.elements.count > 0, queue.elements[0].map(isObsolete) == true {
+                _ = queue.elements.popFirst()
+                count -= 1
+            }
+            if queue.elements.count == 0 {
+                byTenant[queue.tenant] = nil
+            } else {
+                queues.append(queue)
+            }
+        }
+    }
+
     /// A copy of all elements, for self-checks.
     var all: [Element] {
         let lines = (0..<queues.count).compactMap { queues[$0]?.elements }

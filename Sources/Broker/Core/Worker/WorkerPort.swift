@@ -60,6 +60,9 @@ package protocol WorkerPort: AnyObject {
     /// Whether the client has sent bytes that wait for their turn to be read. May cost a system
     /// call.
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool
+    /// Whether the client has closed or reset the connection, even behind unread input. Costs a
+    /// system call.
+    func hasPeerClosed(_ connection: ConnectionKey) -> Bool
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring

@@ -90,6 +90,8 @@ extension WorkerShell {
 
     func resumeInput(_ connection: ConnectionKey) { withLoop { $0.resumeReading(id(connection)) } }
 
+    func hasPeerClosed(_ connection: ConnectionKey) -> Bool { loop.hasPeerClosed(id(connection)) }
+
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
 
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {

@@ -27,6 +27,8 @@ package final class TenantAccount: Sendable {
         case replicas, queueIndexes
         /// On disk, in the whole cluster. See `UsageLedger.Amounts`.
         case delayed, otherDisk, streams
+        /// The part of `uploads` that is in the bypass pool of `UploadBudget`.
+        case bypassUploads
     }
 
     /// What a shortage of memory on a node that stores data has stopped.

@@ -4,7 +4,7 @@
 /// avoids only the combination that causes it.
 package enum KnownIssue: CaseIterable, Sendable {
     case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
-        uploadsExceedMemory, ackTimeoutEndsGroup
+        ackTimeoutEndsGroup
     case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters
     case unseenRefusalReorders, outageAgeDropsBehindRefusal, addingStreamReorders
 
@@ -19,10 +19,6 @@ package enum KnownIssue: CaseIterable, Sendable {
         case .addingStreamReorders:
             if scenario.has(.addSinkStream) {
                 scenario[.allowsSinkReordering] = 1
-            }
-        case .uploadsExceedMemory:
-            if 2 * scenario[.tenants] * scenario[.uploadBytes] > scenario[.memoryMiB] << 20 {
-                scenario[.memoryMiB] = 0
             }
         case .ackTimeoutEndsGroup:
             if scenario.has(.groupEndsWithMembers) { scenario[.ackTimeoutSeconds] = 0 }

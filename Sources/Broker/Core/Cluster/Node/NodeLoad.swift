@@ -53,6 +53,8 @@ package final class NodeLoad: Sendable {
         case unownedBytes
         /// The part of the charged uploads that has not arrived.
         case promisedBytes
+        /// What the pools of `UploadBudget` hold.
+        case mainUploadBytes, bypassUploadBytes
         case waitingUploads
         case workersWithCause
         /// The further measurements for which `MemoryShares.hadCause` holds.
@@ -280,12 +282,22 @@ package final class NodeLoad: Sendable {
         if kind == .buffers { add(bytes, to: .bufferedBytes) }
     }
 
+    /// Charges an incomplete packet to its tenant and to a pool. `bytes` may be negative.
+    func chargeUpload(_ bytes: Int, _ pool: UploadBudget.Pool, to account: TenantAccount) {
+        charge(bytes, .uploads, to: account)
+        add(bytes, to: pool == .main ? .mainUploadBytes : .bypassUploadBytes)
+        if pool == .bypass { account.add(bytes, to: .bypassUploads) }
+    }
+
+    var uploadBytes: UploadBudget.Bytes {
+        UploadBudget.Bytes(main: signed(.mainUploadBytes), bypass: signed(.bypassUploadBytes))
+    }
+
     func promise(_ bytes: Int) { add(bytes, to: .promisedBytes) }
 
     func countWaitingUploads(_ change: Int) { add(change, to: .waitingUploads) }
 
     var hasWaitingUploads: Bool { signed(.waitingUploads) > 0 }
-    var hasUploads: Bool { signed(.promisedBytes) > 0 }
 
     private func add(_ change: Int, to cell: Cell) {
         cells.add(cell.rawValue, UInt64(truncatingIfNeeded: change))

@@ -59,7 +59,7 @@ struct PauseReasons: OptionSet {
 
     /// The reasons that can keep an acknowledgement unread for long, by no fault of the client.
     static var delaysAcknowledgements: PauseReasons {
-        busy.subtracting(.outputBacklog).union(.bandwidth)
+        busy.subtracting(.outputBacklog).union(.bandwidth).union(.largePacket)
     }
 
     /// The reasons that arise from an earlier packet of the connection that is not finished.

@@ -89,8 +89,17 @@ extension Worker {
     }
 
     private func reviewUploads() {
+        if let event = uploads.reviewWaits(on: options.address.worker, now: now) { report(event) }
         for admitted in uploads.admitWaiting(tenants, limits, now: now) {
             withSession(admitted) { session in resumeInput(session, from: .largePacket) }
+        }
+        for waiting in uploads.takeCloseChecks() {
+            guard let session = find(waiting), port.hasPeerClosed(session.pointee.connection) else {
+                continue
+            }
+            // The socket may hold the whole packet and a DISCONNECT, so it is read to its end.
+            uploads.admitClosed(waiting, tenants, now: now)
+            resumeInput(session, from: .largePacket)
         }
         for sender in uploads.silentSenders(now: now) {
             withSession(sender) { session in

@@ -100,10 +100,12 @@ package struct MemoryShares {
         limit == 0 || own < max(Self.shareFactor * left, Self.freeBytes)
     }
 
-    /// Whether a tenant's incomplete packets may take this much. They are copied when they are
-    /// complete, so they get no more than remains.
-    func hasRoom(forUploads bytes: Int) -> Bool {
-        limit == 0 || bytes <= max(min(left, budget), Self.freeBytes)
+    /// What the pools of `UploadBudget` have free while they hold `used`; nil without a limit.
+    /// Packets are copied when they are complete, so they get half of what all else leaves.
+    func room(besideUploads used: UploadBudget.Bytes) -> UploadBudget.Bytes? {
+        guard limit != 0 else { return nil }
+        let main = max(min((left + used.main) / 2, bufferBytesMax), uploadBytesMin)
+        return UploadBudget.Bytes(main: main - used.main, bypass: bypassBytes - used.bypass)
     }
 
     /// Whether a tenant may hold `bytes` more, or fewer if negative, only to save reads. Such
@@ -116,6 +118,12 @@ package struct MemoryShares {
 
     /// Whether the copies that a query's response of this size makes fit below the high mark.
     func hasRoom(forResponse bytes: Int) -> Bool { Self.responseCopies * bytes <= left }
+
+    /// The main pool that remains for the uploads of all tenants, however little memory is left.
+    private var uploadBytesMin: Int { max(limit / 32, Self.freeBytes) }
+
+    /// It is constant, so that small packets still pass when the main pool has shrunk.
+    private var bypassBytes: Int { limit / 16 }
 
     /// What one tenant may copy into outputs in one turn of a worker, before any verdict sees it.
     var turnBytesMax: Int {
