@@ -2,7 +2,7 @@
 /// loop's tables report.
 package struct LoopMemory: Sendable, Equatable {
     /// Connection records, used or free, and the state of incoming and outgoing connections that
-    /// are still being set up.
+    /// are still being set up. It includes an estimate of their TLS state.
     package var connections = 0
     package var timers = 0
     /// Pooled blocks held by input, output and mail, plus the output segment records.
@@ -19,7 +19,7 @@ extension EventLoop {
         var memory = LoopMemory()
         memory.connections =
             table.byteCount + state.pointee.arrivals.byteCount
-            + state.pointee.pendingTLSConnects.byteCount
+            + state.pointee.pendingTLSConnects.byteCount + tlsCounters.byteCount
         memory.timers = state.pointee.timers.byteCount
         memory.blocksUsed = pool.bytesInUse - mailbox.sentBalance + state.pointee.segments.byteCount
         memory.blocksKept = pool.bytesKept

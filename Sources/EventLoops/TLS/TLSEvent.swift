@@ -82,6 +82,15 @@ package struct TLSLimits: Sendable {
 
 /// The counters of a loop's TLS engine since it started.
 package struct TLSCounters: Equatable, Sendable {
+    /// The measured memory of an idle session without a client certificate. OpenSSL reports none.
+    static var sessionBytes: Int { 16_000 }
+    static var compactSessionBytes: Int { 1_000 }
+
+    /// An estimate of the memory of the open sessions.
+    var byteCount: Int {
+        (sessions - compact) * Self.sessionBytes + compact * Self.compactSessionBytes
+    }
+
     /// The number of open sessions, and how many of them are handshaking or compact.
     package internal(set) var sessions = 0
     package internal(set) var handshaking = 0

@@ -63,6 +63,12 @@ class SlowDeviceTests(harness.ClusterTest):
                 self.assertEqual(device.pending(), [])
             self.assertEqual(self.connect(node, name, clean=False).pending(), [])
 
+    def test_a_tenant_is_charged_for_tls_until_its_connection_closes(self):
+        device = self.connect(self.node, user="bank/device", listener="secure", tls=harness.trusting(self.server))
+        wait_until(lambda: gauge(self.node, "memory", "bank") > 20_000, "the TLS state is charged")
+        device.close()
+        wait_until(lambda: gauge(self.node, "memory", "bank") == 0, "all is released")
+
     def test_uploads_wait_for_their_own_tenant_and_then_finish(self):
         picture = packet(PUBLISH, prefixed("pictures") + b"\0\1\0" + bytes(100_000), 2)
         cameras = [self.connect(self.node, user="cameras/camera") for _ in range(30)]

@@ -63,6 +63,8 @@ package protocol WorkerPort: AnyObject {
     /// Whether the client has closed or reset the connection, even behind unread input. Costs a
     /// system call.
     func hasPeerClosed(_ connection: ConnectionKey) -> Bool
+    /// The memory for TLS that each connection of a listener takes. It must never change.
+    func tlsBytes(ofListener listener: UInt16) -> Int
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring
@@ -127,6 +129,7 @@ package protocol WorkerPort: AnyObject {
 extension WorkerPort {
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
+    package func tlsBytes(ofListener listener: UInt16) -> Int { 0 }
     package var accessInspector: AccessInspector? { nil }
     package func kernelOutputCount(_ connection: ConnectionKey) -> Int { 0 }
     package var hasAccessRules: Bool { accessInspector?.hasRules == true }

@@ -432,7 +432,8 @@ package enum MetricTable {
             .memoryColdStates, "session_extras", .memory,
             "Optional session state: aliases, persistent and shared state."),
         MetricDescriptor(
-            .memoryConnections, "connections", .memory, "Connection records, in use or not."),
+            .memoryConnections, "connections", .memory,
+            "Connection records, in use or not, and an estimate of their TLS state."),
         MetricDescriptor(.memoryTimers, "timers", .memory, "Timers of sessions and connections."),
         MetricDescriptor(
             .memorySubscriptions, "subscriptions", .memory,

@@ -90,6 +90,8 @@ extension WorkerShell {
 
     func resumeInput(_ connection: ConnectionKey) { withLoop { $0.resumeReading(id(connection)) } }
 
+    func tlsBytes(ofListener listener: UInt16) -> Int { listeners[Int(listener)].tlsBytes }
+
     func hasPeerClosed(_ connection: ConnectionKey) -> Bool { loop.hasPeerClosed(id(connection)) }
 
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }

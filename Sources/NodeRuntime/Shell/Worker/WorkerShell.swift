@@ -21,6 +21,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         var upgrade: UpgradeOptions?
         /// Whether the listener uses TLS, so that a client may have presented a certificate.
         var usesTLS: Bool
+        /// The memory of each connection's TLS state.
+        let tlsBytes: Int
         /// The time allowed from accept to the end of CONNECT.
         var connectTimeout: Duration
         /// Shared by all loops.
@@ -37,6 +39,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             tenant = listener.tenant
             upgrade = listener.upgrade
             usesTLS = listener.socket.tls != nil
+            tlsBytes = listener.socket.tls?.sessionBytes ?? 0
             connectTimeout = listener.connectTimeout
             gate = ListenerGate(listener.limits, seed: seed)
             limits = listener.limits

@@ -15,12 +15,14 @@ package final class TenantAccount: Sendable {
 
     /// Bytes that no quota limits by themselves.
     package enum Gauge: Int, CaseIterable {
-        /// All of the tenant's memory on this node, which is the sum of the next five.
+        /// All of the tenant's memory on this node, which is the sum of the next six.
         case memory
         /// Messages on their way to clients.
         case buffers
         /// Connections with their wills and subscriptions.
         case clients
+        /// The TLS state of those connections.
+        case tls
         /// Packets that have not arrived completely, at their full size.
         case uploads
         /// The sessions, routes and topics of this node's replicas, and their queues' indexes.

@@ -215,7 +215,8 @@ extension Worker {
             chargeClient(-sessions.wills.size(of: session), session)
             sessions.wills.remove(session)
         }
-        tenants.giveBackConnection(session)
+        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener)
+        tenants.giveBackConnection(session, tlsBytes: tlsBytes)
         if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
         session.pointee.transition(.closed)
     }

@@ -124,7 +124,8 @@ extension Worker {
         if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) {
             return
         }
-        if let resource = tenants.takeConnection(session, now: now) {
+        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener)
+        if let resource = tenants.takeConnection(session, tlsBytes: tlsBytes, now: now) {
             refuseConnect(
                 session,
                 resource == .totalConnectPerSecond ? .connectionRateExceeded : .quotaExceeded,

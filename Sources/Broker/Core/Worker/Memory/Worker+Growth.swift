@@ -8,7 +8,9 @@ import Policy
 extension Worker {
     /// Whether the tenant may add state that this node holds.
     func mayGrowHere(_ tenant: TenantSlot) -> Bool {
-        let own = tenants[tenant].pointee.account[.memory]
+        // Counting TLS would lock out a sixth of a fleet that fits below the high mark.
+        let record = tenants[tenant]
+        let own = record.pointee.account[.memory] - record.pointee.account[.tls]
         return own < MemoryShares.freeBytes || nodeLoad.shares(limits).mayGrow(own)
     }
 

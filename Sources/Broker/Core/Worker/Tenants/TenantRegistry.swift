@@ -187,7 +187,7 @@ struct TenantRegistry: ~Copyable {
     }
 
     /// Counts a new connection. Returns the exhausted resource, or nil if the connection fits.
-    func takeConnection(_ session: SessionHandle, now: Instant) -> ResourceType? {
+    func takeConnection(_ session: SessionHandle, tlsBytes: Int, now: Instant) -> ResourceType? {
         let slot = session.pointee.tenant
         guard take(.totalConnectPerSecond, 1, slot, now: now) else { return .totalConnectPerSecond }
         guard take(.totalConnections, 1, slot, now: now) else { return .totalConnections }
@@ -196,15 +196,17 @@ struct TenantRegistry: ~Copyable {
             return .totalSessionMemoryBytes
         }
         session.pointee.flags.insert(.tenantCounted)
+        load.charge(tlsBytes, .tls, to: cache[slot].pointee.account)
         load.charge(
             Self.fixedBytes(session) + Self.socketBytes, .clients, to: cache[slot].pointee.account)
         return nil
     }
 
     /// Returns what `takeConnection` took.
-    func giveBackConnection(_ session: SessionHandle) {
+    func giveBackConnection(_ session: SessionHandle, tlsBytes: Int) {
         guard session.pointee.flags.contains(.tenantCounted) else { return }
         session.pointee.flags.remove(.tenantCounted)
+        load.charge(-tlsBytes, .tls, to: cache[session.pointee.tenant].pointee.account)
         load.charge(
             -Self.fixedBytes(session) - Self.socketBytes, .clients,
             to: cache[session.pointee.tenant].pointee.account)
