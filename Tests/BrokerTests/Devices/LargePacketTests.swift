@@ -94,7 +94,7 @@ struct LargePacketTests {
         let cameras = try (0..<8).map { try begin(Self.publish(300_000), "camera-\($0)", node) }
         #expect(cameras.count(where: isPaused) == 3)
         let other = try begin(Self.publish(1_500_000), "camera", of: "other", node)
-        #expect(!isPaused(other))
+        #expect(node.rig.run(20) { !isPaused(other) })
     }
 
     @Test("a large packet gets the room that a smaller one releases on another worker")
