@@ -16,7 +16,7 @@ struct WillTable: ~Copyable {
     private static var headBytes: Int { MemoryLayout<SessionWill>.stride }
 
     private var blocks: [Block?] = []
-    /// The sum of `size(of:)` over all sessions.
+    /// The resident memory of all wills.
     private(set) var byteCount = 0
 
     deinit {
@@ -70,15 +70,21 @@ struct WillTable: ~Copyable {
         while blocks.count <= Int(session.index) { blocks.append(nil) }
         blocks[Int(session.index)] = block
         session.pointee.flags.insert(.hasWill)
-        byteCount += size(of: session)
+        byteCount += Self.residentBytes(size(of: session))
     }
 
     mutating func remove(_ session: SessionHandle) {
         guard let block = self[session] else { return }
-        byteCount -= size(of: session)
+        byteCount -= Self.residentBytes(size(of: session))
         session.pointee.flags.remove(.hasWill)
         blocks[Int(session.index)] = nil
         block.deallocate()
+    }
+
+    /// From four pages on, jemalloc rounds a block up to pages and adds one, to vary its alignment.
+    private static func residentBytes(_ size: Int) -> Int {
+        let page = 4 << 10
+        return size < 4 * page ? size : ((size + page - 1) / page + 1) * page
     }
 
     private static func contents(_ block: Block) -> UnsafeMutableRawBufferPointer {
