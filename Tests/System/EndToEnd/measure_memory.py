@@ -28,6 +28,8 @@ MIB = 1 << 20
 OPTIONS = {"tenantDefaults.ExtendedTopics": True, "tenantDefaults.MaxTopicFiltersPerSub": 100}
 # The allocator returns freed memory within this time.
 DECAY_SECONDS = 15
+# An idle node writes its changes within this time, and frees them (`IdleCheckpoints.interval`).
+CHECKPOINT_SECONDS = 30
 CHARGED = 'apus_tenant_memory_bytes{tenant="maker"}'
 Results = Iterator[tuple[bool, str]]
 
@@ -49,7 +51,7 @@ def grow(state: State, step: Callable[[State], int], charged: int) -> int:
     count = 0
     while state.node.metrics().get(CHARGED, 0) < charged:
         count += sum(step(state) for _ in range(1 + count // 2_000))
-    time.sleep(DECAY_SECONDS)
+    time.sleep(CHECKPOINT_SECONDS + DECAY_SECONDS)
     return count
 
 
@@ -58,9 +60,9 @@ def accounts() -> Results:
         with harness.Cluster() as cluster:
             node = cluster.start(1, OPTIONS)[0]
             with contextlib.closing(State(node)) as state:
-                # The first use of the store and the allocator has a fixed cost.
-                grow(state, step, 8 * MIB)
-                before, count = sample(node), grow(state, step, 40 * MIB)
+                # The first use of the store and the allocator has a fixed cost of up to 30 MiB, which builds up slowly.
+                grow(state, step, 60 * MIB)
+                before, count = sample(node), grow(state, step, 140 * MIB)
                 grown = [(new - old) / count for new, old in zip(sample(node), before, strict=True)]
             resident, charged, explained, files, stored = grown
             yield explained >= 0.85 * resident, (
