@@ -19,7 +19,12 @@ struct ClientChannel: ServerChildChannel {
             try pipeline.addHandler(ProxyHeaderHandler(peer: channel.remoteAddress, options))
             if let tls = options.tls { try pipeline.addHandler(TLSHandler(tls)) }
             try pipeline.addHandler(RequestLineHandler())
-        }.flatMap { http.setup(channel: channel, logger: logger) }
+        }.flatMap { http.setup(channel: channel, logger: logger) }.map { value in
+            // A server that is stopping drops the connections that it has not begun to handle, and
+            // NIO traps if the writer of an open connection is freed.
+            channel.closeFuture.whenComplete { _ in withExtendedLifetime(value) {} }
+            return value
+        }
     }
 
     func handle(value: HTTP1Channel.Value, logger: Logger) async {
