@@ -160,6 +160,15 @@ private final class SmallNode: LogPort, StateStorePort {
 
 @Suite("A disk that fills up while a node runs", SmallDisk.isAvailable)
 struct FullDiskTests {
+    @Test("the log opens on a disk that has less than a segment left, and leaves room")
+    func opensWithoutRoom() throws {
+        let disk = try #require(try SmallDisk(bytes: 4 << 20))
+        for _ in 0..<3 {
+            _ = try EntryLog.open(FileDisk(folder: disk.path), as: EntryLogTests.identity)
+            #expect(try Directory.space(at: disk.path).available > 1 << 20)
+        }
+    }
+
     @Test("a full disk stops the node with a disk-full error and loses no acknowledged write")
     func losesNothing() throws {
         let disk = try #require(try SmallDisk(bytes: 24 << 20))

@@ -2,8 +2,9 @@ import Base
 
 /// The segments of an entry log as files of a folder, named by their numbers.
 ///
-/// Owned by the log writer. The newest segment stays open. Its full size is preallocated when it is
-/// created, so that the disk fills up between segments rather than in the middle of one.
+/// Owned by the log writer. The newest segment stays open. It is preallocated when it is created,
+/// but with at most half of the free space: the state store needs room too, and a node must be able
+/// to start on a disk that has less than a segment left.
 package final class FileDisk: LogDisk {
     private let folder: String
     private let writesDirectly: Bool
@@ -63,8 +64,9 @@ package final class FileDisk: LogDisk {
     ) throws(StoreError) {
         try attempt { () throws(FileError) in
             let file = try OpenFile(path(of: segment), for: .creating)
-            try self.reserve(max(reserve, bytes.count), for: file)
-            let opened = SegmentFile(file, reserved: reserve, writesDirectly: writesDirectly)
+            let size = affordableSize(reserve)
+            try file.reserve(max(size, bytes.count))
+            let opened = SegmentFile(file, reserved: size, writesDirectly: writesDirectly)
             try bytes.span.withUnsafeBytes { part throws(FileError) in try opened.append([part]) }
             try opened.sync()
             try Directory.sync(folder)
@@ -137,16 +139,16 @@ package final class FileDisk: LogDisk {
         try? Directory.remove(file: path)
     }
 
-    private func reserve(_ size: Int, for file: borrowing OpenFile) throws(FileError) {
-        do throws(FileError) {
-            try file.reserve(size)
-        } catch {
-            // Deleting the removed segments now may free enough space.
-            let paths = removedPaths
-            guard error.cause == .full, !paths.isEmpty else { throw error }
-            for path in paths { Self.delete(path, stepBytes: .max) }
-            try file.reserve(size)
-        }
+    /// How many of the `wanted` bytes a new segment may preallocate.
+    private func affordableSize(_ wanted: Int) -> Int {
+        if freeBytes / 2 >= wanted { return wanted }
+        // Deleting the removed segments now may free enough space.
+        for path in removedPaths { Self.delete(path, stepBytes: .max) }
+        return min(wanted, freeBytes / 2)
+    }
+
+    private var freeBytes: Int {
+        Int(clamping: (try? Directory.space(at: folder))?.available ?? .max)
     }
 
     private func attempt<R>(_ body: () throws(FileError) -> R) throws(StoreError) -> R {
