@@ -52,12 +52,34 @@ package final class PeerDirectory: Sendable {
 
     private let nodes = Guarded<[NodeID: Node]>([:])
     private let nodeRegistry = Guarded(NodeRegistry())
+    /// This node, and the distinct voter sets of the ranges that hold messages.
+    private let placement = Guarded<(own: NodeID?, voters: Set<[NodeID]>)>((nil, []))
     private let ownStops = Guarded(StoppedTenants())
 
     package init() {}
 
     /// Gossip remembers a removed node as dead for a day, but it must not count as a member.
     package func follow(_ update: NodeRegistry) { nodeRegistry.withLock { $0 = update } }
+
+    /// Records the voters of the ranges that hold messages, as the node `own` knows them.
+    package func follow(voters: [[NodeID]], on own: NodeID) {
+        let distinct = Set(voters.filter { !$0.isEmpty }.map { $0.sorted() })
+        placement.withLock { $0 = (own, distinct) }
+    }
+
+    /// The voters of each range, with `own` for this node. Until the ranges are known, all nodes
+    /// that store data count as the voters of one.
+    private func voterSets(own: Node) -> [[Node]] {
+        let (ownID, known) = placement.withLock { $0 }
+        let (registry, stores) = (nodeRegistry.withLock { $0 }, members(where: \.storesData))
+        func state(of id: NodeID) -> Node {
+            if id == ownID { return own }
+            var unheard = Node()
+            unheard.isAlive = registry[id]?.isOver == false
+            return stores[id] ?? unheard
+        }
+        return (known.isEmpty ? [Array(stores.keys)] : Array(known)).map { $0.map(state) }
+    }
 
     private func members(where isWanted: (NodeRole) -> Bool) -> [NodeID: Node] {
         let registry = nodeRegistry.withLock { $0 }
@@ -67,14 +89,20 @@ package final class PeerDirectory: Sendable {
         }
     }
 
-    /// The space that the other stores have for queues; nil until one has reported it. With
-    /// `sparesFullest`, the smallest values of three or more are ignored, as in `haveFullDisks`.
-    package func storage(sparesFullest: Bool) -> Storage? {
-        let all = members(where: \.storesData).values.filter(\.isAlive).compactMap(\.storage)
-        guard !all.isEmpty else { return nil }
-        let rank = sparesFullest && all.count >= 3 ? 1 : 0
-        return Storage(
-            budget: all.map(\.budget).sorted()[rank], free: all.map(\.free).sorted()[rank])
+    /// The space for queues that every range has on a majority of its voters, without this node.
+    /// Nil until another voter has reported its space.
+    package var storage: Storage? {
+        let ranges = voterSets(own: Node()).compactMap { voters -> Storage? in
+            let all = voters.filter(\.isAlive).compactMap(\.storage)
+            guard !all.isEmpty else { return nil }
+            let rank = max(all.count - (voters.count / 2 + 1), 0)
+            return Storage(
+                budget: all.map(\.budget).sorted()[rank], free: all.map(\.free).sorted()[rank])
+        }
+        guard let budget = ranges.map(\.budget).min(), let free = ranges.map(\.free).min() else {
+            return nil
+        }
+        return Storage(budget: budget, free: free)
     }
 
     package subscript(_ node: NodeID) -> Node? {
@@ -82,21 +110,15 @@ package final class PeerDirectory: Sendable {
         set { nodes.withLock { $0[node] = newValue } }
     }
 
-    /// Whether a live node has reported a full disk, and a second node is also full or is down. A
-    /// single full disk is ignored, because other replicas remain if that node stops. In a cluster
-    /// of two, one full disk is enough. Front nodes do not count.
-    package var haveFullDisks: Bool {
-        let nodes = members(where: \.storesData)
-        let full = nodes.values.count { $0.isAlive && $0.isDiskFull }
-        let dead = nodes.values.count { !$0.isAlive }
-        return full > 0 && full + dead >= (nodes.count < 3 ? 1 : 2)
-    }
-
-    /// Whether the others could store everything if this node's disk were full: `haveFullDisks` as
-    /// they would see it.
-    package var canSpareOwnDisk: Bool {
-        let nodes = members(where: \.storesData)
-        return nodes.count >= 3 && nodes.values.allSatisfy { $0.isAlive && !$0.isDiskFull }
+    /// Whether some range has a voter with a full disk, and no majority of live voters with room.
+    package func needsFullDisk(isOwnFull: Bool) -> Bool {
+        var own = Node()
+        own.isDiskFull = isOwnFull
+        return voterSets(own: own).contains { voters in
+            let live = voters.filter(\.isAlive)
+            let withRoom = live.count { !$0.isDiskFull }
+            return withRoom < live.count && 2 * withRoom <= voters.count
+        }
     }
 
     /// What this node tells the others.

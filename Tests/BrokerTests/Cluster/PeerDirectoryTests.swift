@@ -20,22 +20,36 @@ struct PeerDirectoryTests {
         #expect(PeerDirectory.reference(["only"], client: 7) == "only")
     }
 
-    @Test("full disks on peers count only if ranges could lose their quorum")
-    func fullDisks() {
-        let peerDirectory = PeerDirectory()
-        peerDirectory[NodeID(1)] = PeerDirectory.Node()
-        var full = PeerDirectory.Node()
-        full.isDiskFull = true
-        peerDirectory[NodeID(2)] = full
-        #expect(peerDirectory.haveFullDisks)
-        peerDirectory[NodeID(3)] = PeerDirectory.Node()
-        #expect(!peerDirectory.haveFullDisks)
-        peerDirectory[NodeID(3)] = full
-        #expect(peerDirectory.haveFullDisks)
-        full.isAlive = false
-        peerDirectory[NodeID(2)] = full
-        #expect(peerDirectory.haveFullDisks)
-        peerDirectory[NodeID(3)] = full
-        #expect(!peerDirectory.haveFullDisks)
+    /// Each letter is a node, from this one on: `r` has room, `f` is full, and `d` is dead.
+    private static func directory(_ nodes: String, voters: [[UInt64]]) -> PeerDirectory {
+        let directory = PeerDirectory()
+        for (position, state) in nodes.enumerated() {
+            var node = PeerDirectory.Node()
+            node.isAlive = state != "d"
+            node.isDiskFull = state == "f"
+            node.storage = PeerDirectory.Storage(budget: 100, free: node.isDiskFull ? 0 : 50)
+            directory[NodeID(UInt64(position + 1))] = node
+        }
+        directory.follow(voters: voters.map { $0.map { NodeID($0) } }, on: NodeID(1))
+        return directory
+    }
+
+    @Test(
+        "full disks count only if a range has no quorum without them",
+        arguments: [
+            ("f", true), ("rf", true), ("rfr", false), ("frr", false), ("rff", true), ("frd", true),
+            ("rdd", false), ("rrrfd", false), ("ffrrr", false), ("rrffd", true),
+        ])
+    func fullDisks(nodes: String, isNeeded: Bool) {
+        let directory = Self.directory(nodes, voters: [Array(1...UInt64(nodes.count))])
+        #expect(directory.needsFullDisk(isOwnFull: nodes.first == "f") == isNeeded)
+    }
+
+    @Test("two full disks stop the queues only if they are the majority of one range")
+    func ranges() {
+        let apart = Self.directory("ffrrr", voters: [[1, 3, 4], [2, 4, 5], [1, 2, 3, 4, 5]])
+        #expect(!apart.needsFullDisk(isOwnFull: true) && apart.storage?.free == 50)
+        let together = Self.directory("ffrrr", voters: [[1, 2, 3], [3, 4, 5]])
+        #expect(together.needsFullDisk(isOwnFull: true) && together.storage?.free == 0)
     }
 }

@@ -565,6 +565,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
         machine.review(worker.host.clusterView.unfit[options.node]).forEach(options.log)
         if let used = options.usedMemory { worker.recordMemoryUse(used) }
+        if options.cluster != nil { worker.reviewQuorumDisks() }
         if let store = options.store { measureDisk(store) }
         let span = options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
         _ = loop.schedule(at: loop.now + span, token: Self.memoryToken)

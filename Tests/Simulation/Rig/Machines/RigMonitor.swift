@@ -87,7 +87,7 @@ final class RigMonitor {
             process.peers[id]?.isAlive = false
             if !rig.disks.contains(where: { $0.node == id }) { process.peers[id] = nil }
         }
-        process.peers.reportDisks(to: process.load)
+        rig.rigWorkers[rig.workers(of: node).lowerBound].worker.reviewQuorumDisks()
         processes[node] = process
     }
 

@@ -5,7 +5,7 @@
 package enum KnownIssue: CaseIterable, Sendable {
     case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
         ackTimeoutEndsGroup
-    case replayLosesWithoutGap, falseGapAfterClockStep, twoUnfitNodesStopFiveVoters
+    case replayLosesWithoutGap, falseGapAfterClockStep
     case unseenRefusalReorders, outageAgeDropsBehindRefusal, addingStreamReorders
 
     func avoid(in scenario: inout SimulatedScenario) {
@@ -27,7 +27,6 @@ package enum KnownIssue: CaseIterable, Sendable {
                 scenario[.readersGetNews] = 0
             }
         case .falseGapAfterClockStep: if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
-        case .twoUnfitNodesStopFiveVoters: if scenario.has(.fullDisk) { scenario[.voters] = 3 }
         case .removingStreamLosesMessages:
             if scenario.has(.removeSinkStream) { scenario[.drainsBeforeRemoval] = 1 }
         case .retainedValueGoesBack:

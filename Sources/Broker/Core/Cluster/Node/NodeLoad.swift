@@ -121,8 +121,8 @@ package final class NodeLoad: Sendable {
 
     // MARK: Disk
 
-    /// Whether the node must stop storing messages for offline clients, because ranges could lose
-    /// their quorums to full disks. If only its own disk is full, the other nodes store them.
+    /// Whether the node must stop storing messages for offline clients, because some range has no
+    /// quorum without a full disk. Otherwise the voters that have room store them.
     package var isDiskFull: Bool {
         cells.load(Cell.othersFull.rawValue) != 0
             || isOwnDiskFull && cells.load(Cell.canSpareOwnDisk.rawValue) == 0
@@ -135,7 +135,7 @@ package final class NodeLoad: Sendable {
     /// their own state is not echoed back to them.
     package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
 
-    /// Records `PeerDirectory.haveFullDisks` and `canSpareOwnDisk`.
+    /// Records `PeerDirectory.needsFullDisk` for both states of this node's disk.
     package func recordPeerDisks(areFull: Bool, canSpareOwn: Bool = false) {
         cells.publish(Cell.othersFull.rawValue, areFull ? 1 : 0)
         cells.publish(Cell.canSpareOwnDisk.rawValue, canSpareOwn ? 1 : 0)
@@ -203,8 +203,8 @@ package final class NodeLoad: Sendable {
         return budget > 0 ? PeerDirectory.Storage(budget: budget, free: signed(.peerFree)) : nil
     }
 
-    /// The space that limits the queues. If this node has less than every other, theirs counts, so
-    /// that a shortage on one node drops no message. Nil without a disk.
+    /// The space that limits the queues. If this node has less than the quorums, theirs counts, so
+    /// that a shortage on a minority drops no message. Nil without a disk.
     private func queueStorage(_ limits: NodeLimits) -> PeerDirectory.Storage? {
         guard !reliesOnPeers else { return peerStorage }
         let own = storage(limits)
@@ -350,8 +350,8 @@ package final class NodeLoad: Sendable {
 extension PeerDirectory {
     /// Passes on the state of the other nodes' disks.
     package func reportDisks(to load: NodeLoad) {
-        load.recordPeerDisks(areFull: haveFullDisks, canSpareOwn: canSpareOwnDisk)
-        // A node that stores data compares with its own disk instead.
-        load.recordPeerStorage(storage(sparesFullest: load.reliesOnPeers))
+        load.recordPeerDisks(
+            areFull: needsFullDisk(isOwnFull: false), canSpareOwn: !needsFullDisk(isOwnFull: true))
+        load.recordPeerStorage(storage)
     }
 }

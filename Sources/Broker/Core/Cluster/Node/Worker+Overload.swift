@@ -1,5 +1,6 @@
 import Base
 import Dist
+import KV
 import MQTT
 import Policy
 
@@ -35,6 +36,14 @@ extension Worker {
     /// Records the free space on the disk that holds the node's data.
     package func recordFreeDisk(free: UInt64) {
         if let event = overload.recordFreeDisk(free: free) { report(event) }
+    }
+
+    /// Compares the nodes' disks with the current voters of the ranges. One worker of a node calls
+    /// it about once a second.
+    package func reviewQuorumDisks() {
+        let ranges = client.map.all.filter(\.id.store.holdsMessages)
+        options.peerDirectory.follow(voters: ranges.map(\.voters), on: address.node)
+        options.peerDirectory.reportDisks(to: nodeLoad)
     }
 
     /// Checks a message that may have to be stored while the disk is full. Returns true if the

@@ -18,14 +18,15 @@ extension AdminHandler {
         Set(worker.host.nodeRegistry.alive.filter { isReachable($0) } + [worker.address.node])
     }
 
-    /// The nodes on which the ranges could rely if another node failed. There are none while a disk
-    /// is full, because any failure then stops stored messages: see `PeerDirectory.haveFullDisks`.
+    /// The nodes on which the ranges could rely if another node failed.
     private var dependableNodes: Set<NodeID> {
-        let (reachable, view) = (reachableNodes, worker.host.clusterView)
-        let hasFullDisk =
-            worker.nodeLoad.isShortOfDisk
-            || reachable.contains { worker.options.peerDirectory[$0]?.isDiskFull == true }
-        return hasFullDisk ? [] : reachable.filter { !view.isImpaired($0) }
+        let view = worker.host.clusterView
+        return reachableNodes.filter { !view.isImpaired($0) && !hasFullDisk($0) }
+    }
+
+    private func hasFullDisk(_ node: NodeID) -> Bool {
+        if node == worker.address.node { return worker.nodeLoad.isOwnDiskFull }
+        return worker.options.peerDirectory[node]?.isDiskFull == true
     }
 
     var rangeList: [AdminRange] {
