@@ -232,9 +232,10 @@ def full_disk(scene):
     # More than the log has set aside.
     for _ in range(120):
         scene.serve(size=128 * 1024 if scene.victim.process.poll() is None else 0)
-    scene.expect_line([scene.victim], "No space left")
     filler.unlink()
+    # The node survives unless it had to write a checkpoint or a new segment.
     if scene.victim.process.poll() is not None:
+        scene.expect_line([scene.victim], "No space left")
         print(f"  the node has ended with status {scene.victim.process.returncode}, and is started again")
         scene.expect(scene.victim.process.returncode > 0, "it has crashed")
         scene.victim.launch()

@@ -11,7 +11,7 @@ struct ForkTests {
     private final class IgnoredSnapshots: SnapshotPort {
         func read(_ range: RangeID, number: UInt64, at offset: UInt64) {}
         func close(_ number: UInt64) {}
-        func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {}
+        func take(_ part: SnapshotPart, of range: RangeID, number: UInt64, mayGrow: Bool) {}
         func drop(_ range: RangeID) {}
     }
 

@@ -10,7 +10,7 @@ private final class DeferredSnapshotPort: SnapshotPort {
     var numbers: [UInt64] = []
     func read(_ range: RangeID, number: UInt64, at offset: UInt64) { numbers.append(number) }
     func close(_ number: UInt64) {}
-    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {}
+    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64, mayGrow: Bool) {}
     func drop(_ range: RangeID) {}
 }
 

@@ -155,6 +155,17 @@ struct SnapshotStageTests {
         #expect(next == .refused("no matching transfer is in progress"))
     }
 
+    @Test("a full disk takes a snapshot only if it frees space", arguments: [true, false])
+    func freesSpace(isSmaller: Bool) throws {
+        let rig = try Rig(.memory)
+        let old = [UInt8](repeating: 1, count: isSmaller ? 3 << 20 : 1 << 20)
+        try Self.fill(rig.to, [], [([StoreKind.inbox.rawValue, 0x21], old)])
+        let verdicts = try rig.parts().map {
+            try rig.target.take($0, of: Self.range, number: 5, mayGrow: false)
+        }
+        #expect(verdicts.contains(.postponed) != isSmaller)
+    }
+
     @Test("a snapshot is not installed while another range covers its keys")
     func waitsForTheCut() throws {
         let rig = try Rig(.memory)

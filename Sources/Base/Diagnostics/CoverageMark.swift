@@ -4,7 +4,7 @@
 /// Without an observer, a mark costs a call and a thread-local read. Put none on the hot path.
 package enum CoverageMark: String, CaseIterable, Sendable {
     // Ranges
-    case snapshotInstalled, fenceInSnapshot, snapshotBegun, replicaRemoved
+    case snapshotInstalled, fenceInSnapshot, snapshotBegun, replicaRemoved, replicationPaused
     case rangeSplit, duplicateProposal, gapInRangeMap, laneAheadOfRange
 
     // Inboxes

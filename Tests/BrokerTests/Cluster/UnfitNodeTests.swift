@@ -16,8 +16,9 @@ struct UnfitNodeTests {
         var moves: [RangeID: Int] = [:]
         private var leaders: [RangeID: NodeID] = [:]
 
-        init(publishingOn node: Int = 0) throws {
+        init(publishingOn node: Int = 0, allowance: UInt64 = FullDiskLimits.allowanceBytes) throws {
             var options = RigOptions()
+            options.consensus.fullDiskAllowanceBytes = allowance
             (options.nodes, options.workers, options.rangesPerStore) = (3, 1, 2)
             options.versions = Array(repeating: .supported, count: 3)
             options.mimicsShell = true
@@ -70,6 +71,27 @@ struct UnfitNodeTests {
             return worker.isReady && worker.leaderless.isEmpty
         }
 
+        func lags(_ node: Int) -> Bool {
+            rig.host(of: 0).clusterView.lagging.contains(rig.id(of: node))
+        }
+
+        /// Retains a message, or deletes it if `bytes` is 0. Returns whether that was accepted.
+        func retain(_ topic: String, bytes: Int) -> Bool {
+            let payload = String(repeating: "x", count: bytes)
+            let packetID = publisher.publish(topic, payload, qos: .atLeastOnce, retain: true)
+            pass(seconds: 10, isIdle: true) { publisher.codes[packetID] != nil }
+            return publisher.codes[packetID]?.isFailure == false
+        }
+
+        /// Fills the disk of node 2, and stores a message that it does not take.
+        func pause(leaving bytes: UInt64 = FullDiskLimits.floorBytes) throws {
+            rig.fillDisk(of: 2, leaving: bytes)
+            pass(seconds: 3)
+            try #require(retain("large", bytes: 600_000))
+            pass(seconds: 25, isIdle: true)
+            try #require(lags(2))
+        }
+
         func drain(_ node: Int) {
             #expect(RigAdminClient(rig).ask(.nodeDrain(rig.id(of: node), isDrained: true)) == .done)
         }
@@ -108,6 +130,37 @@ struct UnfitNodeTests {
         let refused = cluster.publish()
         cluster.pass(seconds: 1)
         #expect(cluster.publisher.codes[refused] == .quotaExceeded)
+    }
+
+    @Test("a node with a full disk takes no entries, restarts, and catches up when it has room")
+    func pausedReplicas() throws {
+        let cluster = try Cluster(allowance: 0)
+        try cluster.pause()
+        cluster.rig.kill(2, losesPower: false)
+        cluster.rig.revive(2)
+        #expect(cluster.pass(seconds: 20) { cluster.isReady(2) })
+        cluster.rig.fillDisk(of: 2, false)
+        #expect(cluster.pass(seconds: 10) { !cluster.lags(2) })
+    }
+
+    @Test("a deletion reaches a node that takes no entries")
+    func deletionWhilePaused() throws {
+        let cluster = try Cluster(publishingOn: 2, allowance: 0)
+        try cluster.pause()
+        #expect(cluster.retain("large", bytes: 0))
+        #expect(cluster.pass(seconds: 40, isIdle: true) { !cluster.lags(2) })
+    }
+
+    @Test(
+        "a node with a full disk catches up when a quorum needs it",
+        arguments: [FullDiskLimits.floorBytes, FullDiskLimits.floorBytes / 2])
+    func neededWhilePaused(freeBytes: UInt64) throws {
+        let cluster = try Cluster(allowance: 0)
+        try cluster.pause(leaving: freeBytes)
+        cluster.rig.kill(1, losesPower: false)
+        #expect(cluster.pass(seconds: 40, isIdle: true) { !cluster.lags(2) })
+        cluster.pass(seconds: 8, isIdle: true)
+        #expect(cluster.retain("large", bytes: 0))
     }
 
     @Test("nothing moves while all nodes are unfit, until one of them stops")

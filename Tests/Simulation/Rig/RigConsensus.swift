@@ -56,7 +56,7 @@ final class RigConsensus {
     func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime, isStalled: (NodeID) -> Bool) {
         step += 1
         if nextTick <= now {
-            machine.recordDiskSpace(isFull: disk.isFull)
+            machine.recordDiskSpace(isFull: disk.isFull, freeBytes: disk.space.available)
             machine.tick(now: now, wallTime: wallTime())
             let conflict = machine.health.copies.conflict
             precondition(conflict == nil, "an intact log is in conflict: \(conflict as Any)")

@@ -19,6 +19,7 @@ final class RigDisk: RangeSource {
     var stalls: StallCycle?
     /// Whether another program has left less free space than the reserve. Writes still succeed.
     var isFull = false
+    var freeBytesWhenFull = UInt64(RigDisk.reserve / 2)
     private var isDamaged = false
 
     init(_ node: NodeID, _ ranges: [RangeDescriptor], seed: UInt64, firstEpoch: UInt64 = 1) {
@@ -36,7 +37,7 @@ final class RigDisk: RangeSource {
 
     var space: Directory.Space {
         Directory.Space(
-            available: isFull ? UInt64(Self.reserve / 2) : Self.size / 2, total: Self.size)
+            available: isFull ? freeBytesWhenFull : Self.size / 2, total: Self.size)
     }
 
     func end(ofSyncFrom began: Instant) -> Instant {

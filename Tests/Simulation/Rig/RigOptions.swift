@@ -58,7 +58,7 @@ package struct RigOptions: Sendable {
     /// Whether each process runs its services, and applies the stored rules and tenant settings.
     /// The owner must call `RigServices.end`.
     var runsServices = false
-    var consensus = ConsensusOptions()
+    package var consensus = ConsensusOptions()
     /// The longest time for which a block, and those behind it, are held up now and then.
     var mailDelayMilliseconds = 0
     package var fanOut = FanOutLimits()

@@ -7,6 +7,8 @@ package struct CatchUpWatch {
     /// The worst state of any local voter at one moment.
     package enum Sample {
         case current, behind, awaitsSnapshot, diskHangs
+        /// Only `PausedReplicas` are behind. The node lags, but can start and serve clients.
+        case paused
     }
 
     /// True until all voters have been current once.
@@ -17,19 +19,22 @@ package struct CatchUpWatch {
     package private(set) var isCatchingUp = true
     private var currentAt = Duration.zero
     private var uncertainUntil = Duration.zero
+    /// True from a pause until all voters are current again.
+    private var wasPaused = false
 
     package init() {}
 
     package mutating func record(_ sample: Sample, at time: Duration) {
         if sample == .awaitsSnapshot {
             uncertainUntil = time + ConnectivityLimits.snapshotSettleTime
-        } else if sample == .current, time >= uncertainUntil {
+        } else if sample == .current || sample == .paused, time >= uncertainUntil {
+            wasPaused = sample == .paused
             isStarting = false
             currentAt = time
         }
         isCatchingUp =
             isStarting || sample == .diskHangs
             || time >= currentAt + ConnectivityLimits.catchingUpAfter
-        isLagging = isCatchingUp || time >= currentAt + ConnectivityLimits.laggingAfter
+        isLagging = isCatchingUp || wasPaused || time >= currentAt + ConnectivityLimits.laggingAfter
     }
 }

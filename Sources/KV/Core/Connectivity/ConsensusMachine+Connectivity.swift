@@ -117,14 +117,16 @@ extension ConsensusMachine {
         let isStarting = connectivity.catchUp.isStarting
         for transfer in traffic.receiving
         where groups[transfer.range]?.members.needsVote(of: address.node) ?? isStarting {
-            return .awaitsSnapshot
+            if !pausedReplicas.contains(transfer.range) { return .awaitsSnapshot }
         }
         if isStarting, !awaited.isEmpty || groups.count == 0 || awaitsReplica { return .behind }
-        var sample = CatchUpWatch.Sample.current
+        var sample: CatchUpWatch.Sample = pausedReplicas.isEmpty ? .current : .paused
         for group in groups.values where group.node.committedIndex < group.leaderCommit {
             if group.node.role == .leader || group.node.isQuiescent {
                 group.leaderCommit = 0
-            } else if group.members.needsVote(of: address.node) {
+            } else if group.members.needsVote(of: address.node),
+                !pausedReplicas.contains(group.range)
+            {
                 sample = .behind
             }
         }
@@ -133,8 +135,9 @@ extension ConsensusMachine {
 
     /// Whether a leader is addressing a replica that has no state here yet.
     private var awaitsReplica: Bool {
-        uninitializedReplicas.values.contains { replica in
-            replica.leaderHeardAt.map { peers.ticks - $0 < options.electionTicks } ?? false
+        uninitializedReplicas.contains { range, replica in
+            guard !pausedReplicas.contains(range) else { return false }
+            return replica.leaderHeardAt.map { peers.ticks - $0 < options.electionTicks } ?? false
         }
     }
 }

@@ -31,6 +31,11 @@ extension ConsensusMachine {
             let message = try RaftMessage(decoding: body.extracting(reader.offset..<reader.end))
             // Snapshots are transferred in parts, never as a Raft message.
             if message.kind == .snapshot { return countDamagedFrame() }
+            if pausedReplicas.isDiskFull,
+                !pausedReplicas.admit(message, of: range, tick: peers.ticks, options)
+            {
+                return
+            }
             guard let group = groups[range] else {
                 return receiveAsUninitialized(message, of: range, from: sender)
             }

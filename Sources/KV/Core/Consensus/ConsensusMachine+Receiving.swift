@@ -51,7 +51,9 @@ extension ConsensusMachine {
     private func write(_ part: SnapshotPart, _ position: Int) {
         traffic.receiving[position].step = .writes
         let receiving = traffic.receiving[position]
-        snapshotPort?.take(part, of: receiving.range, number: receiving.number)
+        snapshotPort?.take(
+            part, of: receiving.range, number: receiving.number,
+            mayGrow: !pausedReplicas.isSpared(receiving.range))
     }
 
     /// Called when a part has been written or rejected. `end` is the offset of the next part.
@@ -86,6 +88,9 @@ extension ConsensusMachine {
             }
         case .refused:
             metrics.snapshotsRefused += 1
+            endReceiving(range, .refused)
+        case .postponed where pausedReplicas.isSpared(range):
+            // The sender paces its offers.
             endReceiving(range, .refused)
         case .postponed:
             // Do not notify the sender, which would restart immediately. It times out after a

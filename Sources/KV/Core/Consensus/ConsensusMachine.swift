@@ -31,6 +31,7 @@ package struct ConsensusOptions: Sendable {
     /// The memory limit, over all ranges, for entries that are applied here but that other replicas
     /// may still need. A replica that falls further behind is sent a snapshot.
     package var logMemoryMax = 256 << 20
+    package var fullDiskAllowanceBytes = FullDiskLimits.allowanceBytes
     /// Election timeouts to wait before tombstoning a replica that has a local log but no state.
     /// Its home worker may still be replaying the entries before the split that recreates the
     /// range.
@@ -100,6 +101,9 @@ package final class ConsensusMachine {
     /// See `beginShutdown`.
     var isShuttingDown = false
     var fitness = Fitness()
+    var fullPeers = FullPeers()
+    var pausedReplicas = PausedReplicas()
+    var snapshotOffers = SnapshotOffers()
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
     /// For each range, the highest replica ID that has been removed from this node.
@@ -432,6 +436,8 @@ package final class ConsensusMachine {
                 }
             } else if message.to == .applyThread {
                 apply(message, of: group)
+            } else if !fullPeers.isEmpty, withhold(message, of: group) {
+                continue
             } else if message.kind == .snapshot {
                 beginSnapshot(to: message.to, of: group)
             } else {

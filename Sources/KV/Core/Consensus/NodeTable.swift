@@ -138,6 +138,7 @@ extension ConsensusMachine {
         guard peers.ticks % options.heartbeatTicks == 0 else { return }
         reviewHealth(at: now)
         reviewConnectivity()
+        reviewFullPeers()
         sendHeartbeat()
         reportSilence()
     }

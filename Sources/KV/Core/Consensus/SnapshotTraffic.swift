@@ -8,8 +8,8 @@ package protocol SnapshotPort: AnyObject {
     /// Reads the part at an offset; `completeRead` follows.
     func read(_ range: RangeID, number: UInt64, at offset: UInt64)
     func close(_ number: UInt64)
-    /// Writes a part; `completeTake` follows.
-    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64)
+    /// Writes a part; `completeTake` follows. For `mayGrow`, see `SnapshotStage.take`.
+    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64, mayGrow: Bool)
     func drop(_ range: RangeID)
 }
 

@@ -15,7 +15,10 @@ extension ConsensusMachine {
     var isDiskHung: Bool { diskStallTicks >= 2 * options.electionTicks }
 
     /// Records whether the free space of this node's disk is below its reserve.
-    package func recordDiskSpace(isFull: Bool) { fitness.recordDiskSpace(isFull: isFull) }
+    package func recordDiskSpace(isFull: Bool, freeBytes: UInt64) {
+        fitness.recordDiskSpace(isFull: isFull)
+        pausedReplicas.recordDiskSpace(isFull: isFull, freeBytes: freeBytes, tick: peers.ticks)
+    }
 
     /// Returns the unfit ones among the running nodes. Called before each heartbeat.
     func reviewFitness(at time: Duration) -> [NodeID: Unfitness] {

@@ -1,5 +1,5 @@
 /// Why a node should lead no range. A node decides that itself (`Fitness`), and tells its peers in
-/// each heartbeat. An unfit node still votes and stores.
+/// each heartbeat. An unfit node still votes, and stores unless its disk is full.
 package struct Unfitness: Equatable, Sendable {
     /// Of several reasons, the one with the lowest number is reported.
     package enum Reason: UInt8, Sendable, CaseIterable {

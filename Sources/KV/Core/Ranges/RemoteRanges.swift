@@ -25,9 +25,10 @@ package struct RemoteRanges {
 
     /// Handles a report and returns the descriptors that this node's maps should adopt. They never
     /// create a gap in `map`. An unchanged descriptor is returned again only after
-    /// `RangeLimits.reportRelayRepeat`, or if `map` lacks it.
+    /// `RangeLimits.reportRelayRepeat`, or if `map` lacks it. `isPaused` tells whether local
+    /// replicas take no entries.
     package mutating func receive(
-        _ report: RangeReport, map: RangeMap, now: Instant
+        _ report: RangeReport, map: RangeMap, now: Instant, isPaused: Bool = false
     ) -> [RangeDescriptor] {
         let range = report.descriptor
         let store = range.id.store
@@ -40,6 +41,7 @@ package struct RemoteRanges {
         parts.insert([range])
         guard let tiles = parts.tiling(store, whole.bounds) else { return [] }
         for tile in tiles { parts.remove(tile.id) }
+        if isPaused, store.holdsMessages { return tiles }
         // A node that replicates all the parts learns of the split from its own log.
         return (tiles + [whole]).allSatisfy { $0.hasReplica(on: node) } ? [] : tiles
     }

@@ -34,12 +34,13 @@ package final class SnapshotStage {
     // MARK: Receiving
 
     /// Accepts the next part. A first part discards any earlier transfer of the range. If
-    /// `freeBytes` is too low, the transfer is discarded and postponed. A small snapshot is still
-    /// accepted, because it may end the shortage.
+    /// `freeBytes` is too low, the transfer is discarded and postponed. Without `mayGrow`, so is a
+    /// snapshot of several parts that frees no space.
     package func take(
-        _ part: SnapshotPart, of range: RangeID, number: UInt64, freeBytes: UInt64 = .max
+        _ part: SnapshotPart, of range: RangeID, number: UInt64, freeBytes: UInt64 = .max,
+        mayGrow: Bool = true
     ) throws(StoreError) -> SnapshotIntake.Verdict {
-        if freeBytes < SnapshotLimits.freeBytesMin, part.end > freeBytes / 16 {
+        if !hasRoom(for: part, of: range, freeBytes: freeBytes, mayGrow: mayGrow) {
             intakes[range] = nil
             return .postponed
         }
@@ -53,6 +54,19 @@ package final class SnapshotStage {
         let verdict = intake.take(part)
         if case .refused = verdict { intakes[range] = nil }
         return verdict
+    }
+
+    /// A small snapshot needs less room, as does one that frees space: it may end the shortage.
+    private func hasRoom(
+        for part: SnapshotPart, of range: RangeID, freeBytes: UInt64, mayGrow: Bool
+    ) -> Bool {
+        let fits = freeBytes >= SnapshotLimits.freeBytesMin || part.end <= freeBytes / 16
+        if fits, mayGrow { return true }
+        // The bounds are known once the range's metadata has arrived.
+        guard part.offset > 0, let state = intakes[range]?.intake.state else { return fits }
+        // As in `SpaceReclaimer`, rewriting a range pays once it has lost a quarter.
+        let freesSpace = part.end <= store.approximateSize(of: state.storedBounds) / 4 * 3
+        return freesSpace && (fits || freeBytes >= FullDiskLimits.floorBytes)
     }
 
     package func drop(_ range: RangeID) { intakes[range] = nil }

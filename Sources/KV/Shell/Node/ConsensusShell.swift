@@ -143,7 +143,10 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             return
         }
         if gossip?.fired(token) == true { return }
-        machine.recordDiskSpace(isFull: store.isDiskFull)
+        if cluster != nil {
+            store.disk.follow(loggedBytes: store.log.metrics.bytes, in: store.directory)
+        }
+        machine.recordDiskSpace(isFull: store.isDiskFull, freeBytes: store.disk.freeBytes)
         store.memory.countLateDowntime(isClustered: cluster != nil)
         machine.tick(now: loop.now, wallTime: loop.wallTime)
         if let conflict = machine.health.copies.conflict, !machine.options.isFront {

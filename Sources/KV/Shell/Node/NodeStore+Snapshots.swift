@@ -53,12 +53,13 @@ final class SnapshotStageClient: SnapshotPort {
 
     func close(_ number: UInt64) { store.snapshots.run { stage in stage.close(number) } }
 
-    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {
+    func take(_ part: SnapshotPart, of range: RangeID, number: UInt64, mayGrow: Bool) {
         let worker = worker
         let directory = store.directory
         store.snapshots.run { [responses = store.snapshotResponses] stage throws(StoreError) in
             let free = (try? directory.space())?.available ?? .max
-            let verdict = try stage.take(part, of: range, number: number, freeBytes: free)
+            let verdict = try stage.take(
+                part, of: range, number: number, freeBytes: free, mayGrow: mayGrow)
             responses.put(.taken(range, end: part.end, verdict), worker: worker, token: number)
         }
     }

@@ -83,8 +83,8 @@ package final class NodeStore: RangeSource, Sendable {
     private let requests = AtomicCells(count: 2)
     /// A full segment is removed after this many calls of `limitLog`, however short the log is.
     private static let fullSegmentCallsMax: UInt64 = 30
-    /// 1 while the node considers its disk full, and otherwise 0.
-    private let diskFull = AtomicCells(count: 1)
+    /// The last measurement of the free space.
+    package let disk = DiskGauge()
     private let sharedMetrics = Guarded(StoreMetrics())
 
     /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
@@ -360,11 +360,8 @@ package final class NodeStore: RangeSource, Sendable {
         responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
     }
 
-    /// Whether the node considers its disk full. Any thread may read or set this.
-    package var isDiskFull: Bool {
-        get { diskFull.load(0) != 0 }
-        set { diskFull.publish(0, newValue ? 1 : 0) }
-    }
+    /// Whether the node considers its disk full. Any thread may read this.
+    package var isDiskFull: Bool { disk.isFull }
 
     /// The log's status if it is larger than `logBytesMax`, or else nil. Any thread may read this.
     package var excessLog: LogWriter.Status? {

@@ -578,7 +578,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let free = space.available
         options.load.recordDiskSpace(space)
         worker.recordFreeDisk(free: free)
-        store.isDiskFull = options.load.isOwnDiskFull
+        store.disk.record(
+            freeBytes: free, reserveBytes: options.limits.current.diskReserve,
+            isFull: options.load.isOwnDiskFull)
         guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
         // Do this rarely: the store must compact each checkpoint, and compaction needs disk space
         // too.

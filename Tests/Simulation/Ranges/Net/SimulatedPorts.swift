@@ -201,10 +201,10 @@ package final class SimulatedSnapshotPort: SnapshotPort {
 
     package func close(_ number: UInt64) { add { stage, _ in stage.close(number) } }
 
-    package func take(_ part: SnapshotPart, of range: RangeID, number: UInt64) {
+    package func take(_ part: SnapshotPart, of range: RangeID, number: UInt64, mayGrow: Bool) {
         add { stage, consensus in
             let verdict = mustSucceed { () throws(StoreError) in
-                try stage.take(part, of: range, number: number)
+                try stage.take(part, of: range, number: number, mayGrow: mayGrow)
             }
             consensus.completeTake(range, number: number, end: part.end, verdict)
         }

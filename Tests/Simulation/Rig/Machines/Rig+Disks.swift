@@ -5,6 +5,11 @@ extension Rig {
     /// Needs `RigOptions.measureDisks`.
     package func fillDisk(of node: Int, _ isFull: Bool = true) { disks[node].isFull = isFull }
 
+    package func fillDisk(of node: Int, leaving bytes: UInt64) {
+        disks[node].freeBytesWhenFull = bytes
+        fillDisk(of: node)
+    }
+
     /// From now on, each `period` begins with a stall.
     package func stallDisk(of node: Int, for length: Duration, every period: Duration) {
         disks[node].stalls = StallCycle(start: now, length: length, period: period)

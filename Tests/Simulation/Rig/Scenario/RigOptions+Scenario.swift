@@ -45,6 +45,8 @@ extension RigOptions {
         if hasDisk { measureDisks(queueBudget: compares ? ComparisonWorkload.queueBudget : nil) }
         if scenario.has(.checkpointBytes) { layerBytesMax = scenario[.checkpointBytes] }
         if scenario.has(.logMemoryBytes) { consensus.logMemoryMax = scenario[.logMemoryBytes] }
+        // No scenario writes as much as the usual allowance.
+        if scenario.has(.checkpointBytes) { consensus.fullDiskAllowanceBytes = 0 }
         matchVisits = scenario[.matchVisits]
         if scenario.has(.fanOutSlice) {
             fanOut.slice = scenario[.fanOutSlice]

@@ -9,7 +9,8 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        let ranges = remoteRanges.receive(report, map: host.map, now: now)
+        let isPaused = nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
+        let ranges = remoteRanges.receive(report, map: host.map, now: now, isPaused: isPaused)
         guard !ranges.isEmpty else { return }
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))

@@ -1,0 +1,17 @@
+/// The limits on replication to a node that is below its disk reserve.
+package enum FullDiskLimits {
+    /// The entries that each leading node still sends to it. Deletions are small, so they usually
+    /// arrive this way, and a short shortage under a light load needs no catching up.
+    package static let allowanceBytes: UInt64 = 8 << 20
+    /// The free space that catching up leaves, even if a quorum waits for it: one checkpoint and
+    /// one segment, which the node needs to keep running and to start.
+    package static let floorBytes = UInt64(RangeLimits.layerBytesMax + LogLimits.segmentBytesMax)
+    /// The free space is measured again whenever the log has grown by this much.
+    static let measurementBytes: UInt64 = 4 << 20
+    /// Election timeouts for which a replica ignores appends after a backlog did not fit.
+    static let refusalTimeouts = 5
+    /// Election timeouts between two rounds of snapshot offers. Each offer costs a checkpoint.
+    static let offerRoundTimeouts = 10
+    /// Each this many bytes of an offer delay the next one by an election timeout.
+    static let offerBytesPerTimeout: UInt64 = 8 << 20
+}
