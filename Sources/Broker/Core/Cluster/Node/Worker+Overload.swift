@@ -48,7 +48,8 @@ extension Worker {
 
     /// Checks a message that may have to be stored while the disk is full. Returns true if the
     /// message was rejected, in which case it has had no effect. If no publisher can be notified,
-    /// the message is not rejected, and persistent sessions may miss it.
+    /// the message is not rejected, and persistent sessions may miss it. A will can neither wait
+    /// nor be repeated, so it gets a part of the reserve.
     func refusesToStore(
         _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
     ) -> Bool {
@@ -60,6 +61,10 @@ extension Worker {
             if plan.stored.isEmpty, !isForGroupInbox(&message, plan) { return false }
             finish(origin, .refused(.quotaExceeded))
             return true
+        case .outbox(let task) where origin.isWill:
+            let copies = plan.stored.count + plan.groups.count
+            task.usesDiskReserve = nodeLoad.takeWillSpace(copies * message.recordSize, limits)
+            return false
         case .none, .outbox, .group: return false
         }
     }
@@ -67,7 +72,8 @@ extension Worker {
     /// Whether the message is dropped while the disk is full: the remaining space is not used for
     /// QoS 0. A message that goes only to connected sessions needs no disk space.
     func isDroppedOnFullDisk(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
-        message.qos == .atMostOnce && isLogged(message, progress)
+        if case .outbox(let task) = progress.origin, task.usesDiskReserve { return false }
+        return message.qos == .atMostOnce && isLogged(message, progress)
     }
 
     /// Reports an event that concerns the whole node.

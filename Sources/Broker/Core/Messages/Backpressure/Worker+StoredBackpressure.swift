@@ -41,6 +41,9 @@ extension Worker {
         if progress.hasSpace == false, terms.tenantLevel == .withinLimit, version >= .isolation {
             terms.tenantLevel = .atLimit
         }
+        if case .outbox(let task) = progress.origin, task.usesDiskReserve {
+            ignoreFreeSpace(in: &terms, tenant)
+        }
         terms.hasStaleRoutes =
             !progress.waits && clock.readTime >= routeLease.expiresAt
             && version >= .isolation
@@ -48,6 +51,16 @@ extension Worker {
             FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard)
             && progress.origin.canBeHeld(sessions)
         return terms
+    }
+
+    /// Leaves only the tenant's quota and its share of the budget in force.
+    @inline(never)
+    private func ignoreFreeSpace(in terms: inout InsertTerms, _ tenant: TenantSlot) {
+        let budget = nodeLoad.queueSpace(limits).budget
+        let space = NodeLoad.QueueSpace(budget: budget, left: budget - max(nodeLoad.queuedBytes, 0))
+        let allowance = tenants.backlogAllowance(tenant, space)
+        terms.backlogBytesMax = allowance.queueBytesMax
+        terms.tenantLevel = allowance.level(in: sendBuffer.versions.active)
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
