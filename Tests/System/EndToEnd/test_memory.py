@@ -103,7 +103,7 @@ class FullTenantTests(unittest.TestCase):
         wait_until(lambda: gauge(store, "memory") < 1 << 20, "the state is released")
         wait_until(lambda: state.connect(filters) == tenant_state.BATCH, "the tenant may grow again")
 
-    def test_a_front_node_refuses_publishes_when_indexes_fill_a_store_and_drops_nothing(self):
+    def test_a_front_node_refuses_broadcasts_when_indexes_fill_a_store_and_drops_nothing(self):
         options = {"limits.memory": "160MiB", "limits.loopLag": "30s", "tenantDefaults.QoS0DropOldest": True,
                    "tenantDefaults.SessionInboxSize": 60_000}
         _, front = self.enterContext(harness.Cluster()).start_with_front(options)
@@ -114,4 +114,5 @@ class FullTenantTests(unittest.TestCase):
             accepted += count
         self.assertLess(count, tenant_state.BATCH)
         self.assertEqual(sum(value for name, value in front.metrics().items() if "queueBudget" in name), 0)
+        self.assertEqual(state.publish("telemetry", 1), tenant_state.BATCH)
         self.assertTrue(tenant_state.is_served(front, "sensor"))

@@ -46,7 +46,7 @@ extension Worker {
         options.peerDirectory.reportDisks(to: nodeLoad)
     }
 
-    /// Checks a message that may have to be stored while the disk is full. Returns true if the
+    /// Checks a message that may have to be stored while space is short. Returns true if the
     /// message was rejected, in which case it has had no effect. If no publisher can be notified,
     /// the message is not rejected, and persistent sessions may miss it. A will can neither wait
     /// nor be repeated, so it gets a part of the reserve.

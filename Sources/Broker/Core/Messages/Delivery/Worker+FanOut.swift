@@ -28,6 +28,8 @@ extension Worker {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
+        if isBroadcast, refusesBroadcast(&message, plan, origin) { return }
         var isQueued = false
         if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)

@@ -1,4 +1,5 @@
 import Base
+import Dist
 import KV
 import NodeAPI
 import Policy
@@ -17,6 +18,15 @@ extension Worker {
     /// Whether it may add a session, subscription, will, retained topic or delayed message.
     func mayGrow(_ tenant: TenantSlot) -> Bool {
         mayGrowHere(tenant) && !tenants[tenant].pointee.account.stopped.contains(.storedState)
+    }
+
+    /// Returns true if a message for many persistent sessions was rejected, and has had no effect.
+    @inline(never)
+    func refusesBroadcast(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin)
+        -> Bool
+    {
+        tenants[message.tenant].pointee.account.stopped.contains(.broadcasts) && !origin.isWill
+            && refusesToStore(&message, plan, origin)
     }
 
     /// Charges what a connection holds on this worker. `bytes` may be negative.
@@ -69,12 +79,16 @@ extension Worker {
 }
 
 extension MemoryShares {
+    /// A tenant's other publishes go on until it holds 94 % of what the others leave.
+    private static var lastShareDivisor: Int { 4 }
+
     /// Publishes add only to the indexes of queues, so they stop only if those are the cause.
     fileprivate func stops(of account: TenantAccount) -> TenantAccount.Stops {
         let indexes = account[.queueIndexes]
         guard !mayGrow(account[.replicas] + indexes) else { return [] }
         let dominantBytes = max(charged / 4, budget)
-        return indexes > dominantBytes && !mayGrow(indexes)
-            ? [.storedState, .publishes] : .storedState
+        guard indexes > dominantBytes, !mayGrow(indexes) else { return .storedState }
+        return mayGrow(indexes / Self.lastShareDivisor)
+            ? [.storedState, .broadcasts] : [.storedState, .broadcasts, .publishes]
     }
 }
