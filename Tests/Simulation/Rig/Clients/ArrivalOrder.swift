@@ -10,8 +10,7 @@ struct ArrivalOrder {
         guard !journal.denied.contains(payload) else { return nil }
         let name = "\(sequence) \(key)"
         if let last = newest[name], last.number > number {
-            return journal.allowsLateRepeats && journal.repeated.contains(payload)
-                ? nil : last.payload
+            return journal.mayBeRenewed(payload, after: last.number) ? nil : last.payload
         }
         newest[name] = (number, payload)
         return nil

@@ -26,13 +26,15 @@ struct Journal: Sendable {
         var connection: Int
         var code: ReasonCode?
         var acknowledgedAt: Int?
+        /// The `number` of the first publish after its last repetition, or 0 without one.
+        var resentBefore = 0
+        /// The same for the last repetition of an attempt that full disks may have refused.
+        var renewedBefore = 0
     }
 
     private var sent: [String: Sent] = [:]
     /// The operator has accepted that acknowledged data may be lost.
     var allowsDataLoss = false
-    /// The messages in `repeated` may arrive after later ones.
-    var allowsLateRepeats = false
     /// Messages that a rule may have denied. If its drop is not stored before a crash, such a
     /// message comes after later ones once the rule is lifted.
     var denied: Set<String> = []
@@ -76,6 +78,18 @@ struct Journal: Sendable {
     ) {
         sent[payload] = Sent(
             topic: topic, qos: qos, step: step, number: sent.count, connection: connection)
+    }
+
+    mutating func recordResent(_ payload: String, mayHaveMissedRefusal: Bool) {
+        let next = sent.count
+        sent[payload]?.resentBefore = next
+        if mayHaveMissedRefusal { sent[payload]?.renewedBefore = next }
+    }
+
+    /// A refused message takes its place in the order when it is sent again. Returns whether that
+    /// may have been after the publish with this number.
+    func mayBeRenewed(_ payload: String, after number: Int) -> Bool {
+        number < sent[payload]?.renewedBefore ?? 0
     }
 
     /// Names the publisher and the QoS of a message, and gives its place among their messages.
@@ -195,14 +209,14 @@ struct Journal: Sendable {
             let isLater =
                 original.step > actor.firstSubscribed[orderingKey.connection] ?? .max
             // A full queue may have rejected the message, and the publisher may have disconnected
-            // before it received the rejection. The queue may then accept a later message before
-            // the resent one.
+            // before it received the rejection. The queue may then accept the messages that were
+            // sent before the repetition.
             let mayHaveBeenRefused =
                 allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
-                && repeated.contains(message.payload)
             let connections = "\(orderingKey.connection) \(orderingKey.publisherConnection)"
             if isFirst, let later = order.record(message.payload, key: connections, self),
-                !mayReorder, isLater, !mayHaveBeenRefused
+                !mayReorder, isLater,
+                !mayHaveBeenRefused || sent[later]?.number ?? .max >= original.resentBefore
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) after \(later): "

@@ -33,6 +33,8 @@ package final class RigClient {
         /// The number of `paddingByte` that follow the payload.
         var padding = 0
         var expirySeconds: UInt32?
+        /// Where and when it was last sent. Nil if the client had no connection.
+        var attempt: (worker: Int, time: Instant)?
     }
 
     /// Makes a message large without a long text. It is never valid UTF-8, and receivers remove it.
@@ -161,7 +163,7 @@ package final class RigClient {
     ) -> UInt16 {
         var message = Sending(
             topic: topic, payload: payload, qos: qos, isRetained: retain, padding: padding,
-            expirySeconds: expirySeconds)
+            expirySeconds: expirySeconds, attempt: newAttempt)
         if retain {
             message.number = retainedCounts[topic, default: 0]
             retainedCounts[topic] = message.number + 1
@@ -170,6 +172,15 @@ package final class RigClient {
         if qos != .atMostOnce { sending.append((packetID, message)) }
         write(message, packetID, isDuplicate: false)
         return packetID
+    }
+
+    private var newAttempt: (worker: Int, time: Instant)? { link.map { ($0.worker, rig.now) } }
+
+    /// Whether full disks may have refused the last attempt, and its connection gone on. A refusal
+    /// ends a connection of MQTT 3.x.
+    func mayHaveMissedRefusal(of message: Sending) -> Bool {
+        guard version == .v5, let (worker, time) = message.attempt else { return false }
+        return rig.monitor?.hasLackedSpace(worker / rig.options.workers, since: time) == true
     }
 
     private func write(_ message: Sending, _ packetID: UInt16, isDuplicate: Bool) {
@@ -196,6 +207,7 @@ package final class RigClient {
                 write(message, packetID, isDuplicate: true)
             }
         }
+        for index in sending.indices { sending[index].message.attempt = newAttempt }
     }
 
     /// Discards the in-flight state, because the server has started a new session.

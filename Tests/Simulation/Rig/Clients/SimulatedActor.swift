@@ -206,6 +206,10 @@ final class SimulatedActor {
         hasHandledConnack = true
         let isResumed = client.connack?.sessionPresent == true
         if isResumed {
+            for (_, message) in client.sending where !message.isReleased {
+                journal.recordResent(
+                    message.payload, mayHaveMissedRefusal: client.mayHaveMissedRefusal(of: message))
+            }
             client.resumeSending()
             journal.repeated.formUnion(client.repeated)
         } else {

@@ -24,6 +24,12 @@ final class RigMonitor {
 
     private var processes: [Int: Process] = [:]
     private var due = Instant.zero
+    /// The last step in which each node refused to store messages because of full disks.
+    private var lackedSpaceAt: [Int: Instant] = [:]
+
+    func hasLackedSpace(_ node: Int, since time: Instant) -> Bool {
+        lackedSpaceAt[node].map { $0 >= time } == true
+    }
 
     /// Forgets what the node's previous process knew.
     func start(_ node: Int, as id: NodeID, isFront: Bool) -> Process {
@@ -37,6 +43,9 @@ final class RigMonitor {
 
     /// Called after each step.
     func act(_ rig: Rig) {
+        for (node, process) in processes where process.load.isDiskFull {
+            lackedSpaceAt[node] = rig.now
+        }
         guard rig.now >= due else { return }
         due = rig.now + Self.interval
         let running = rig.disks.indices.filter {

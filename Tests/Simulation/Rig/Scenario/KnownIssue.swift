@@ -6,14 +6,13 @@ package enum KnownIssue: CaseIterable, Sendable {
     case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
         ackTimeoutEndsGroup
     case replayLosesWithoutGap, falseGapAfterClockStep
-    case unseenRefusalReorders, outageAgeDropsBehindRefusal, addingStreamReorders
+    case outageAgeDropsBehindRefusal, addingStreamReorders
 
     func avoid(in scenario: inout SimulatedScenario) {
         switch self {
         case .outageAgeDropsAfterOutage:
             if scenario.has(.destinationOutage) { scenario[.outageMaxAgeSeconds] = 0 }
 
-        case .unseenRefusalReorders: if scenario.has(.fullDisk) { scenario[.allowsLateRepeats] = 1 }
         case .outageAgeDropsBehindRefusal:
             if scenario.has(.poisonPercent) { scenario[.outageMaxAgeSeconds] = 0 }
         case .addingStreamReorders:

@@ -20,7 +20,6 @@ final class ScenarioRun {
             self.kind = kind
             random = world.scenario.random(for: kind.rawValue)
             workload = kind.make(in: world, &random)
-            journal.allowsLateRepeats = world.scenario.has(.allowsLateRepeats)
             journal.allowsDataLoss = world.scenario.allowsDataLoss
         }
     }

@@ -44,8 +44,6 @@ enum Setting: Int, CaseIterable {
     case slowQueueLength, slowConsumerRule
     /// A new subscriber may get older values after the retained one; see `KnownIssue`.
     case allowsOlderRetained
-    /// A message that its publisher has resent may arrive after later ones; see `KnownIssue`.
-    case allowsLateRepeats
     /// The same for any message of a sink.
     case allowsSinkReordering
     /// For `fleet`. The devices are those of each tenant.
