@@ -7,9 +7,9 @@ struct ArrivalOrder {
     /// Messages with different values of `key` have no order.
     mutating func record(_ payload: String, key: String = "", _ journal: Journal) -> String? {
         guard let (sequence, number) = journal.position(of: payload) else { return nil }
-        guard !journal.denied.contains(payload) else { return nil }
         let name = "\(sequence) \(key)"
         if let last = newest[name], last.number > number {
+            if journal.denied.contains(payload) { return nil }
             return journal.mayBeRenewed(payload, after: last.number) ? nil : last.payload
         }
         newest[name] = (number, payload)

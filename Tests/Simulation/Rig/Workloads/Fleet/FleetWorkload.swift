@@ -51,7 +51,7 @@ final class FleetWorkload: Workload {
         let payload = backend.actor.publish(
             random.pick(["commands/all", "commands/all", Self.secretTopic]), .atLeastOnce,
             world.now, &journal)
-        if payload.contains(Self.secretTopic), world.scenario.has(.denyTopic) {
+        if payload.contains(Self.secretTopic), world.scenario.has(.denyTopic), deniedUntil == 0 {
             journal.denied.insert(payload)
         }
     }
