@@ -187,7 +187,6 @@ package struct ScenarioDraw {
         draw(.nodes, [7], percent: 15)
         draw(.voters, [3, 5])
         draw(.routeCopies, [3, 4], percent: 50)
-        scenario[.ranges] = 1
     }
 
     private mutating func drawLimits() {
