@@ -243,7 +243,7 @@ package struct ScenarioDraw {
     /// At most one, because two could destroy a majority of some range's copies.
     private mutating func drawOperation() {
         if scenario[.version] < Setting.version.standard {
-            if scenario[.version] > 1, random.chance(percent: 70) { add(.upgrade) }
+            if random.chance(percent: 70) { add(.upgrade) }
         } else if scenario.has(.frontNodes), random.chance(percent: 30) {
             add(.roleChange)
         } else if scenario[.nodes] > 1, random.chance(percent: 15) {
