@@ -131,7 +131,6 @@ package struct ScenarioDraw {
         scenario.workloads = [.outages]
         drawWorkloads(
             2, of: [.order, .presence, .expiry, .sinks, .streams, .groups, .delayed, .users])
-        scenario[.poisonPercent] = 0
         scenario[.publishPercent] = 2
         // Most timeouts are 10 s, and the longest is 60 s.
         let length = (random.chance(percent: 8) ? 63_000 : 14_000) + random.below(3_000)
