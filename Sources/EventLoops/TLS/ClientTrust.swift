@@ -18,6 +18,8 @@ final class ClientTrust {
     private let store: OpaquePointer
     private let isRequired: Bool
     private var authorities: [OpaquePointer] = []
+    /// The `authorities` that are not self-signed.
+    private var intermediates: [OpaquePointer] = []
     private var lists: [OpaquePointer] = []
 
     /// Days before a CRL's `nextUpdate` from which its expiry is reported.
@@ -73,6 +75,7 @@ final class ClientTrust {
         let file = try TLSFile(path, remedy: "specify a PEM file with the clients' CAs")
         digest = Digest.sha256(digest + file.bytes)
         authorities = try file.certificates()
+        intermediates = authorities.filter { X509_check_issued($0, $0) != X509_V_OK }
         for authority in authorities {
             // `X509_V_FLAG_PARTIAL_CHAIN` would end every chain at its lowest CA in the file, and
             // the CAs above that one could no longer be revoked.
@@ -143,17 +146,20 @@ final class ClientTrust {
         let unlisted = chain.dropFirst().dropLast().filter { certificate in
             !authorities.contains { X509_cmp($0, certificate) == 0 }
         }
+        let sent = SentAuthorities(
+            IntermediateChain.certificates(in: X509_STORE_CTX_get0_untrusted(verification)),
+            among: intermediates)
         let index = SSL_get_ex_data_X509_STORE_CTX_idx()
         guard let connection = OpaquePointer(X509_STORE_CTX_get_ex_data(verification, index)),
-            let chainBytes = IntermediateChain.store(unlisted, in: connection)
+            let chainBytes = IntermediateChain.store(unlisted, sent, in: connection)
         else { return false }
         TicketSize.limit(connection, certificateBytes: Int(i2d_X509(chain.first, nil)) + chainBytes)
         return true
     }
 
-    /// The CAs that a client may have sent, and that `prepareResumption` leaves out of its session.
-    var intermediates: [OpaquePointer] {
-        authorities.filter { X509_check_issued($0, $0) != X509_V_OK }
+    /// The CAs that a client has sent, and that `prepareResumption` has left out of its session.
+    func omitted(from chain: IntermediateChain) -> [OpaquePointer] {
+        chain.sent?.select(from: intermediates) ?? intermediates
     }
 
     /// Lists all CAs or none. Without a list, a client may send any certificate. With a part of

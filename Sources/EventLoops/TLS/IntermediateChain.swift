@@ -4,11 +4,14 @@ import COpenSSL
 ///
 /// A session ticket holds only the client's own certificate, and a resuming client sends no
 /// certificates. The chain is therefore stored in the ticket's application data, as concatenated
-/// DER certificates, without those that the listener's CA file has. Bounded by
+/// DER certificates, without those that the listener's CA file has. One byte of
+/// `SentAuthorities` may follow, which earlier releases ignore. Bounded by
 /// `TLSServerOptions.chainDepthMax`. An instance is used within one call on one loop.
 final class IntermediateChain {
     /// OpenSSL's stack of the certificates; it holds one reference to each.
     let stack: OpaquePointer?
+    /// Nil if the client may have sent every intermediate CA of the listener.
+    private(set) var sent: SentAuthorities?
 
     /// The chain of an established connection, resumed or not.
     convenience init(connection: OpaquePointer) {
@@ -29,11 +32,12 @@ final class IntermediateChain {
         guard let start = encoded.baseAddress?.assumingMemoryBound(to: UInt8.self) else { return }
         let count = encoded.count
         var next: UnsafePointer<UInt8>? = start
-        while let position = next, position < start + count,
+        while let position = next, start + count - position > 1,
             let certificate = d2i_X509(nil, &next, start + count - position)
         {
             add(certificate)
         }
+        if let next, start + count - next == 1 { sent = SentAuthorities(bits: next.pointee) }
     }
 
     deinit {
@@ -56,12 +60,15 @@ final class IntermediateChain {
 
     /// Saves certificates in the connection's session. Returns their size, or nil if memory runs
     /// out.
-    static func store(_ chain: [OpaquePointer], in connection: OpaquePointer) -> Int? {
+    static func store(
+        _ chain: [OpaquePointer], _ sent: SentAuthorities?, in connection: OpaquePointer
+    ) -> Int? {
         var bytes: [UInt8] = []
         for certificate in chain {
             guard let der = PeerCertificate.der(of: certificate) else { return nil }
             bytes += der
         }
+        if let sent { bytes.append(sent.bits) }
         let session = SSL_get_session(connection)
         return SSL_SESSION_set1_ticket_appdata(session, bytes, bytes.count) == 1 ? bytes.count : nil
     }

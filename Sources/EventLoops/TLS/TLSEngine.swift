@@ -583,7 +583,7 @@ package final class TLSEngine {
             var refusal = trust.refusal(of: certificate, chain, checksTime: false)
             if refusal != nil, isResumed, let former = session.context.takeUnretainedValue().trust {
                 // They can complete the chain, but only the current CAs are trusted.
-                chain.include(former.intermediates)
+                chain.include(former.omitted(from: chain))
                 refusal = trust.refusal(of: certificate, chain, checksTime: false)
             }
             return refusal.map { .refused("certificate refused after a reload: " + $0) }

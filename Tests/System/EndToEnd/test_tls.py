@@ -97,7 +97,7 @@ class ChainTests(unittest.TestCase):
     def bundle(self, name, *parts):
         return self.cluster.write(name, "".join(part.chain.read_text() for part in parts))
 
-    def test_a_resumed_client_stays_for_as_long_as_its_root_is_trusted(self):
+    def test_a_resumed_client_stays_for_as_long_as_the_chain_that_it_sent_is_trusted(self):
         server = self.cluster.certificate()
         [node] = self.cluster.start(1, certificates.listener(
             "tls", server, clientCertificate="required", authorities=self.bundle("trusted", self.root)))
@@ -117,9 +117,14 @@ class ChainTests(unittest.TestCase):
             first = connect(context)
             resumed = connect(Resuming(context, first.socket.session))
             self.assertTrue(resumed.socket.session_reused)
-            bare = connect(certificates.presenting(self.leaf, server))
+            bare_context = certificates.presenting(self.leaf, server)
+            bare = [connect(bare_context)]
+            for _ in range(2):
+                bare.append(connect(Resuming(bare_context, bare[-1].socket.session)))
+                self.assertTrue(bare[-1].socket.session_reused)
             trust(self.root)
-            harness.wait_until(lambda client=bare: not client.is_connected(), "the client without a chain is closed")
+            for one in bare:
+                harness.wait_until(lambda client=one: not client.is_connected(), "a client without a chain is closed")
             self.assertTrue(resumed.is_connected())
             trust(self.stranger)
             harness.wait_until(lambda client=resumed: not client.is_connected(), "the resumed client is closed")

@@ -1,7 +1,8 @@
 import COpenSSL
 
 /// A client's certificate and its intermediate certificates as concatenated DER, which takes a
-/// fraction of the memory of their parsed form. Empty if the client presented none.
+/// fraction of the memory of their parsed form. Empty if the client presented none. The
+/// `SentAuthorities` of a resumed session follow, as in its ticket.
 ///
 /// Bounded by `TLSServerOptions.chainBytesMax` and `chainDepthMax`.
 struct EncodedCertificates {
@@ -17,6 +18,7 @@ struct EncodedCertificates {
             guard let der = PeerCertificate.der(of: certificate) else { return nil }
             if !parts.contains(der) { parts.append(der) }
         }
+        if let sent = chain.sent, SSL_session_reused(ssl) == 1 { parts.append([sent.bits]) }
         bytes.reserveCapacity(parts.reduce(0) { $0 + $1.count })
         for part in parts { bytes += part }
     }
