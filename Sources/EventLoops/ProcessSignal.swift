@@ -48,11 +48,18 @@ package enum MainThread {
     /// processor and have all signals blocked.
     package static func adoptSettings() { apus_resemble_main_thread() }
 
+    /// Whether the process has executed /proc/self/exe under the name `program`. Call this before
+    /// `restoreName`.
+    package static func hasExecutedItself(program: String) -> Bool {
+        System.text(ofFile: "/proc/self/comm") == "exe\n"
+            && program.split(separator: "/").last != "exe"
+    }
+
     /// Restores the process name to that of `program`, by which monitors and hooks find the
     /// process. After executing /proc/self/exe, the process would otherwise be named `exe`. Call
     /// this on the main thread.
     package static func restoreName(program: String) {
-        guard System.text(ofFile: "/proc/self/comm") == "exe\n",
+        guard hasExecutedItself(program: program),
             let name = program.split(separator: "/").last
         else { return }
         // The kernel limits the name to 15 bytes.

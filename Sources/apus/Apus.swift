@@ -28,6 +28,7 @@ struct Apus: ParsableCommand {
     ]
 
     static func main() {
+        SelfRestart.closeInheritedDescriptors()
         HTTPTransport.prepareProcess()
         BuiltInConnectors.prepareProcess()
         ForgivingParser(self, redirects: redirects).run(Array(CommandLine.arguments.dropFirst()))

@@ -54,9 +54,21 @@ enum SelfRestart {
     /// Marks all descriptors close-on-exec. Otherwise ports that were not opened by the event loops
     /// would stay bound.
     private static func releaseDescriptors() {
+        for descriptor in descriptors { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+    }
+
+    /// After a restart, closes what other threads opened between `releaseDescriptors` and `execv`.
+    /// The HTTP server accepts without close-on-exec, and such a client would wait forever. Call it
+    /// before the process opens a file or starts a thread.
+    static func closeInheritedDescriptors() {
+        guard MainThread.hasExecutedItself(program: CommandLine.arguments[0]) else { return }
+        // A descriptor with close-on-exec is not inherited: a library has opened it while loading.
+        for descriptor in descriptors where fcntl(descriptor, F_GETFD) == 0 { close(descriptor) }
+    }
+
+    /// The open descriptors, without the standard streams.
+    private static var descriptors: [Int32] {
         let names = (try? Directory.names(in: "/proc/self/fd")) ?? []
-        for descriptor in names.compactMap({ Int32($0) }) where descriptor > 2 {
-            _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        }
+        return names.compactMap { Int32($0) }.filter { $0 > STDERR_FILENO }
     }
 }

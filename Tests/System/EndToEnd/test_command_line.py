@@ -50,6 +50,16 @@ class WithoutNodeTests(unittest.TestCase):
         self.assertIn(str(file), apus("serve", "-c", file, "--print-config").stdout)
         self.assertEqual(apus("check", file, "-c", file).returncode, 64)
 
+    def test_only_a_restart_in_place_closes_inherited_descriptors(self):
+        # The kernel names the process after this link, as it does after /proc/self/exe.
+        link = self.cluster.directory / "exe"
+        link.symlink_to(harness.BINARY)
+        file = self.enterContext(open(self.cluster.write("apus.yaml", "loops: 1\n"))).fileno()
+        for program, name, status in [(harness.BINARY, "apus", 0), (link, "exe", 0), (link, "apus", 1)]:
+            done = subprocess.run([name, "check", f"/dev/fd/{file}"], executable=program, pass_fds=[file],
+                                  env={}, capture_output=True, check=False)
+            self.assertEqual(done.returncode, status, done.stderr)
+
     def test_an_empty_password_file_is_normal_beside_stored_users(self):
         file = f"--set=authentication.passwordFile={self.cluster.write('passwords', '')}"
         self.assertEqual(apus("check", file, "--set=authentication.order=store,password").stderr, "")
