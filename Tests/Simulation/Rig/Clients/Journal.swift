@@ -69,7 +69,12 @@ struct Journal: Sendable {
 
     var sentCount: Int { sent.count }
 
+    /// Reports what an accepted loss of data would explain.
     mutating func fail(_ text: String) {
+        if !allowsDataLoss { failRegardless(text) }
+    }
+
+    mutating func failRegardless(_ text: String) {
         if failures.count < Self.failuresMax { failures.append(text) }
     }
 
@@ -187,7 +192,7 @@ struct Journal: Sendable {
                 let original = sent[message.payload],
                 let serial = Int(message.payload[message.payload.index(after: space)...])
             else {
-                fail("\(actor.client.clientID) received \(message), which was never sent")
+                failRegardless("\(actor.client.clientID) received \(message), which was never sent")
                 continue
             }
             let orderingKey = OrderingKey(

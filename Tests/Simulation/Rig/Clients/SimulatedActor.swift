@@ -213,8 +213,7 @@ final class SimulatedActor {
             client.resumeSending()
             journal.repeated.formUnion(client.repeated)
         } else {
-            if isStored, client.connectionCount > 1, subscribedSince != nil, !journal.allowsDataLoss
-            {
+            if isStored, client.connectionCount > 1, subscribedSince != nil {
                 journal.fail("\(client.clientID) lost its persistent session")
             }
             client.forgetSession()

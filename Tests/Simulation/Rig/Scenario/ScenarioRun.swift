@@ -220,7 +220,7 @@ final class ScenarioRun {
     /// A message that is missing may still arrive, so a workload fails only at the deadline.
     private func verify() {
         for slot in slots where !world.isOver { slot.workload.finish() }
-        for slot in slots where !world.scenario.allowsDataLoss {
+        for slot in slots {
             var journal = slot.journal
             world.wait(Self.deliveryTime, every: 500) {
                 journal = slot.journal

@@ -118,10 +118,11 @@ final class FleetWorkload: Workload {
         var missingCount = 0
         for actor in devices.map(\.actor) {
             let (name, arrivals) = (actor.client.clientID, actor.firstArrivals)
-            for complaint in actor.client.complaints { journal.fail(complaint) }
+            for complaint in actor.client.complaints { journal.failRegardless(complaint) }
             guard actor.client.tenant == tenant else {
                 if !arrivals.isEmpty {
-                    journal.fail("\(name) of \(actor.client.tenant) got another tenant's message")
+                    journal.failRegardless(
+                        "\(name) of \(actor.client.tenant) got another tenant's message")
                 }
                 continue
             }
