@@ -35,6 +35,8 @@ struct Journal: Sendable {
     private var sent: [String: Sent] = [:]
     /// The operator has accepted that acknowledged data may be lost.
     var allowsDataLoss = false
+    /// A backup is restored, which forgets the unfinished QoS 2 exchanges of publishers.
+    var hasRestore = false
     /// Messages that a rule may have denied. If its drop is not stored before a crash, such a
     /// message comes after later ones once the rule is lifted.
     var denied: Set<String> = []
@@ -100,6 +102,10 @@ struct Journal: Sendable {
     /// Names the publisher and the QoS of a message, and gives its place among their messages.
     func position(of payload: String) -> (sequence: String, number: Int)? {
         sent[payload].map { ("\(payload.prefix { $0 != " " }) \($0.qos.rawValue)", $0.number) }
+    }
+
+    func isRepeatedAfterRestore(_ payload: String) -> Bool {
+        hasRestore && repeated.contains(payload)
     }
 
     mutating func recordDeath(_ step: Int) { deaths.append(step) }
@@ -205,7 +211,7 @@ struct Journal: Sendable {
                 || message.qos == .exactlyOnce && actor.isOrderedMember
                     && precedesUpgrade(message.payload)
                     && mayComeAgain(message.payload, at: step)
-            if !isFirst, !isExcused {
+            if !isFirst, !isExcused, !isRepeatedAfterRestore(message.payload) {
                 fail("\(actor.client.clientID) received \(message.payload) twice")
             }
             // A group member may receive messages that another member left unacknowledged. A

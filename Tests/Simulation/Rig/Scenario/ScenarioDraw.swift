@@ -15,11 +15,6 @@ package struct ScenarioDraw {
     private static let clientWorkloads: [WorkloadKind] = [
         .sessions, .sessions, .wills, .resubscribers, .expiry, .fresh,
     ]
-    /// After a restore, a reader of a stream is told of a gap, and an unfinished QoS 2 publish
-    /// arrives twice. The manual says so, but the checks of four workloads do not expect it.
-    private static let restoredWorkloads = WorkloadKind.allCases.filter {
-        !$0.hasDeadlines && ![WorkloadKind.streams, .flood, .sessions, .presence].contains($0)
-    }
     private static let attemptsMax = 100_000
 
     private var random: SeededRandom
@@ -118,7 +113,7 @@ package struct ScenarioDraw {
         drawFaults(1 + random.below(4))
         for index in scenario.faults.indices { scenario.faults[index].mark = nil }
         if scenario[.nodes] == 1 {
-            drawWorkloads(2, of: Self.restoredWorkloads)
+            drawWorkloads(2, of: WorkloadKind.allCases.filter { !$0.hasDeadlines })
             add(.restore, at: 4_000, for: 0)
         } else if random.chance(percent: 60) {
             drawWorkloads(1, of: [.definitions])

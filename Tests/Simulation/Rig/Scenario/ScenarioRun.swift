@@ -21,6 +21,7 @@ final class ScenarioRun {
             random = world.scenario.random(for: kind.rawValue)
             workload = kind.make(in: world, &random)
             journal.allowsDataLoss = world.scenario.allowsDataLoss
+            journal.hasRestore = world.scenario.has(.restore)
         }
     }
 

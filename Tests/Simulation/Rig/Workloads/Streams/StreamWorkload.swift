@@ -107,7 +107,8 @@ final class StreamWorkload: Workload {
         if !trims { checkMessages(searched, &journal) }
         for reader in readers { reader.verify(ends: ends, &journal) }
         for reader in readers where !trims {
-            if reader.gapCount > 0 {
+            // A restored stream cannot know what was appended after its backup.
+            if reader.gapCount > 0, !journal.hasRestore {
                 journal.fail("a reader was told of a gap, although nothing is trimmed")
             }
             checkMessages(reader.payloads, &journal)
@@ -120,7 +121,9 @@ final class StreamWorkload: Workload {
         for message in journal.acknowledged(Self.filter) {
             owed.insert(message.payload)
             let count = copies[message.payload] ?? 0
-            if count == 0 || count > 1 && message.qos != .atLeastOnce {
+            let mayRepeat =
+                message.qos == .atLeastOnce || journal.isRepeatedAfterRestore(message.payload)
+            if count == 0 || count > 1 && !mayRepeat {
                 journal.fail("\(count) copies of \(message.payload), sent at \(message.step)")
             }
         }
