@@ -231,6 +231,30 @@ final class StreamTests {
         #expect(host.store.isEmpty)
     }
 
+    @Test(
+        "dropOldest keeps fed messages, and as many others as without them",
+        arguments: [
+            QueueLimits(messagesMax: 4, bytesMax: 0, policy: .dropOldest),
+            QueueLimits(messagesMax: 0, bytesMax: 12, policy: .dropOldest),
+        ])
+    func fedMessagesStay(limits: QueueLimits) throws {
+        define()
+        var client = TestClient("reader")
+        try client.connect(host, limits: limits)
+        let replay = StoredReplay(StoredSubscription(filter: [1], options: 1), try cursor(.latest))
+        let page = FeedCommand.Action.advance(
+            from: replay.cursor, insert: insert(1, to: client.receiver()).encoded)
+        for action in [.open, page] {
+            host.apply(.feed(FeedCommand(client.session, client.epoch, replay, action)))
+        }
+        for replica in [host.rebuilt(isLeader: true), host] {
+            for number in 100..<300 { replica.insert("\(number)", to: [client.receiver()]) }
+            #expect(replica.show(client)?.queuedMessages == 5)
+            client.acknowledge(replica, [1, 198, 199, 200, 201])
+            #expect(replica.show(client)?.queuedMessages == 0)
+        }
+    }
+
     @Test("a repeated feed queues nothing, and a repeated subscription keeps the cursor")
     func feed() throws {
         define()

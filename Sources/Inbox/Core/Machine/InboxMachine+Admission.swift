@@ -121,28 +121,72 @@ extension InboxMachine {
             options.sparesOthers
             ? .dropNewest
             : isQoS0 ? (limits.dropsOldestQoS0 ? .dropOldest : .dropNewest) : limits.policy
-        while true {
-            let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.reliableMessages
-            let isLong = count >= capacity.messages
-            let isLarge = queue.bytes + UInt64(size) > capacity.bytes
-            if !isLong, !isLarge { return nil }
-            switch policy {
-            case .dropNewest, .backpressure, .disconnect:
-                return isLong ? .droppedFullMessages : .droppedFullBytes
-            case .reject: return .rejected
-            case .dropOldest:
-                guard UInt64(size) <= capacity.bytes else { return .droppedFullBytes }
-                guard let oldest = queue.oldestDroppable(isQoS0: isQoS0 || isLong ? isQoS0 : nil)
-                else {
-                    // The oldest message is paged: `dropExcess` drops it once it is loaded.
-                    capacity.addHeadroom()
-                    let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
-                    return dropsLater ? nil : .droppedFullBytes
-                }
-                removeEntry(index, oldest, output)
-                droppedOldest += 1
+        let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.reliableMessages
+        let isLong = count >= capacity.messages
+        let isLarge = queue.bytes + UInt64(size) > capacity.bytes
+        if !isLong, !isLarge { return nil }
+        switch policy {
+        case .dropNewest, .backpressure, .disconnect:
+            return isLong ? .droppedFullMessages : .droppedFullBytes
+        case .reject: return .rejected
+        case .dropOldest:
+            guard UInt64(size) <= capacity.bytes else { return .droppedFullBytes }
+            let messages = Bound.messages(capacity.messages - 1, isQoS0: isQoS0)
+            let bytes = Bound.bytes(capacity.bytes - UInt64(size), isQoS0: isQoS0 ? true : nil)
+            if shrink(index, to: messages, &droppedOldest, output),
+                shrink(index, to: bytes, &droppedOldest, output)
+            {
+                return nil
+            }
+            // The oldest message is paged: `dropExcess` drops it once it is loaded.
+            capacity.addHeadroom()
+            let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
+            return dropsLater ? nil : .droppedFullBytes
+        }
+    }
+
+    /// The most that a queue may hold, and which of its entries may be dropped for that.
+    private enum Bound {
+        case messages(UInt64, isQoS0: Bool)
+        case bytes(UInt64, isQoS0: Bool?)
+
+        var isQoS0: Bool? {
+            switch self {
+            case .messages(_, let isQoS0): return isQoS0
+            case .bytes(_, let isQoS0): return isQoS0
             }
         }
+
+        func holds(for queue: SessionQueue, without spared: SessionQueue.Spared = .init()) -> Bool {
+            switch self {
+            case .messages(let most, let isQoS0):
+                let count = isQoS0 ? UInt64(queue.qos0Messages) : queue.reliableMessages
+                return count <= most + spared.messages
+            case .bytes(let most, _): return queue.bytes <= most + spared.bytes
+            }
+        }
+    }
+
+    /// Drops the oldest messages until the bound holds. Returns false if too few are in memory.
+    ///
+    /// A replay's cursor has passed the entries that it has fed, so those are never dropped. They
+    /// stop counting instead, and thus cost no other message its place. `hasRoomForFeed` bounds
+    /// them.
+    @inline(never)
+    @discardableResult
+    private func shrink(
+        _ index: Int32, to bound: Bound, _ dropped: inout Int, _ output: MachineOutput
+    ) -> Bool {
+        guard let queue = sessions[index].pointee.queue else { return true }
+        while !bound.holds(for: queue) {
+            let (oldest, spared) = queue.oldestDroppable(isQoS0: bound.isQoS0)
+            if bound.holds(for: queue, without: spared) { break }
+            guard let oldest else { return false }
+            if spared.entries > 0 { queue.closeGaps(before: oldest) }
+            removeEntry(index, oldest, output)
+            dropped += 1
+        }
+        return true
     }
 
     /// Lifts the default limits of a connected subscriber's full queue, so that only its tenant's
@@ -183,16 +227,12 @@ extension InboxMachine {
     }
 
     /// Drops the oldest messages that `makeRoom` could not reach because they were paged.
-    func dropExcess(_ index: Int32, _ queue: SessionQueue, _ output: MachineOutput) {
+    func dropExcess(_ index: Int32, _ output: MachineOutput) {
         guard sessions[index].pointee.limits.policy == .dropOldest else { return }
         let capacity = capacity(index, backlogBytesMax: nil)
         var dropped = 0
-        while capacity.isExceeded(queue),
-            let oldest = queue.oldestDroppable(isQoS0: queue.bytes > capacity.bytes ? nil : false)
-        {
-            removeEntry(index, oldest, output)
-            dropped += 1
-        }
+        shrink(index, to: .bytes(capacity.bytes, isQoS0: nil), &dropped, output)
+        shrink(index, to: .messages(capacity.messages, isQoS0: false), &dropped, output)
         reportDropped(index, .queueFull, dropped, output)
     }
 

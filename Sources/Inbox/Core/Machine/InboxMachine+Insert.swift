@@ -84,7 +84,7 @@ extension InboxMachine {
         }
     }
 
-    /// Queues all messages of an insert command, whatever the queue's limits. Returns false, and
+    /// Queues all messages of a feed's insert, whatever the queue's limits. Returns false, and
     /// does nothing, unless the record is their only receiver.
     func enqueueAll(
         _ fields: FieldReader, for index: Int32, _ position: ApplyPosition, _ output: MachineOutput
@@ -94,10 +94,13 @@ extension InboxMachine {
         }
         var fields = fields
         _ = fields.slice16()
+        let isSpared = position.version >= .retention && sessions[index].pointee.role.isClient
+        let flags = isSpared ? SessionQueue.Entry.fed : 0
         for ordinal in 0..<Int(fields.u16()) {
             var insertion = begin(&fields, ordinal, position)
             for _ in 0..<insertion.head.receiverCount {
-                enqueue(index, queue(index), InsertReceiver(&fields), &insertion, output)
+                enqueue(
+                    index, queue(index), InsertReceiver(&fields), flags: flags, &insertion, output)
             }
             pushShared(insertion.head.record, output)
         }
@@ -287,7 +290,7 @@ extension InboxMachine {
 
     @inline(__always)
     private func enqueue(
-        _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver,
+        _ index: Int32, _ queue: SessionQueue, _ receiver: InsertReceiver, flags: UInt8 = 0,
         _ insertion: inout Insertion, _ output: MachineOutput
     ) {
         let session = sessions[index]
@@ -307,7 +310,7 @@ extension InboxMachine {
         let entry = SessionQueue.Entry(
             sequence: session.pointee.nextSequence, expiresAt: insertion.expiresAt,
             body: isShared ? insertion.body : -1, byteCount: UInt32(record.count),
-            flags: receiver.options.stored
+            flags: flags | receiver.options.stored
                 | (receiver.subscriptionIDs.isEmpty ? 0 : SessionQueue.Entry.hasIDs),
             member: session.pointee.kind == .group
                 ? MemberTag(subscriptionIDs: receiver.subscriptionIDs) : .none)

@@ -134,9 +134,10 @@ extension InboxMachine {
             queue.entries.count - queue.firstIndex(atOrAfter: sequence)
         }
         let prefetched = min(InboxLimits.prefetchedEntries, residentMax(index))
+        let spared = session.pointee.limits.displacesMessages ? sparedEntries(index, queue) : 0
         if let pusher = pusher(of: index) {
             let usable = Int(min(pusher.pointee.messageCredit, InboxLimits.packetIDWindow))
-            return usable + prefetched - unsent(from: pusher.pointee.nextSequence)
+            return usable + prefetched + spared - unsent(from: pusher.pointee.nextSequence)
         }
         if let leases = session.pointee.leases, !leases.members.isEmpty {
             let credit = leases.members.count * InboxLimits.groupLeasesPerMember
@@ -146,9 +147,14 @@ extension InboxMachine {
         // While no subscriber is connected, entries are removed only by expiry and by the drop
         // policy.
         guard queue.paged?.isParked != true || session.pointee.limits.displacesMessages,
-            queue.residentCount < residentMinOffline(index)
+            queue.residentCount - spared < residentMinOffline(index)
         else { return 0 }
         return max(excess(index, queue), 1)
+    }
+
+    /// The fed entries that a drop policy must pass. They must not keep it from loading others.
+    private func sparedEntries(_ index: Int32, _ queue: SessionQueue) -> Int {
+        queue.oldestDroppable(isQoS0: excess(index, queue) > 0 ? false : nil).spared.entries
     }
 
     /// Proposes the rows that were read as a `pageIn` command.
@@ -199,7 +205,7 @@ extension InboxMachine {
             if isScan { removeExpiredEntries(index, output) }
             park(index, isAfterScan: isScan)
             putCounters(index, output)
-            dropExcess(index, queue, output)
+            dropExcess(index, output)
             schedule(index)
             if isScan { trim(index) }
         }

@@ -31,8 +31,8 @@ final class SessionQueue {
         /// Bytes of the record.
         var byteCount: UInt32
         /// Bits 0 and 1: QoS. Bit 2: retain (as in `DeliveryOptions.stored`). Bit 3: PUBREC
-        /// received, or taken by a group member. Bit 4: the row holds subscription IDs. Bit 7:
-        /// removed.
+        /// received, or taken by a group member. Bit 4: the row holds subscription IDs. Bit 5:
+        /// fed from a stream to a client, from `ClusterVersion.retention`. Bit 7: removed.
         var flags: UInt8
         /// In an ordered group, the member that the entry is for. Its row has it as a subscription
         /// ID.
@@ -40,11 +40,13 @@ final class SessionQueue {
 
         static let released: UInt8 = 8
         static let hasIDs: UInt8 = 16
+        static let fed: UInt8 = 32
         static let gone: UInt8 = 128
 
         var qos: UInt8 { flags & 3 }
         var isReleased: Bool { flags & Self.released != 0 }
         var hasIDs: Bool { flags & Self.hasIDs != 0 }
+        var isFed: Bool { flags & Self.fed != 0 }
         var isRemoved: Bool { flags & Self.gone != 0 }
         /// The bytes of the message in the entry's own row.
         var rowBytes: UInt32 { body < 0 ? byteCount : 0 }
@@ -360,19 +362,42 @@ final class SessionQueue {
         return index
     }
 
+    /// The fed entries that are older than the oldest droppable one.
+    struct Spared {
+        var entries = 0
+        var bytes: UInt64 = 0
+        /// How many of them have the selected QoS.
+        var messages: UInt64 = 0
+    }
+
     /// Returns the index of the oldest entry that may be dropped. `isQoS0` selects QoS 0 entries
     /// (true), QoS 1 and 2 entries (false) or any entry (nil).
-    func oldestDroppable(isQoS0: Bool?) -> Int? {
-        var index = head
-        while index < entries.count {
-            if !entries[index].isRemoved, !entries[index].isReleased,
-                isQoS0 == nil || isQoS0 == (entries[index].qos == 0)
-            {
-                return index
+    func oldestDroppable(isQoS0: Bool?) -> (index: Int?, spared: Spared) {
+        var spared = Spared()
+        for index in head..<entries.count {
+            let entry = entries[index]
+            guard !entry.isRemoved, !entry.isReleased else { continue }
+            let isSelected = isQoS0 == nil || isQoS0 == (entry.qos == 0)
+            if entry.isFed {
+                spared.entries += 1
+                spared.bytes += UInt64(entry.byteCount)
+                if isSelected { spared.messages += 1 }
+            } else if isSelected {
+                return (index, spared)
             }
-            index += 1
         }
-        return nil
+        return (nil, spared)
+    }
+
+    /// Moves the entries before this index up to it, so that later searches pass no gaps there.
+    /// This invalidates only their indices.
+    func closeGaps(before end: Int) {
+        var start = end
+        for index in (head..<end).reversed() where !entries[index].isRemoved {
+            start -= 1
+            entries.swapAt(start, index)
+        }
+        head = start
     }
 
     /// Removes an entry. This invalidates the indices of the other entries.

@@ -88,10 +88,17 @@ package struct ScenarioDraw {
             scenario[.outageMaxAgeSeconds] = 0
         }
         drawActions()
+        defer { limitStreamsToVersion() }
         // Without faults of nodes, nothing excuses a refusal or a disconnect.
         guard random.chance(percent: 88) else { return }
         drawFaults(2 + random.below(scenario[.loadMilliseconds] / 700))
         drawOperation()
+    }
+
+    /// Replicas store what these promises need only from `ClusterVersion.retention` on.
+    private mutating func limitStreamsToVersion() {
+        guard scenario[.version] < ClusterVersion.retention.rawValue else { return }
+        if scenario.has(.dropsOldest), scenario.has(.queueLength) { scenario[.readersGetNews] = 0 }
     }
 
     private mutating func drawInMemory() {
