@@ -28,6 +28,7 @@ private final class TestStream {
 
     func name(_ number: Int) -> SessionName { layout.partition(number, of: InboxHarness.tenant) }
     func query(_ query: InboxQuery) -> [UInt8] {
+        host.output.sendBuffer.versions.activate(host.version)
         let ticket = host.ask(query)
         return host.responses[ticket] ?? []
     }
@@ -222,6 +223,23 @@ struct StreamPositionTests {
         reader = try stream.reader(
             "after=" + last, createdAt: stream.now.advanced(bySeconds: 3_600))
         #expect(try stream.take(from: &reader).count == 2)
+    }
+
+    @Test("a trimmed position holds after a clock has stepped back, unlike an older one")
+    func clockStepsBack() throws {
+        let createdAt = stream.now.advanced(bySeconds: 3_600)
+        let partition = try #require(stream.layout.onlyKey(of: Array("d/1".utf8))?.partition)
+        stream.append("d/1", count: 5)
+        var reader = try stream.reader("earliest")
+        let last = try stream.take(from: &reader).last ?? ""
+        stream.host.apply(
+            .purgeStream(PurgeStreamCommand(stream.name(partition), before: 6, wall: .max)))
+        stream.host = stream.host.rebuilt(isLeader: true)
+        stream.append("d/1")
+        for (position, hasGap) in [(last, false), ("\(partition)-5-1000", true)] {
+            reader = try stream.reader("after=" + position, createdAt: createdAt)
+            #expect(try stream.take(from: &reader).map { $0.hasSuffix("-gap") } == [hasGap])
+        }
     }
 
     @Test("the reader of a silent key has no gap, and that of a trimmed key gets a notice")

@@ -18,13 +18,12 @@ extension InboxMachine {
             {
                 writer.append(bigEndian: field)
             }
-            let isDeleting =
-                log.deletingAt != nil && output.sendBuffer.versions.active >= .definitions
-            guard log.erasedEnd > 0 || isDeleting else {
-                return
-            }
+            let active = output.sendBuffer.versions.active
+            let isDeleting = log.deletingAt != nil && active >= .definitions
+            guard log.erasedEnd > 0 || isDeleting || active >= .retention else { return }
             writer.append(bigEndian: log.erasedEnd)
             writer.append(bigEndian: log.deletingAt ?? .max)
+            if active >= .retention { writer.append(bigEndian: log.earliestWall) }
         }
     }
 

@@ -166,7 +166,7 @@ extension InboxMachine {
     // MARK: Trimming
 
     private func trim(_ log: StreamLog, of index: Int32, _ output: MachineOutput) {
-        log.trim(at: time.milliseconds)
+        log.trim(at: time.milliseconds, in: version)
         charge(log, of: index)
         beginKey(index, .streamHead)
         beginValue()

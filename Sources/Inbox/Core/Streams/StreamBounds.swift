@@ -16,6 +16,7 @@ package struct StreamBounds {
     private var trimmedBefore: [Int: UInt64] = [:]
     /// Whether the stream has the message that a position names. Nil if that offset has none.
     private var isConfirmed: [Int: Bool] = [:]
+    private var states: [Int: PartitionState] = [:]
 
     package init(_ layout: StreamLayout, at start: StreamStart, ends: [UInt64]? = nil) {
         self.layout = layout
@@ -29,6 +30,7 @@ package struct StreamBounds {
         _ state: PartitionState, of partition: Int, resolvesOldest: Bool = true
     ) {
         ends[partition] = state.end
+        states[partition] = state
         guard resolvesOldest else { return }
         firsts[partition] = state.first
         guard StreamOffset.number(of: state.first) > 1 else { return }
@@ -80,12 +82,28 @@ package struct StreamBounds {
         }
     }
 
+    /// The stream's messages are better evidence than the clock that stamped its creation. After
+    /// a clock has stepped back, its own messages are older than that stamp too.
+    private func predatesStream(_ positions: StreamPositions) -> Bool {
+        guard !isConfirmed.values.contains(true) else { return false }
+        let othersFit =
+            [0, ends.count].contains(positions.others.count)
+            && positions.others.allSatisfy { $0.value <= ends[$0.key] }
+        return positions.predatingStream.contains { !othersFit || !mayHaveLost($0) }
+    }
+
+    /// Whether the message can have been trimmed or purged from this stream.
+    private func mayHaveLost(_ message: StreamPositions.Message) -> Bool {
+        guard let state = states[message.partition] else { return false }
+        return isConfirmed[message.partition] == nil && message.offset < state.end
+            && message.milliseconds >= state.earliestWall
+    }
+
     private func cursor(after positions: StreamPositions) -> StreamCursor? {
         var cursor = StreamCursor(layout, offsets: firsts)
         let foreign = positions.messages.filter { isConfirmed[$0.partition] == false }
-        // The message itself is better evidence than the clock that stamped the stream.
         let isOfDeletedStream =
-            positions.predatesStream && !isConfirmed.values.contains(true)
+            predatesStream(positions)
             || foreign.contains { StreamOffset.recoveries(before: $0.offset) == 0 }
             || positions.streams.contains { $0 != layout.number }
         guard !isOfDeletedStream else {

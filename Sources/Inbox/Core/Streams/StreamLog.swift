@@ -22,6 +22,8 @@ final class StreamLog {
     private var deletedTo: UInt64 = 0
     /// No trimmed message was published after this wall time.
     private(set) var trimmedWall: UInt64 = 0
+    /// The earliest wall time of the messages that were trimmed under `ClusterVersion.retention`.
+    private var trimmedWallMin = UInt64.max
     /// When the record of a deleted partition is removed, or 0.
     private(set) var removalTime: UInt64 = 0
     /// The sealed segments whose rows await deletion, and the others.
@@ -41,6 +43,10 @@ final class StreamLog {
 
     var isDeleted: Bool { removalTime != 0 }
     var trimmedCount: Int { trimmed.count }
+    /// See `PartitionState.earliestWall`.
+    var earliestWall: UInt64 {
+        sealed.reduce(min(trimmedWallMin, open.wallMin)) { min($0, $1.wallMin) }
+    }
 
     /// The offset of the next message. After a recovery, it is above all that may have been lost.
     func end(inTerm term: UInt64) -> UInt64 {
@@ -115,7 +121,7 @@ final class StreamLog {
     // MARK: Trimming
 
     /// Trims the oldest segments while they are too old, or the others still have `bytesMax`.
-    func trim(at time: UInt64) {
+    func trim(at time: UInt64, in version: ClusterVersion) {
         while let oldest = sealed.first,
             oldest.end <= first || oldest.lastTime + ageMax <= time
                 || bytes - oldest.bytes >= bytesMax
@@ -125,6 +131,7 @@ final class StreamLog {
             bytes -= oldest.bytes
             first = max(first, sealed.first?.first ?? open.first)
             trimmedWall = max(trimmedWall, oldest.wallMax)
+            if version >= .retention { trimmedWallMin = min(trimmedWallMin, oldest.wallMin) }
         }
         trimmedKeys.trim(before: first)
     }
@@ -186,6 +193,7 @@ final class StreamLog {
         ] {
             writer.append(bigEndian: field)
         }
+        if trimmedWallMin != .max { writer.append(bigEndian: trimmedWallMin) }
     }
 
     func loadHead(_ row: inout FieldReader) {
@@ -197,6 +205,7 @@ final class StreamLog {
         trimmedWall = row.u64()
         removalTime = row.u64()
         open.first = row.u64()
+        if row.remaining > 0 { trimmedWallMin = row.u64() }
     }
 
     func load(_ segment: StreamSegment) {

@@ -31,8 +31,8 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
     /// The partitions whose offset in `others` follows a gap.
     private(set) var gaps = PartitionSet()
     package private(set) var messages: [Message] = []
-    /// Whether a position is older than the stream, if the clocks were right.
-    private(set) var predatesStream = false
+    /// Those that are older than the stream, if the clocks were right.
+    private(set) var predatingStream: [Message] = []
     /// The numbers of the streams that the positions of notices name.
     private(set) var streams: Set<UInt64> = []
 
@@ -58,8 +58,9 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
             // The notice of a gap has the time 0.
             guard numbers.count == 3, numbers[2] > 0 else { continue }
             let time = UInt64(numbers[2])
-            messages.append(Message(partition: numbers[0], offset: offset, milliseconds: time))
-            if time + Self.clockLagMax < createdAt.milliseconds { predatesStream = true }
+            let message = Message(partition: numbers[0], offset: offset, milliseconds: time)
+            messages.append(message)
+            if time + Self.clockLagMax < createdAt.milliseconds { predatingStream.append(message) }
         }
     }
 

@@ -178,6 +178,9 @@ package struct PartitionState: Equatable, Sendable {
     package let erasedEnd: UInt64
     /// The oldest trimmed message that is not deleted yet, or `UInt64.max`.
     package let deletingAt: UInt64
+    /// The earliest wall time of any message that it has had, trimmed ones too. `UInt64.max` if
+    /// there was none, and before `ClusterVersion.retention`.
+    let earliestWall: UInt64
 
     /// Decodes the response to `InboxQuery.streamEnd`.
     package static func decodeEnd(_ bytes: [UInt8]) -> UInt64? {
@@ -190,7 +193,8 @@ package struct PartitionState: Equatable, Sendable {
                 generation: $0.u64(), hasIntents: $0.flag(), first: $0.u64(), end: $0.u64(),
                 messages: $0.u64(), bytes: $0.u64(), oldestWall: $0.u64(),
                 erasedEnd: $0.remaining > 0 ? $0.u64() : 0,
-                deletingAt: $0.remaining > 0 ? $0.u64() : .max)
+                deletingAt: $0.remaining > 0 ? $0.u64() : .max,
+                earliestWall: $0.remaining > 0 ? $0.u64() : .max)
         }
     }
 }

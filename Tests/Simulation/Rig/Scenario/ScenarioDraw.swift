@@ -99,6 +99,7 @@ package struct ScenarioDraw {
     private mutating func limitStreamsToVersion() {
         guard scenario[.version] < ClusterVersion.retention.rawValue else { return }
         if scenario.has(.dropsOldest), scenario.has(.queueLength) { scenario[.readersGetNews] = 0 }
+        if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
     }
 
     private mutating func drawInMemory() {
