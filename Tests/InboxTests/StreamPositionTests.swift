@@ -51,6 +51,14 @@ private final class TestStream {
         }
     }
 
+    func erase(_ text: String, at offsets: [UInt64]) {
+        let topic = Array(text.utf8)
+        let items = offsets.map { EraseStreamCommand.Item(offset: $0, topic: ErasedTopic(topic)) }
+        let partition = name(layout.onlyKey(of: topic)?.partition ?? 0)
+        host.now += 1
+        host.apply(.eraseStream(EraseStreamCommand(partition, items)))
+    }
+
     func record(_ topic: [UInt8]) -> [UInt8] {
         let fields = MessageRecordFields(
             qos: .atLeastOnce, retain: false, expirySeconds: nil, publishedAt: now, publisherHash: 1
@@ -240,6 +248,17 @@ struct StreamPositionTests {
             reader = try stream.reader("after=" + position, createdAt: createdAt)
             #expect(try stream.take(from: &reader).map { $0.hasSuffix("-gap") } == [hasGap])
         }
+    }
+
+    @Test("only the message after purged ones has a gap", arguments: [1, 9])
+    func placeOfErasure(window: Int) throws {
+        stream.append("d/1", count: 9)
+        var reader = try stream.reader("earliest")
+        stream.erase("d/1", at: [3, 4, 7, 9])
+        var positions: [String] = []
+        for _ in 0..<6 { positions += try stream.take(window, from: &reader) }
+        #expect(positions.map { $0.hasSuffix("-gap") } == [false, false, true, false, true])
+        #expect(reader.hasGap)
     }
 
     @Test("the reader of a silent key has no gap, and that of a trimmed key gets a notice")

@@ -51,7 +51,8 @@ extension InboxMachine {
             return output.respond(scan.ticket) { $0.append(status: .crowded) }
         }
         guard scan.isReadingSlots else {
-            return output.respond(scan.ticket) { scan.writePage(rows, into: &$0) }
+            let active = output.sendBuffer.versions.active
+            return output.respond(scan.ticket) { scan.writePage(rows, in: active, into: &$0) }
         }
         scan.receive(slots: rows)
         advance(scan, of: index, output)

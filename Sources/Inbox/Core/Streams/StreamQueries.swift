@@ -56,9 +56,19 @@ package struct StreamRead: Hashable, Sendable {
 /// although more follows.
 ///
 /// ```
-///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8 [ | erased at u64 ]
+///   (offset u64 | record s32) ... | 0 u64 | next u64 | is last u8 | has gap u8
+///   [ | latest erasure u64 [ | count u16 | (offset u64 | erased at u64) ... ] ]
 /// ```
 package struct StreamPage: Sendable {
+    /// Wanted messages between two items that were purged by their topic.
+    package struct Erasure: Sendable {
+        /// Of the last of them. Before `ClusterVersion.retention`, one erasure with the offset 0
+        /// stands for all of a page.
+        let offset: UInt64
+        /// The range time of the latest purge.
+        let time: WallTime
+    }
+
     package let bytes: [UInt8]
     package private(set) var items: [(offset: UInt64, record: Range<Int>)] = []
     /// The offset of the next read.
@@ -67,8 +77,7 @@ package struct StreamPage: Sendable {
     package private(set) var isLast = false
     /// Whether messages between the read's offset and the first item no longer exist.
     package private(set) var hasGap = false
-    /// The latest range time at which a message that belongs on this page was purged by its topic.
-    package private(set) var erasedAt: WallTime?
+    package private(set) var erasures: [Erasure] = []
 
     package static func decode(_ bytes: [UInt8]) -> StreamPage? {
         InboxResult.decode(bytes) { fields in
@@ -80,7 +89,10 @@ package struct StreamPage: Sendable {
             page.next = fields.u64()
             page.isLast = fields.flag()
             page.hasGap = fields.flag()
-            if fields.remaining > 0 { page.erasedAt = fields.time() }
+            if fields.remaining > 0 { page.erasures = [Erasure(offset: 0, time: fields.time())] }
+            if fields.remaining > 0 {
+                page.erasures = fields.list16 { Erasure(offset: $0.u64(), time: $0.time()) }
+            }
             return page
         }
     }

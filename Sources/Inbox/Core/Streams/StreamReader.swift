@@ -169,11 +169,15 @@ package struct StreamReader {
             seek = nil
             return hasGap
         }
-        let hasLost = page.hasGap && !isExcused(page) || page.erasedAt ?? .zero > begunAt
-        let isNewGap = hasLost && !cursor.gaps.contains(current)
-        if isNewGap { cursor.gaps.insert(current) }
+        var erased = page.erasures.filter { $0.time > begunAt }[...]
+        var isNewGap = false
+        if page.hasGap, !isExcused(page) { noteGap(&isNewGap) }
         if current < excused.count, !page.items.isEmpty || page.isLast { excused[current] = 0 }
         for (offset, range) in page.items {
+            while let next = erased.first, next.offset < offset {
+                erased.removeFirst()
+                noteGap(&isNewGap)
+            }
             let outcome = page.bytes[range].withUnsafeBytes { record -> Outcome in
                 guard let view = try? MessageRecordView.decode(RawSpan(_unsafeBytes: record)) else {
                     return .lost
@@ -194,9 +198,15 @@ package struct StreamReader {
                 return isNewGap
             }
         }
+        if !erased.isEmpty { noteGap(&isNewGap) }
         cursor.offsets[current] = page.next
         if page.isLast { finished.insert(current) }
         return isNewGap
+    }
+
+    private mutating func noteGap(_ isNew: inout Bool) {
+        if !cursor.gaps.contains(current) { isNew = true }
+        cursor.gaps.insert(current)
     }
 
     private func isExcused(_ page: StreamPage) -> Bool {

@@ -28,7 +28,9 @@ final class StreamScan {
     /// The wanted offsets of the open segment, if it is among `segments` and the query has a tag.
     private var openMatches: (first: UInt64, offsets: [UInt64])?
     private var hasGap = false
-    private var erasedAt: WallTime?
+    private var erasures: [StreamPage.Erasure] = []
+    /// Whether the page has had no message since the last of `erasures`.
+    private var endsWithErasure = false
     /// Whether `span` ends before the partition does.
     private var isCutShort = false
     private var chosen: [UInt64] = []
@@ -151,7 +153,7 @@ final class StreamScan {
 
     /// Writes the page, from the rows of `Step.readMessages`. Their read may have ended early,
     /// because rows can be far larger than the mean of their segment.
-    func writePage(_ rows: [[UInt8]], into writer: inout ByteWriter) {
+    func writePage(_ rows: [[UInt8]], in version: ClusterVersion, into writer: inout ByteWriter) {
         writer.append(status: .ok)
         let end = writer.count + query.bytesMax
         var next = query.isBackward ? span.upperBound : span.lowerBound
@@ -174,7 +176,13 @@ final class StreamScan {
         writer.append(bigEndian: UInt64(0))
         writer.append(bigEndian: next)
         writer.append([isLast ? 1 : 0, hasGap ? 1 : 0])
-        if let erasedAt { writer.append(bigEndian: erasedAt.milliseconds) }
+        guard let latest = erasures.map(\.time).max() else { return }
+        writer.append(bigEndian: latest.milliseconds)
+        guard version >= .retention else { return }
+        writer.append(list16: erasures) {
+            $0.append(bigEndian: $1.offset)
+            $0.append(bigEndian: $1.time.milliseconds)
+        }
     }
 
     /// Returns whether the message is wanted.
@@ -187,7 +195,9 @@ final class StreamScan {
         let record = row.slice(row.remaining)
         if let erased = ErasedTopic.decodeRow(record) {
             if erased.topic.mayMatch(query.filter) {
-                erasedAt = max(erasedAt ?? .zero, erased.erasedAt)
+                let earlier = endsWithErasure ? erasures.removeLast().time : .zero
+                erasures.append(.init(offset: offset, time: max(earlier, erased.erasedAt)))
+                endsWithErasure = true
             }
             return false
         }
@@ -207,6 +217,7 @@ final class StreamScan {
         }
         writer.append(bigEndian: offset)
         writer.append(bytes32: record)
+        endsWithErasure = false
         return true
     }
 }

@@ -63,7 +63,7 @@ extension StreamReaders {
         tail.isReading = false
         guard let page else { return }
         guard offset == tail.offset else { return watch(tail) }
-        guard !page.hasGap, page.erasedAt == nil, let matches = tail.release(matching: page) else {
+        guard !page.hasGap, page.erasures.isEmpty, let matches = tail.release(matching: page) else {
             return wakeAll(tail)
         }
         watch(tail)
