@@ -99,7 +99,8 @@ private final class TestStream {
             bounds.record(try #require(read(check)), of: number)
         }
         return StreamReader(
-            try #require(bounds.cursor), tenant: InboxHarness.tenant, filter: Array(filter.utf8))
+            try #require(bounds.cursor(beginningAt: now)), tenant: InboxHarness.tenant,
+            filter: Array(filter.utf8))
     }
 
     /// The positions of the next messages.
@@ -259,6 +260,25 @@ struct StreamPositionTests {
         for _ in 0..<6 { positions += try stream.take(window, from: &reader) }
         #expect(positions.map { $0.hasSuffix("-gap") } == [false, false, true, false, true])
         #expect(reader.hasGap)
+    }
+
+    @Test("a reader that resumes is told only of purges since it began", arguments: ["#", "d/1"])
+    func resumesAfterPurge(filter: String) throws {
+        stream.append("d/1", count: 6)
+        stream.erase("d/1", at: [3])
+        var first = try stream.reader("earliest", filter)
+        let last = try stream.take(1, from: &first).last ?? ""
+        stream.erase("d/1", at: [5])
+        let stored = StreamReader(
+            first.cursor, tenant: InboxHarness.tenant, filter: Array(filter.utf8))
+        var readers = [stored, try stream.reader("after=" + last, filter)]
+        for index in readers.indices {
+            let positions = try stream.take(from: &readers[index])
+            #expect(positions.map { $0.hasSuffix("-gap") } == [false, false, true])
+        }
+        stream.append("d/1")
+        let live = try stream.take(from: &readers[1])
+        #expect(live.map { $0.contains("b") } == [false])
     }
 
     @Test("the reader of a silent key has no gap, and that of a trimmed key gets a notice")

@@ -56,6 +56,17 @@ class PurgeTests(test_streams.StreamTest):
             self.assertEqual(any("-gap/" in one.topic for one in messages), has_gap)
         self.assertEqual(numbers(self.replay("$replay/told/earliest/-/#"), 2), [1, 4])
 
+    def test_a_reader_that_began_after_a_purge_resumes_without_a_gap(self):
+        self.define("later")
+        self.publish("later/{}", range(5))
+        self.purge("later", "--filter", "later/2")
+        start = "earliest"
+        for number in (0, 1, 3, 4):
+            with self.replay(f"$replay/later/{start}/+/#") as reader:
+                message = reader.receive()
+            self.assertEqual((int(message.payload), "-gap/" in message.topic), (number, False))
+            start = "after=" + message.topic.split("/")[3]
+
     def test_a_wrong_purge_deletes_nothing(self):
         self.define("wrong")
         self.publish("wrong/{}", [1])

@@ -69,6 +69,21 @@ package struct StreamBounds {
         return cursor
     }
 
+    /// Like `cursor`, for a reader that may resume later. It needs `ClusterVersion.retention`.
+    package func cursor(beginningAt now: WallTime) -> StreamCursor? {
+        guard var result = cursor else { return nil }
+        let hasErasedAhead = states.contains { partition, state in
+            state.erasedEnd > (result.search == nil ? result.offsets[partition] : 0)
+        }
+        guard hasErasedAhead else { return result }
+        if case .after(let positions) = start {
+            result.begunAt = positions.begunAt.map { min($0, now) }
+        } else {
+            result.begunAt = now
+        }
+        return result
+    }
+
     /// For `StreamReader.excuseTrimming`: the end of each partition that is read from its oldest
     /// message, and 0 for the others.
     package var oldestStarts: [UInt64] {

@@ -18,6 +18,9 @@ package struct StreamCursor: Equatable, Sendable {
     /// replicas must compare and write cursors alike. See `hasLongPositions`.
     private var atOldest: UInt64 = 0
     package internal(set) var search: Search?
+    /// The message time at which the reader began, while messages that were purged before then may
+    /// lie ahead. Those are no gap. Set from `ClusterVersion.retention`.
+    var begunAt: WallTime?
 
     init(_ layout: StreamLayout, offsets: [UInt64]) {
         self.layout = layout
@@ -53,6 +56,9 @@ package struct StreamCursor: Equatable, Sendable {
         }
     }
 
+    /// In the byte with the kind of search: `begunAt` follows the offsets.
+    private static var begunFlag: UInt8 { 0x80 }
+
     func encode(into writer: inout ByteWriter) {
         layout.encode(into: &writer)
         let (kind, value): (UInt8, UInt64) =
@@ -61,13 +67,15 @@ package struct StreamCursor: Equatable, Sendable {
             case .since(let time): (1, time.milliseconds)
             case .last(let count): (2, UInt64(count))
             }
-        writer.append(kind)
+        writer.append(begunAt == nil ? kind : kind | Self.begunFlag)
         for field in [value, gaps.bits, atOldest] + offsets { writer.append(bigEndian: field) }
+        if let begunAt { writer.append(bigEndian: begunAt.milliseconds) }
     }
 
     init(_ fields: inout FieldReader) {
         layout = StreamLayout(&fields)
-        let kind = fields.u8()
+        let head = fields.u8()
+        let kind = head & ~Self.begunFlag
         let value = fields.u64()
         search =
             kind == 1
@@ -75,5 +83,6 @@ package struct StreamCursor: Equatable, Sendable {
         gaps = PartitionSet(bits: fields.u64())
         atOldest = fields.u64()
         offsets = (0..<layout.partitions).map { _ in fields.u64() }
+        if head & Self.begunFlag != 0 { begunAt = fields.time() }
     }
 }

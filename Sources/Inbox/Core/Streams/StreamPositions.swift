@@ -3,7 +3,7 @@ import Base
 /// The positions after `after=`.
 ///
 /// ```
-///   PARTITION-OFFSET[-MILLISECONDS[-OTHERS][-sSTREAM]][-gap], ...
+///   PARTITION-OFFSET[-MILLISECONDS[-OTHERS][-bBEGUN][-sSTREAM]][-gap], ...
 /// ```
 /// OTHERS has the reader's next offset in every partition, so that one position suffices to resume.
 /// The offsets are separated by dots. Each is written in base 36 after an exclusive or with OFFSET,
@@ -11,6 +11,8 @@ import Base
 ///
 /// The notice of a gap names no message that could identify its stream. Its position has the
 /// stream's number as STREAM, in base 36.
+///
+/// BEGUN is `StreamCursor.begunAt`, in base 36.
 package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLiteral {
     /// A message that a position names.
     package struct Message: Equatable, Sendable {
@@ -35,6 +37,7 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
     private(set) var predatingStream: [Message] = []
     /// The numbers of the streams that the positions of notices name.
     private(set) var streams: Set<UInt64> = []
+    private(set) var begunAt: WallTime?
 
     package init(dictionaryLiteral offsets: (Int, UInt64)...) {
         for (partition, offset) in offsets { named[partition] = offset }
@@ -47,6 +50,11 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
             if parts.count > 3, let last = parts.last, last.first == "s" {
                 guard let number = UInt64(last.dropFirst(), radix: Self.radix) else { return nil }
                 streams.insert(number)
+                parts.removeLast()
+            }
+            if parts.count > 3, let last = parts.last, last.first == "b" {
+                guard let time = UInt64(last.dropFirst(), radix: Self.radix) else { return nil }
+                begunAt = min(begunAt ?? .distantFuture, WallTime(milliseconds: time))
                 parts.removeLast()
             }
             let rest = parts.count == 4 ? parts.removeLast() : nil
@@ -95,6 +103,11 @@ package struct StreamPositions: Equatable, Sendable, ExpressibleByDictionaryLite
             if cursor.gaps.contains(partition) { writer.append(UInt8(ascii: "_")) }
             write(next ^ offset, into: &writer)
         }
+    }
+
+    static func write(begunAt time: WallTime, into writer: inout ByteWriter) {
+        writer.append(Array("-b".utf8))
+        write(time.milliseconds, into: &writer)
     }
 
     static func write(stream number: UInt64, into writer: inout ByteWriter) {

@@ -30,6 +30,7 @@ package struct StreamReader {
         fileprivate let milliseconds: UInt64
         /// Set if the reader has other partitions too.
         fileprivate let cursor: StreamCursor?
+        fileprivate let begunAt: WallTime?
         /// The number of the stream. Set for the notice of a gap.
         fileprivate var stream: UInt64?
 
@@ -46,6 +47,7 @@ package struct StreamReader {
                 StreamPositions.writeOthers(
                     of: cursor, partition: partition, offset: offset, into: &writer)
             }
+            if withOthers, let begunAt { StreamPositions.write(begunAt: begunAt, into: &writer) }
             if withOthers, let stream { StreamPositions.write(stream: stream, into: &writer) }
             if followsGap { writer.append(Array("-gap".utf8)) }
         }
@@ -65,10 +67,12 @@ package struct StreamReader {
     private var seek: StreamSeek?
     /// Contains each partition that has been read to its end.
     private var finished = PartitionSet()
+    /// Contains each partition that has been in `finished`.
+    private var caughtUp = PartitionSet()
     /// See `excuseTrimming`.
     private var excused: [UInt64] = []
     /// Messages that were purged by their topic before this message time are no gap.
-    private var begunAt = WallTime.zero
+    private var begunAt: WallTime
 
     /// An empty filter matches all topics. Only the partitions that `isOwn` selects are read.
     package init(
@@ -80,6 +84,7 @@ package struct StreamReader {
         self.tenant = tenant
         self.filter = filter
         tag = key?.tag
+        begunAt = cursor.begunAt ?? .zero
         let matching = key.map { [$0.partition] } ?? Array(cursor.offsets.indices)
         partitions = matching.filter(isOwn)
         // The newest messages are those of the whole stream, however many readers divide it.
@@ -187,7 +192,7 @@ package struct StreamReader {
                         partition: current, offset: offset,
                         followsGap: cursor.gaps.contains(current),
                         record: record, view: view, milliseconds: view.fields.wallTime.milliseconds,
-                        cursor: partitions.count > 1 ? cursor : nil))
+                        cursor: partitions.count > 1 ? cursor : nil, begunAt: cursor.begunAt))
             }
             switch outcome {
             case .taken: cursor.gaps.remove(current)
@@ -200,8 +205,14 @@ package struct StreamReader {
         }
         if !erased.isEmpty { noteGap(&isNewGap) }
         cursor.offsets[current] = page.next
-        if page.isLast { finished.insert(current) }
+        if page.isLast { finishPartition() }
         return isNewGap
+    }
+
+    private mutating func finishPartition() {
+        finished.insert(current)
+        caughtUp.insert(current)
+        if caughtUp.count == partitions.count { cursor.begunAt = nil }
     }
 
     private mutating func noteGap(_ isNew: inout Bool) {
@@ -226,7 +237,8 @@ package struct StreamReader {
                 Item(
                     partition: partition, offset: max(told.offsets[partition], 1) - 1,
                     followsGap: true, record: record, view: view, milliseconds: 0,
-                    cursor: partitions.count > 1 ? told : nil, stream: told.layout.number))
+                    cursor: partitions.count > 1 ? told : nil, begunAt: told.begunAt,
+                    stream: told.layout.number))
         }
         if outcome == .taken { cursor = told }
         return outcome

@@ -120,7 +120,9 @@ extension StreamReaders {
         if !isKnown { task.entries[position].code = .implementationSpecificError }
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
-        request.cursor = request.bounds.cursor
+        request.cursor =
+            worker.sendBuffer.versions.active >= .retention
+            ? request.bounds.cursor(beginningAt: worker.messageTime) : request.bounds.cursor
         if let session = worker.find(task.session), !followsRelease6(session.pointee.tenant) {
             request.cursor?.hasLongPositions = worker.sendBuffer.versions.active >= .definitions
         }
