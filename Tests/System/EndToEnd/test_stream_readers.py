@@ -128,6 +128,15 @@ class AdministrationTests(ReaderTest):
             self.assertEqual([self.node.api("DELETE", path).status for _ in range(2)], [204, 404])
             self.assertEqual((self.filters(client), self.readers("listed")), ([], {}))
 
+    def test_the_backlog_of_a_clean_reader_has_its_unacknowledged_messages(self):
+        self.define("open")
+        self.publish("open/a", range(30))
+        reader = self.replay("$replay/open/earliest/+/#", "open", receive_maximum=10)
+        wait_until(lambda: self.readers("open")["open"]["lag"] < 30)
+        self.assertEqual(self.backlog("open", "open"), 30)
+        self.assertEqual(numbers(reader, 30), list(range(30)))
+        wait_until(lambda: self.backlog("open", "open") == 0)
+
     def test_the_backlog_is_what_is_then_delivered(self):
         self.define("behind", partitions=4)
         expected = {"#": 60, "behind/+/a": 20, "behind/3/a": 1}

@@ -13,7 +13,8 @@ package struct StreamReaderPage: Sendable {
         package let clientID: [UInt8]
         package let isConnected: Bool
         package let isStored: Bool
-        /// The messages in the session's queue, if they can only be from this replay.
+        /// The messages in the session's queue, if they can only be from this replay. For a clean
+        /// session, the replay's unacknowledged messages.
         package let queued: UInt32
         package var replay: StoredReplay
 

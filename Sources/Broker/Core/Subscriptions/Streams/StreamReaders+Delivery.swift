@@ -52,6 +52,7 @@ extension StreamReaders {
             isReplay: true)
         let isAcknowledged = delivery.qos != .atMostOnce
         worker.isFanOut = false
+        let firstSequence = session.pointee.windows.outbound.next
         offer(page, subscription, session) { message in
             guard !session.pointee.flags.contains(.outputHeld),
                 !isAcknowledged || session.pointee.windows.hasSendQuota
@@ -63,6 +64,7 @@ extension StreamReaders {
             if isAcknowledged { session.pointee.windows.cancelNewestOutbound() }
             return .lost
         }
+        subscription.sent.add(from: firstSequence, in: session.pointee.windows.outbound)
         schedule(subscription)
     }
 

@@ -21,7 +21,8 @@ extension StreamReaders {
             one.catchUpWithTails()
             let reader = StreamReaderPage.Reader(
                 clientID: session.pointee.clientID, isConnected: true,
-                isStored: session.pointee.windows.isStored, queued: 0,
+                isStored: session.pointee.windows.isStored,
+                queued: one.sent.unacknowledged(in: session.pointee.windows.outbound),
                 replay: StoredReplay(one.stored.subscription, one.reader.cursor))
             page.readers.append(reader)
             bytes += reader.byteCount

@@ -44,6 +44,8 @@ final class StreamSubscription {
     /// The sequence of the last message that was fed to the session's queue, and when.
     var fedThrough: UInt64 = 0
     var fedAt = Instant.zero
+    /// Empty for a persistent session.
+    var sent = SentSequences()
     /// A power of two, so that readers at the same position can share a read.
     private(set) var pageMessages = firstPageMessages
     private static var firstPageMessages: Int { 32 }
