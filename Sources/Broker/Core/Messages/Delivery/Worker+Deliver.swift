@@ -431,6 +431,14 @@ extension Worker {
     }
 
     func dropOversize(_ message: borrowing Message, _ session: SessionHandle) {
+        // A replay has queued it for an earlier connection, which accepted larger packets.
+        if session.pointee.windows.isStored, QueueRole(message.publisher).publishesReplays {
+            streams?.recordLoss(of: ReplayFilter.origin(of: message), session.ref)
+        }
+        countOversize(message, session)
+    }
+
+    func countOversize(_ message: borrowing Message, _ session: SessionHandle) {
         let size = message.payload.count
         report(.oversizePacketDropped, session) {
             .packet(.oversizePacketDropped(packetType: "PUBLISH", size: size))

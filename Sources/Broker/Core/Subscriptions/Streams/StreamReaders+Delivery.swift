@@ -133,7 +133,7 @@ extension StreamReaders {
                 &message, item, keyLevel: subscription.stored.cursor.layout.keyLevel,
                 hasProperties: hasProperties, withOthers: withOthers, in: &scratch)
         else {
-            worker.dropOversize(message, session)
+            worker.countOversize(message, session)
             return .lost
         }
         return take(&message)
@@ -162,7 +162,7 @@ extension StreamReaders {
                         && insert.bytes.count < min(bytesMax, Self.feedBytesMax)
             else { return .refused }
             guard worker.fits(message, identifiers, session) else {
-                worker.dropOversize(message, session)
+                worker.countOversize(message, session)
                 return .lost
             }
             insert.beginMessage(

@@ -46,7 +46,8 @@ extension StreamReaders {
         where one.isNoticeDue(at: worker.now) { readAgain(one) }
     }
 
-    /// Call this when a queued message is dropped because its reader may not read the stream.
+    /// Call this when a queued message is dropped because it is too large, or because its reader
+    /// may not read the stream.
     func recordLoss(of origin: ParsedTopic, _ session: SessionRef) {
         let all = subscriptions(of: session)
         // The queue of a resumed session may be sent before its replays are known.
