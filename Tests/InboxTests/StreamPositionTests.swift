@@ -244,6 +244,7 @@ struct StreamPositionTests {
         stream.host.apply(
             .purgeStream(PurgeStreamCommand(stream.name(partition), before: 6, wall: .max)))
         stream.host = stream.host.rebuilt(isLeader: true)
+        stream.host.lead()
         stream.append("d/1")
         for (position, hasGap) in [(last, false), ("\(partition)-5-1000", true)] {
             reader = try stream.reader("after=" + position, createdAt: createdAt)
