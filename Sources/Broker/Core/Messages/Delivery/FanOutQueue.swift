@@ -23,6 +23,8 @@ final class FanOutTask {
     var delayed: DelayedAcknowledgement?
     /// The bytes that this task counts towards `FanOutLimits.bytesMax`.
     let byteCount: Int
+    /// Set for a retained message.
+    fileprivate var place: QueuedRetained.Place?
 
     init(_ message: inout Message, receivers: FanOutReceivers, byteCount: Int) {
         record = message.record()
@@ -34,6 +36,9 @@ final class FanOutTask {
     }
 
     deinit { record.release() }
+
+    /// Whether a retained message in another queue must be delivered first.
+    var isBlocked: Bool { place?.awaitedQueue != nil }
 }
 
 /// The queue of one topic's messages that are delivered in slices, and of later messages that must
@@ -73,7 +78,9 @@ final class FanOutQueue {
         while batchMessageCount < min(tasks.count, messagesMax) {
             let next = tasks[batchMessageCount]
             bytes += next.record.count
-            guard next.receivers === first.receivers, bytes <= bytesMax else { return }
+            guard next.receivers === first.receivers, bytes <= bytesMax, !next.isBlocked else {
+                return
+            }
             batchMessageCount += 1
         }
     }
@@ -94,6 +101,7 @@ struct FanOutQueues {
     private var lanes: [FanOutQueue] = []
     private var byKey: [UInt64: FanOutQueue] = [:]
     private(set) var publishers = QueuedPublishers()
+    private(set) var retained = QueuedRetained()
     /// The total size of all messages and their receiver lists. It exceeds `FanOutLimits.bytesMax`
     /// by at most one QoS 1 or 2 message.
     private(set) var byteCount = 0
@@ -110,13 +118,23 @@ struct FanOutQueues {
 
     func lane(_ key: UInt64) -> FanOutQueue? { byKey[key] }
 
-    mutating func append(_ task: FanOutTask, _ key: UInt64) -> FanOutQueue {
+    /// Returns `lane`, or else the queue that its first message waits for.
+    func unblocked(_ lane: FanOutQueue) -> FanOutQueue {
+        var lane = lane
+        while let key = lane.tasks.first?.place?.awaitedQueue, let awaited = byKey[key] {
+            lane = awaited
+        }
+        return lane
+    }
+
+    mutating func append(_ task: FanOutTask, _ key: UInt64, retainedTopic: UInt64?) -> FanOutQueue {
         let lane = byKey[key] ?? FanOutQueue(key: key)
         if lane.isEmpty {
             lanes.append(lane)
             byKey[key] = lane
         }
         lane.append(task)
+        task.place = retained.add(retainedTopic, to: key)
         publishers.add(task.publisherHash, to: key)
         byteCount += task.byteCount
         newest = task
@@ -135,6 +153,7 @@ struct FanOutQueues {
         for task in tasks {
             byteCount -= task.byteCount
             publishers.remove(task.publisherHash)
+            if let place = task.place { retained.remove(place) }
             if newest === task { newest = nil }
         }
         guard lane.isEmpty else { return }

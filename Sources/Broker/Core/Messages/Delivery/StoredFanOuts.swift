@@ -24,6 +24,8 @@ final class StoredFanOut {
     var publisher: SessionRef?
     /// The bytes that this message counts towards `FanOutLimits.storedBytesMax`.
     fileprivate var byteCount = 0
+    /// Set for a retained message.
+    fileprivate var place: QueuedRetained.Place?
 
     init(
         _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
@@ -48,16 +50,19 @@ final class StoredFanOut {
 ///   large, for several ranges ───────> queue of the topic ──> steps, each after the one before
 /// ```
 /// A queue's messages are proposed in order, each to all its receivers before the next one starts.
-/// A publisher's later messages follow it into that queue; see `QueuedPublishers`.
+/// A publisher's later messages follow it into that queue; see `QueuedPublishers`. Retained
+/// messages keep their topic's order nevertheless; see `QueuedRetained`.
 /// Owned by one worker. Beyond `FanOutLimits.storedBytesMax`, no topic gets a new queue, and the
-/// worker empties a queue when it adds to it. A queue is among the waiters of `windows` or in
-/// `committing`, except while it is being served.
+/// worker empties a queue when it adds to it. A queue is among the waiters of `windows`, in
+/// `committing` or in another's `blocked`, except while it is being served.
 struct StoredFanOuts {
     /// The waiting messages of one topic, oldest first.
     final class Queue {
         let tenant: TenantSlot
         fileprivate let key: Key
         fileprivate var messages: ArraySlice<StoredFanOut> = []
+        /// The queues whose first message waits for a retained message of this one.
+        fileprivate var blocked: [Queue] = []
 
         fileprivate init(_ key: Key) {
             self.key = key
@@ -83,6 +88,7 @@ struct StoredFanOuts {
     private let limits: FanOutLimits
     private var queues: [Key: Queue] = [:]
     private var publishers = QueuedPublishers()
+    private(set) var retained = QueuedRetained()
     private var byteCount = 0
     /// The queues that wait for the ranges of their last step.
     private var committing: [(queue: Queue, ranges: [RangeID], since: Instant)] = []
@@ -139,6 +145,32 @@ struct StoredFanOuts {
         }
     }
 
+    private func awaitedQueue(of queue: Queue) -> Queue? {
+        queue.first?.place?.awaitedQueue.flatMap {
+            queues[Key(tenant: queue.tenant, topicHash: $0)]
+        }
+    }
+
+    /// Sets a queue aside if its first message waits for another queue. Returns whether it did.
+    func suspendIfBlocked(_ queue: Queue) -> Bool {
+        guard let awaited = awaitedQueue(of: queue) else { return false }
+        awaited.blocked.append(queue)
+        return true
+    }
+
+    /// Returns `queue`, or else the queue that its first message waits for.
+    func unblocked(_ queue: Queue) -> Queue {
+        var queue = queue
+        while let awaited = awaitedQueue(of: queue) { queue = awaited }
+        return queue
+    }
+
+    private mutating func resumeBlocked(by queue: Queue, now: Instant) {
+        for other in exchange(&queue.blocked, with: []) where !suspendIfBlocked(other) {
+            wait(other, for: [], now: now)
+        }
+    }
+
     func hasMessages(of publisher: UInt64) -> Bool { publishers.queue(of: publisher) != nil }
 
     func key(for message: borrowing Message, _ hash: TableHash) -> Key {
@@ -154,7 +186,9 @@ struct StoredFanOuts {
             || routes > WorkerLimits.storedAtOnceMax && !windows.hasRoom(key.tenant)
     }
 
-    mutating func append(_ message: StoredFanOut, _ key: Key, now: Instant) -> Queue {
+    mutating func append(_ message: StoredFanOut, _ key: Key, retainedTopic: UInt64?, now: Instant)
+        -> Queue
+    {
         let queue = queues[key] ?? Queue(key)
         if queue.messages.isEmpty {
             queues[key] = queue
@@ -166,6 +200,7 @@ struct StoredFanOuts {
             message.record.count + WorkerLimits.fanOutTaskBytes
             + (sharesPlan ? 0 : message.plan.byteCount)
         queue.messages.append(message)
+        message.place = retained.add(retainedTopic, to: key.topicHash)
         publishers.add(message.publisherHash, to: key.topicHash)
         byteCount += message.byteCount
         if message.isLarge { largeBytes += message.record.count }
@@ -174,11 +209,15 @@ struct StoredFanOuts {
     }
 
     /// Removes the queue's first message after its last slice.
-    mutating func removeFirst(of queue: Queue) {
+    mutating func removeFirst(of queue: Queue, now: Instant) {
         let message = queue.messages.removeFirst()
         byteCount -= message.byteCount
         if message.isLarge { largeBytes -= message.record.count }
         publishers.remove(message.publisherHash)
+        if let place = message.place {
+            retained.remove(place)
+            resumeBlocked(by: queue, now: now)
+        }
         message.record.release()
         if queue.messages.isEmpty { queues[queue.key] = nil }
         if queues.isEmpty { queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax) }
@@ -200,6 +239,7 @@ struct StoredFanOuts {
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(queues.count, "queues of stored fan-outs")
+        findings.expectNone(retained.topicCount, "retained topics of stored fan-outs")
         findings.expectNone(largeBytes, "bytes of large stored fan-outs")
         windows.findLeftovers(of: "inserts", &findings)
     }

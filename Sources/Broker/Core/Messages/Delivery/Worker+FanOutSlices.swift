@@ -31,7 +31,8 @@ extension Worker {
     ) -> FanOutVerdict {
         let key = laneKey(message)
         let lane = fanOuts.lane(key)
-        guard lane != nil || subscribers.count > options.fanOut.receiversAtOnce else { return .now }
+        let mustWait = lane != nil || followsRetained(&message)
+        guard mustWait || subscribers.count > options.fanOut.receiversAtOnce else { return .now }
         if let last = lane?.tasks.last?.receivers,
             last.isSame(
                 subscribers, tokens, unsubscriptions: unsubscriptions,
@@ -55,9 +56,8 @@ extension Worker {
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
         let key = laneKey(message)
-        guard fanOuts.lane(key) != nil || merging.count > options.fanOut.receiversAtOnce else {
-            return .now
-        }
+        let mustWait = fanOuts.lane(key) != nil || followsRetained(&message)
+        guard mustWait || merging.count > options.fanOut.receiversAtOnce else { return .now }
         let receivers = FanOutReceivers(
             tokens: tokens, count: merging.count, unsubscriptions: unsubscriptions)
         for position in 0..<merging.count {
@@ -74,6 +74,10 @@ extension Worker {
                 identifiers: entry.identifierCount > 1 ? merging.subscriptionIDs(entry) : nil)
         }
         return take(&message, key, receivers, sharing: false)
+    }
+
+    private func followsRetained(_ message: inout Message) -> Bool {
+        fanOuts.retained.contains(QueuedRetained.topic(of: &message, hash))
     }
 
     /// A hash collision is harmless: the colliding topics only wait for each other.
@@ -100,7 +104,8 @@ extension Worker {
         }
         metrics.fanOutsSliced &+= 1
         let task = FanOutTask(&message, receivers: receivers, byteCount: size)
-        let lane = fanOuts.append(task, key)
+        let retainedTopic = QueuedRetained.topic(of: &message, hash)
+        let lane = fanOuts.append(task, key, retainedTopic: retainedTopic)
         sliceAbove = 0
         if lane.tasks.count >= WorkerLimits.fanOutAheadMax { pauseCurrentPublisher(lane) }
         return .later
@@ -139,9 +144,10 @@ extension Worker {
     }
 
     /// Delivers the current batch of a fan-out queue to its next receivers. Returns the number of
-    /// those receivers.
+    /// those receivers. A blocked queue gives its turn to the one that it waits for.
     @discardableResult
     private func advance(_ lane: FanOutQueue, upTo most: Int) -> Int {
+        let lane = fanOuts.unblocked(lane)
         lane.formBatch(
             messagesMax: WorkerLimits.fanOutAheadMax, bytesMax: WorkerLimits.fanOutTrainBytes)
         guard let first = lane.tasks.first else { return 0 }
@@ -157,7 +163,7 @@ extension Worker {
     private func finishTrain(_ lane: FanOutQueue) {
         // These have waited only for the batch. With one in each turn, they would never catch up.
         let following = lane.tasks[lane.batchMessageCount...]
-            .prefix { $0.receivers.count <= options.fanOut.receiversAtOnce }.count
+            .prefix { $0.receivers.count <= options.fanOut.receiversAtOnce && !$0.isBlocked }.count
         for task in lane.tasks[lane.batchMessageCount...].prefix(following) {
             deliverSlice(task, 0..<task.receivers.count)
         }

@@ -87,7 +87,10 @@ extension Worker {
         let isLarge =
             fanOuts.stored.isLarge(size: size, routes: routes, ranges: client.map[.inbox].count)
             && isLogged(message, progress)
-        guard fanOuts.stored.mustQueue(key, routes: routes, payloadBytes: size, isLarge: isLarge)
+        let retainedTopic = QueuedRetained.topic(of: &message, hash)
+        guard
+            fanOuts.stored.mustQueue(key, routes: routes, payloadBytes: size, isLarge: isLarge)
+                || fanOuts.stored.retained.contains(retainedTopic)
         else {
             return false
         }
@@ -97,9 +100,11 @@ extension Worker {
         if let reading = input.reading, beginYield(sessions[reading], for: .storedFanOut) {
             task.publisher = sessions[reading].ref
         }
-        let queue = fanOuts.stored.append(task, key, now: now)
+        let queue = fanOuts.stored.append(task, key, retainedTopic: retainedTopic, now: now)
         // Messages whose publishers cannot be paused have filled the queues.
-        while fanOuts.stored.isOverLimit, queue.first !== task { storeSlice(of: queue) }
+        while fanOuts.stored.isOverLimit, queue.first !== task {
+            storeSlice(of: fanOuts.stored.unblocked(queue))
+        }
         return true
     }
 
@@ -115,6 +120,7 @@ extension Worker {
                 publishersLeft -= 1
                 input.waitForTurn(publisher)
             case .topic(let queue):
+                if fanOuts.stored.suspendIfBlocked(queue) { continue }
                 let slice = storeSlice(of: queue)
                 receiversLeft -= max(slice.count, 1)
                 guard queue.first != nil else { continue }
@@ -149,7 +155,7 @@ extension Worker {
             }
             guard task.isLastSlice, task.steps.isEmpty else { return slice }
         }
-        fanOuts.stored.removeFirst(of: queue)
+        fanOuts.stored.removeFirst(of: queue, now: now)
         task.plan.release()
         if let publisher = task.publisher { input.waitForTurn(publisher) }
         publishesRouted(of: task.publisherHash)

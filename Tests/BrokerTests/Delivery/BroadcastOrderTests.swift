@@ -1,0 +1,45 @@
+import Base
+import Broker
+import MQTT
+import NodeAPI
+import Policy
+import Simulation
+import Testing
+
+@Suite("Messages beside a broadcast that is delivered in slices")
+struct BroadcastOrderTests {
+    private let rig: SettingRig
+
+    init() throws {
+        rig = try SettingRig {
+            ($0.fanOut.storedSlice, $0.fanOut.storedWindow) = (1, 8)
+            ($0.fanOut.receiversAtOnce, $0.fanOut.slice) = (2, 1)
+        }
+    }
+
+    /// Returns the subscribers of the broadcasts. The first also subscribes to `one`.
+    private func connectReaders(expiry: UInt32, to worker: Int) -> [RigClient] {
+        let readers = (0..<100).map { rig.connect("reader-\($0)", to: worker, expiry: expiry) }
+        for reader in readers { #expect(rig.subscribe(reader, "all/#") == "0x2") }
+        #expect(rig.subscribe(readers[0], "one") == "0x2")
+        return readers
+    }
+
+    @Test(
+        "a subscriber ends with the stored value if one or both of its writers have just broadcast",
+        arguments: [UInt32(0), 600], [false, true])
+    func twoWriters(expiry: UInt32, bothBroadcast: Bool) {
+        let watcher = connectReaders(expiry: expiry, to: 0)[0]
+        let (backend, panel) = (rig.connect("backend"), rig.connect("panel"))
+        for topic in ["all/a", "all/a", "all/a", "one"] {
+            backend.publish(topic, "auto", qos: .atLeastOnce, retain: true)
+        }
+        rig.pass(5)
+        if bothBroadcast { panel.publish("all/b", "manual", qos: .atLeastOnce, retain: true) }
+        panel.publish("one", "manual", qos: .atLeastOnce, retain: true)
+        #expect(rig.settle(20_000) { watcher.received.count { $0.topic == "one" } == 2 })
+        #expect(rig.subscribe(panel, "one") == "0x2")
+        #expect(rig.settle { !panel.received.isEmpty })
+        #expect(watcher.received.last { $0.topic == "one" }?.payload == panel.payloads.first)
+    }
+}
