@@ -25,7 +25,8 @@ struct AdminClient: Sendable {
                 if let ticket = ticket.withLock({ $0 }) { adminGateway.giveUp(ticket) }
                 wait.end(.refused(.unknown))
             }
-            let asked = adminGateway.ask(request, target) { response in
+            let series = adminGateway.makeSeries(of: [request])
+            let asked = adminGateway.ask(request, target, series: series) { response in
                 timer.cancel()
                 wait.end(response)
             }

@@ -41,6 +41,7 @@ package final class AdminGateway: Sendable {
         var open: [UInt64: Open] = [:]
         var byteCount = 0
         var nextTicket: UInt64 = 1
+        var seriesCount: UInt64 = 0
         var handles: [any RequestMailbox] = []
         var node = NodeID(0)
         /// The number of loops that have a worker.
@@ -134,18 +135,29 @@ package final class AdminGateway: Sendable {
     /// The number of pending requests.
     package var openCount: Int { table.withLock { $0.open.count } }
 
+    /// Returns the series for what one HTTP request sends together.
+    package func makeSeries(of requests: [NodeRequest]) -> PublishSeries {
+        let number = table.withLock { table in
+            table.seriesCount += 1
+            // Nodes behind a load balancer count alike, so each starts elsewhere.
+            return table.seriesCount &+ table.node.rawValue &* 0x9E37_79B9_7F4A_7C15
+        }
+        return PublishSeries(of: requests, number: number)
+    }
+
     /// Sends a request and returns its ticket, or nil if it is rejected immediately. `completion`
     /// is called exactly once, on this thread or a loop's, unless the request is cancelled first.
     @discardableResult
     package func ask(
-        _ request: NodeRequest, _ target: Target, _ completion: @escaping Completion
+        _ request: NodeRequest, _ target: Target, series: PublishSeries = .shared,
+        _ completion: @escaping Completion
     ) -> UInt64? {
         if case .clusterInit = request { return askInit(completion) }
         if case .changeConfiguration(let batch) = request, !StoredChange.fits(batch) {
             completion(.refused(.tooLarge))
             return nil
         }
-        let outcome = table.withLock { table in admit(request, target, completion, &table) }
+        let outcome = table.withLock { table in admit(request, target, series, completion, &table) }
         switch outcome {
         case .failure(let refusal):
             completion(.refused(refusal))
@@ -164,8 +176,8 @@ package final class AdminGateway: Sendable {
     }
 
     private func admit(
-        _ request: NodeRequest, _ target: Target, _ completion: @escaping Completion,
-        _ table: inout Table
+        _ request: NodeRequest, _ target: Target, _ series: PublishSeries,
+        _ completion: @escaping Completion, _ table: inout Table
     ) -> Result<Envelope, AdminFailure> {
         guard !table.isClosed else { return .failure(.stopped) }
         guard !table.handles.isEmpty else { return .failure(.starting) }
@@ -177,7 +189,7 @@ package final class AdminGateway: Sendable {
             address = WorkerAddress(node: table.node, worker: WorkerIndex(worker))
         case .address(let wanted): address = wanted
         }
-        let ticket = table.nextTicket
+        let ticket = series.ticket(number: table.nextTicket)
         let bytes = request.envelope(ticket: ticket, to: address)
         guard bytes.count <= NodeRequestLimits.requestBytesMax else { return .failure(.tooLarge) }
         guard table.byteCount + bytes.count <= NodeRequestLimits.openBytesMax else {

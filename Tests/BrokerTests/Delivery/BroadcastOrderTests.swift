@@ -42,4 +42,43 @@ struct BroadcastOrderTests {
         #expect(rig.settle { !panel.received.isEmpty })
         #expect(watcher.received.last { $0.topic == "one" }?.payload == panel.payloads.first)
     }
+
+    /// Posts the publishes of one HTTP request.
+    private func post(_ topics: [String], _ qos: QoS, number: UInt64, _ admin: RigAdminClient) {
+        let requests = topics.map { topic -> NodeRequest in
+            var message = AdminMessage(topic: Array(topic.utf8))
+            message.publisher = Array("$api".utf8)
+            message.payload = Array("\(number)".utf8)
+            message.qos = qos
+            return .publish(AdminPublish(tenant: .standard, message: message))
+        }
+        let series = PublishSeries(of: requests, number: number)
+        for request in requests { _ = admin.post(request, to: 0, series: series) }
+    }
+
+    @Test(
+        "an API request passes another one's broadcasts, and a batch keeps its order",
+        arguments: [UInt32(0), 600], [0, 1])
+    func independentRequests(expiry: UInt32, worker: Int) {
+        let watcher = connectReaders(expiry: expiry, to: worker)[0]
+        let admin = RigAdminClient(rig.rig)
+        post(["all/a", "all/a", "all/a", "one"], .atLeastOnce, number: 1, admin)
+        post(["one"], .atLeastOnce, number: 2, admin)
+        #expect(rig.settle(20_000) { watcher.received.count == 5 })
+        #expect(watcher.received.last?.topic == "one")
+        #expect(watcher.payloads.last == "1")
+    }
+
+    @Test(
+        "an API request waits for QoS 0 broadcasts, which already have their response",
+        arguments: [UInt32(0), 600], [QoS.atMostOnce, .atLeastOnce])
+    func successiveRequests(expiry: UInt32, qos: QoS) {
+        let watcher = connectReaders(expiry: expiry, to: 1)[0]
+        let admin = RigAdminClient(rig.rig)
+        post(["all/a", "all/a", "all/a", "one"], .atMostOnce, number: 1, admin)
+        #expect(rig.settle { !admin.responses(4).isEmpty })
+        post(["one"], qos, number: 2, admin)
+        #expect(rig.settle(20_000) { watcher.received.count == 5 })
+        #expect(watcher.payloads.last == "2")
+    }
 }

@@ -37,8 +37,9 @@ extension AdminClient {
     func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async -> [AdminResponse] {
         let (stream, sink) = AsyncStream.makeStream(of: (Int, AdminResponse).self)
         let timer = eventLoop.scheduleTask(deadline: deadline) { sink.finish() }
+        let series = adminGateway.makeSeries(of: requests.map(\.0))
         let tickets = requests.enumerated().compactMap { index, request in
-            adminGateway.ask(request.0, request.1) { sink.yield((index, $0)) }
+            adminGateway.ask(request.0, request.1, series: series) { sink.yield((index, $0)) }
         }
         var responses = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
         for await (index, response) in stream.prefix(requests.count) { responses[index] = response }

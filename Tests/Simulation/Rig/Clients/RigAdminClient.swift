@@ -11,8 +11,11 @@ package final class RigAdminClient {
 
     /// Submits a request to `worker`, either directly or through the worker `asked`, which forwards
     /// it. Returns the ticket with which `responses` finds the response.
-    package func post(_ request: NodeRequest, to worker: Int, at asked: Int? = nil) -> UInt64 {
-        let ticket = nextTicket
+    package func post(
+        _ request: NodeRequest, to worker: Int, at asked: Int? = nil,
+        series: PublishSeries = .shared
+    ) -> UInt64 {
+        let ticket = series.ticket(number: nextTicket)
         nextTicket += 1
         let rigWorker = rig.rigWorkers[asked ?? worker]
         rig.beginTurn(asked ?? worker)

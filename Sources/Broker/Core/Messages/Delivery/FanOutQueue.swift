@@ -16,7 +16,7 @@ final class FanOutTask {
     /// The task holds one reference.
     let record: SharedBlock
     let tenant: TenantSlot
-    let publisherHash: UInt64
+    let orderKey: UInt64
     let receivers: FanOutReceivers
     var end = FanOutEnd.nobody
     /// Set once a receiver with a nearly full queue delays `end`.
@@ -30,7 +30,7 @@ final class FanOutTask {
         record = message.record()
         record.retain()
         tenant = message.tenant
-        publisherHash = message.publisherHash
+        orderKey = message.orderKey
         self.receivers = receivers
         self.byteCount = byteCount
     }
@@ -135,7 +135,7 @@ struct FanOutQueues {
         }
         lane.append(task)
         task.place = retained.add(retainedTopic, to: key)
-        publishers.add(task.publisherHash, to: key)
+        publishers.add(task.orderKey, to: key)
         byteCount += task.byteCount
         newest = task
         return lane
@@ -152,7 +152,7 @@ struct FanOutQueues {
     mutating func finished(_ tasks: [FanOutTask], of lane: FanOutQueue) {
         for task in tasks {
             byteCount -= task.byteCount
-            publishers.remove(task.publisherHash)
+            publishers.remove(task.orderKey)
             if let place = task.place { retained.remove(place) }
             if newest === task { newest = nil }
         }

@@ -8,7 +8,7 @@ import Policy
 final class StoredFanOut {
     /// Retained until the last slice.
     let record: SharedBlock
-    let publisherHash: UInt64
+    let orderKey: UInt64
     /// Retained until the last slice. `receivers` points into it.
     let plan: RoutePlan
     var receivers: StoredReceivers
@@ -34,7 +34,7 @@ final class StoredFanOut {
         self.isLarge = isLarge
         record = message.record()
         record.retain()
-        publisherHash = message.publisherHash
+        orderKey = message.orderKey
         self.plan = plan
         self.receivers = receivers
         self.progress = progress
@@ -174,7 +174,7 @@ struct StoredFanOuts {
     func hasMessages(of publisher: UInt64) -> Bool { publishers.queue(of: publisher) != nil }
 
     func key(for message: borrowing Message, _ hash: TableHash) -> Key {
-        let earlier = publishers.queue(of: message.publisherHash)
+        let earlier = publishers.queue(before: message)
         let topic = hash.hash(message.topicName)
         return Key(tenant: message.tenant, topicHash: earlier ?? topic)
     }
@@ -201,7 +201,7 @@ struct StoredFanOuts {
             + (sharesPlan ? 0 : message.plan.byteCount)
         queue.messages.append(message)
         message.place = retained.add(retainedTopic, to: key.topicHash)
-        publishers.add(message.publisherHash, to: key.topicHash)
+        publishers.add(message.orderKey, to: key.topicHash)
         byteCount += message.byteCount
         if message.isLarge { largeBytes += message.record.count }
         queueAbove = 0
@@ -213,7 +213,7 @@ struct StoredFanOuts {
         let message = queue.messages.removeFirst()
         byteCount -= message.byteCount
         if message.isLarge { largeBytes -= message.record.count }
-        publishers.remove(message.publisherHash)
+        publishers.remove(message.orderKey)
         if let place = message.place {
             retained.remove(place)
             resumeBlocked(by: queue, now: now)

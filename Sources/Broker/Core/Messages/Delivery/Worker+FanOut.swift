@@ -248,10 +248,29 @@ extension Worker {
         }
         var source: OutboxSource?
         if isFirst, case .outbox(let task) = progress.origin { source = task.source }
-        sendDelivery(
-            tokens, to: address, flags: source == nil ? [] : .hasSource, count: 1, &progress
-        ) {
+        if source != nil || message.series != 0 {
+            return sendPrefixed(&message, source, tokens, to: address, &progress)
+        }
+        sendDelivery(tokens, to: address, flags: [], count: 1, &progress) {
+            message.appendRecord(into: &$0)
+        }
+    }
+
+    /// Sends a message from an outbox or from the API.
+    @inline(never)
+    private func sendPrefixed(
+        _ message: inout Message, _ source: OutboxSource?, _ tokens: UnsafeBufferPointer<UInt64>,
+        to address: WorkerAddress, _ progress: inout FanOutProgress
+    ) {
+        var flags: DeliveryFlags = source == nil ? [] : .hasSource
+        if message.series != 0,
+            address.node == self.address.node || sendBuffer.versions.active >= .retention
+        {
+            flags.insert(.hasSeries)
+        }
+        sendDelivery(tokens, to: address, flags: flags, count: 1, &progress) {
             source?.encode(into: &$0)
+            if flags.contains(.hasSeries) { $0.append(bigEndian: message.series) }
             message.appendRecord(into: &$0)
         }
     }
@@ -340,13 +359,15 @@ extension Worker {
                 if flags.contains(.acknowledge) { awaited.countReceived(from: sender) }
                 return
             }
+            var series: UInt16 = 0
             if !flags.contains(.batch) {
+                if flags.contains(.hasSeries) { series = try reader.readUInt16(body) }
                 try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
             }
             body.withUnsafeBytes { bytes in
                 let rest = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
                 withTokens(bytes, tokens, count) {
-                    receive(rest, flags, $0, from: sender)
+                    receive(rest, flags, series: series, $0, from: sender)
                 }
             }
         } catch {
@@ -360,7 +381,7 @@ extension Worker {
     }
 
     private func receive(
-        _ rest: UnsafeRawBufferPointer, _ flags: DeliveryFlags,
+        _ rest: UnsafeRawBufferPointer, _ flags: DeliveryFlags, series: UInt16,
         _ tokens: UnsafeBufferPointer<UInt64>, from sender: WorkerAddress
     ) {
         let isAwaited = flags.contains(.acknowledge)
@@ -378,6 +399,7 @@ extension Worker {
         var verdict = FanOutVerdict.now
         if let tenant = tenant(ofTokens: tokens) {
             var message = Message(record: rest, tenant: tenant)
+            message.series = series
             verdict = deliverLocal(&message, tokens)
         }
         if isAwaited { acknowledgeDelivery(verdict, to: sender) }
@@ -471,6 +493,8 @@ struct DeliveryFlags: OptionSet {
     static let batch = DeliveryFlags(rawValue: 4)
     /// An `OutboxSource` precedes the record.
     static let hasSource = DeliveryFlags(rawValue: 8)
+    /// A `PublishSeries` u16 precedes the record; between nodes from `ClusterVersion.retention` on.
+    static let hasSeries = DeliveryFlags(rawValue: 16)
 }
 
 /// The fan-out state of a publish: whether it waits for its receiver groups, and its tracker once a

@@ -82,7 +82,7 @@ extension Worker {
 
     /// A hash collision is harmless: the colliding topics only wait for each other.
     private func laneKey(_ message: borrowing Message) -> UInt64 {
-        if let earlier = fanOuts.publishers.queue(of: message.publisherHash) { return earlier }
+        if let earlier = fanOuts.publishers.queue(before: message) { return earlier }
         return hash.hash(message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
     }
 

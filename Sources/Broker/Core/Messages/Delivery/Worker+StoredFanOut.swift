@@ -158,7 +158,7 @@ extension Worker {
         fanOuts.stored.removeFirst(of: queue, now: now)
         task.plan.release()
         if let publisher = task.publisher { input.waitForTurn(publisher) }
-        publishesRouted(of: task.publisherHash)
+        publishesRouted(of: task.orderKey)
         if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
         return slice
     }

@@ -77,15 +77,15 @@ struct PublishLines: ~Copyable {
     }
 
     @inline(__always)
-    func contains(_ publisher: UInt64, _ origin: PublishOrigin = .none) -> Bool {
-        !isEmpty && hasLine(Self.key(publisher, origin))
+    func contains(_ publisher: @autoclosure () -> UInt64, _ origin: PublishOrigin = .none) -> Bool {
+        !isEmpty && hasLine(Self.key(publisher(), origin))
     }
 
     @inline(never)
     private func hasLine(_ key: UInt64) -> Bool { recentKey == key || lines.keys.contains(key) }
 
     mutating func append(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
-        let key = Self.key(message.publisherHash, origin)
+        let key = Self.key(message.orderKey, origin)
         if recentKey != key {
             recent = lines[key]
             recentKey = key

@@ -10,6 +10,12 @@ struct QueuedPublishers {
         entries.isEmpty ? nil : entries[publisher]?.queue
     }
 
+    /// The queue that a message must join: that of its `PublishSeries`, or else of its publisher.
+    func queue(before message: borrowing Message) -> UInt64? {
+        if message.series != 0, let own = queue(of: message.orderKey) { return own }
+        return queue(of: message.publisherHash)
+    }
+
     mutating func add(_ publisher: UInt64, to queue: UInt64) {
         entries[publisher, default: (queue, 0)].count += 1
     }

@@ -28,6 +28,7 @@ final class WaitingPublish {
     let origin: PublishOrigin
     let tenant: TenantSlot
     let isRetained: Bool
+    private let series: UInt16
     let line: PublishLine
     var state = State.busy
     /// For a retained message: a hash of its tenant and topic.
@@ -45,11 +46,16 @@ final class WaitingPublish {
         self.origin = origin
         tenant = message.tenant
         isRetained = message.retain
+        series = message.series
         self.line = line
     }
 
     deinit { record.release() }
 
     /// The result holds its own reference to the record.
-    func message() -> Message { Message(record: record.bytes, tenant: tenant, block: record) }
+    func message() -> Message {
+        var message = Message(record: record.bytes, tenant: tenant, block: record)
+        message.series = series
+        return message
+    }
 }

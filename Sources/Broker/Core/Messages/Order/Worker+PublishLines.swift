@@ -8,7 +8,7 @@ extension Worker {
     func publish(_ message: inout Message, _ origin: PublishOrigin) {
         if message.retain {
             retain(&message, join(&message, origin))
-        } else if lines.contains(message.publisherHash, origin) {
+        } else if lines.contains(message.orderKey, origin) {
             findRoutes(of: join(&message, origin), &message)
         } else {
             route(&message, origin)

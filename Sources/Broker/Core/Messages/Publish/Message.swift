@@ -18,6 +18,8 @@ struct Message: ~Copyable {
     var payload: UnsafeRawBufferPointer
     var qos: QoS
     var retain: Bool
+    /// The raw value of its `PublishSeries`. It is not in the record.
+    var series: UInt16 = 0
     var tenant: TenantSlot
     /// Identifies the publishing session, for No Local and ordered shared subscriptions.
     var publisherHash: UInt64
@@ -61,6 +63,9 @@ struct Message: ~Copyable {
     var topicName: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: topic[2...])
     }
+
+    /// Identifies the messages that must stay in order.
+    var orderKey: UInt64 { publisherHash ^ UInt64(series) }
 
     /// The topic as text, for events.
     var topicText: String { String(decoding: topicName, as: UTF8.self) }

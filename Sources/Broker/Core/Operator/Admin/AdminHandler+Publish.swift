@@ -14,6 +14,7 @@ extension AdminHandler {
             return worker.store(command, tenant, .admin(ticket))
         }
         withMessage(publish.message, tenant, keepsStamps: publish.keepsStamps) { message in
+            message.series = PublishSeries(ticket: ticket).rawValue
             worker.publish(&message, .admin(ticket))
         }
     }
