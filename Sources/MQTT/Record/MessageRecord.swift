@@ -7,8 +7,8 @@ import Base
 /// ```
 ///    0 version            u8 = 1
 ///    1 headerSize         u8 >= 40; readers skip unknown fields after byte 48
-///    2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry, 4 retained will;
-///                         others 0, ignored when read
+///    2 flags              u8: 0-1 QoS, 2 retain, 3 has expiry, 4 retained will,
+///                         5 replayed copy; others 0, ignored when read
 ///    3 reserved           u8 = 0
 ///    4 expirySeconds      u32, from publishedAt; 0xFFFFFFFF without expiry
 ///    8 publishedAt        u64, milliseconds of message time: see `NodeClock`
@@ -41,10 +41,34 @@ package enum MessageRecord {
     package static var noExpiry: UInt32 { 0xFFFF_FFFF }
 
     /// Returns the retain version that this message gave its topic, or 0 if it is unknown or none
-    /// was assigned.
+    /// was assigned. It is 0 for a replayed copy too.
     package static func retainVersion(of record: UnsafeRawBufferPointer) -> UInt64 {
+        versionField(of: record, ifFlags: 4)
+    }
+
+    /// Returns the version that `markAsCopy` has stored, or 0 for any other record.
+    package static func copiedVersion(of record: UnsafeRawBufferPointer) -> UInt64 {
+        versionField(of: record, ifFlags: 4 | 32)
+    }
+
+    /// Marks a retained message that is replayed into a queue. The record must not be shared yet.
+    package static func markAsCopy(of version: UInt64, _ record: UnsafeMutableRawBufferPointer) {
+        record[2] |= 32
+        setRetainVersion(version, in: record)
+    }
+
+    /// False for an empty record.
+    @inlinable
+    package static func hasRetainFlag(_ record: UnsafeRawBufferPointer) -> Bool {
+        record.count > 2 && record[2] & 4 != 0
+    }
+
+    @inline(__always)
+    private static func versionField(of record: UnsafeRawBufferPointer, ifFlags flags: UInt8)
+        -> UInt64
+    {
         guard record.count >= retainedHeaderSize, record[1] >= UInt8(retainedHeaderSize),
-            record[2] & 4 != 0
+            record[2] & (4 | 32) == flags
         else { return 0 }
         return UInt64(bigEndian: record.loadUnaligned(fromByteOffset: 40, as: UInt64.self))
     }

@@ -75,6 +75,10 @@ package enum WorkerLimits {
     package static let lineBytesMax = 4 << 20
     /// How long a new subscription waits for a retained message that is still in its line.
     package static let liveCopyMilliseconds: UInt64 = 1_000
+    /// The same time, in units of `retryAfter`.
+    package static let liveCopyWaitsMax: UInt8 = 10
+    /// How far the `MessageClock`s of a cluster may differ: a slow round trip.
+    package static let messageClockErrorMilliseconds: Int64 = 100
     /// How long a publish waits for this node to regain its route lease.
     package static let unleasedTimeMax = Duration.seconds(10)
     /// The maximum number of control operations (claims, routes, attaches) that wait for a

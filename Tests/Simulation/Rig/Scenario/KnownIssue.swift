@@ -3,7 +3,7 @@
 /// Each has a scenario of its name in `Tests/Simulation/Scenarios`, which must fail. The draw
 /// avoids only the combination that causes it.
 package enum KnownIssue: CaseIterable, Sendable {
-    case retainedValueGoesBack, outageAgeDropsAfterOutage, removingStreamLosesMessages,
+    case outageAgeDropsAfterOutage, removingStreamLosesMessages,
         ackTimeoutEndsGroup
     case replayLosesWithoutGap, falseGapAfterClockStep
     case outageAgeDropsBehindRefusal, addingStreamReorders
@@ -28,9 +28,6 @@ package enum KnownIssue: CaseIterable, Sendable {
         case .falseGapAfterClockStep: if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
         case .removingStreamLosesMessages:
             if scenario.has(.removeSinkStream) { scenario[.drainsBeforeRemoval] = 1 }
-        case .retainedValueGoesBack:
-            // The other checks of retained messages need the same race, so only this one is off.
-            if scenario.has(.retainedWrites) { scenario[.allowsOlderRetained] = 1 }
         }
     }
 }

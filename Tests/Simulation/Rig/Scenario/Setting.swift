@@ -42,8 +42,6 @@ enum Setting: Int, CaseIterable {
     /// The length of the queues in `sessions`, which then has slow consumers, and the index of
     /// their `SlowConsumerRule`.
     case slowQueueLength, slowConsumerRule
-    /// A new subscriber may get older values after the retained one; see `KnownIssue`.
-    case allowsOlderRetained
     /// The same for any message of a sink.
     case allowsSinkReordering
     /// For `fleet`. The devices are those of each tenant.

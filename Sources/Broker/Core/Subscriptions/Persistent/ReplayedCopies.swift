@@ -32,6 +32,8 @@ package struct ReplayedCopies {
 
     package var isEmpty: Bool { topics.isEmpty }
 
+    func contains(_ topic: UInt64) -> Bool { topics[topic] != nil }
+
     /// Records that a copy is being inserted into the queue. `topic` is the topic's hash.
     package mutating func begin(_ topic: UInt64, version: UInt64) {
         var known = topics[topic] ?? Topic(version: version)

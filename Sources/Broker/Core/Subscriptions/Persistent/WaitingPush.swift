@@ -10,8 +10,13 @@ struct WaitingPush {
     /// Nil if `download` has the message, or the entry has been removed from its list.
     var record: HeldRecord?
     let download: Download?
+    let check: RetainedCheck?
 
-    init(_ entry: PushedEntry, _ record: HeldRecord?, _ download: Download? = nil) {
+    init(
+        _ entry: PushedEntry, _ record: HeldRecord?, _ download: Download? = nil,
+        check: RetainedCheck? = nil
+    ) {
+        self.check = check
         size = entry.record.count
         self.download = download
         sequence = entry.sequence

@@ -129,6 +129,10 @@ extension Worker {
                     return true
                 }
                 guard stored.take(entry) else { return true }
+                if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session)
+                {
+                    return session.pointee.phase == .live || session.pointee.phase == .subscribing
+                }
                 let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
                 let block = isLarge ? share(entry.record, session.pointee.tenant).block : block
                 defer { if isLarge { block?.release() } }
@@ -168,6 +172,11 @@ extension Worker {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
             !stored.isDownloading, session.pointee.mayPush(entry.sequence, entry.flags)
         {
+            if entry.check?.verdict == .pending { return }
+            if entry.check?.verdict == .skip {
+                skipOutdated(entry, stored, session)
+                continue
+            }
             if let download = entry.download, download.cachedRecord == nil {
                 return readSlice(of: download, session)
             }

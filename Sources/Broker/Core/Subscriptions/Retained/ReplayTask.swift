@@ -33,6 +33,8 @@ final class ReplayTask {
     var isFailing = false
     private var hasAllVersions = false
     var hasEnded = false
+    /// How often a page has waited for a live copy, up to `WorkerLimits.liveCopyWaitsMax`.
+    private var liveCopyWaits: UInt8 = 0
     /// The replay's position among the active ones of its session. Set by `ReplayTable`.
     var slot: Int32 = 0
     /// Whether the subscription has the prefix `$exclusive/`, which `filter` lacks.
@@ -42,6 +44,8 @@ final class ReplayTask {
     /// Set when the filter is unsubscribed or subscribed to again. This replay then sends nothing
     /// more.
     var isCancelled = false
+    /// The `SubscriptionStart.filterTag` if the subscription is new, and otherwise 0.
+    var filterTag: UInt32 = 0
     /// The number of messages that are being inserted into the session's own inbox.
     var inserting = 0
     /// The SUBSCRIBE that started the replay, for as long as the replay keeps the connection's
@@ -95,8 +99,25 @@ final class ReplayTask {
     /// Whether a message from that time came after the SUBACK, and its live copy may be on its way.
     /// Clocks differ between nodes, so this is a reason to wait for the copy, not to rely on it.
     func expectsLiveCopy(from time: WallTime, now: WallTime) -> Bool {
-        let distance = max(time, now).milliseconds - min(time, now).milliseconds
-        return time >= startedAt && now > startedAt && distance < WorkerLimits.liveCopyMilliseconds
+        guard time >= startedAt, now > startedAt else { return false }
+        // After an election, a message is already old when it is committed.
+        return now.lead(over: time).magnitude < WorkerLimits.liveCopyMilliseconds
+            || time < now && liveCopyWaits < WorkerLimits.liveCopyWaitsMax
+    }
+
+    func recordLiveCopyWait() {
+        if liveCopyWaits < WorkerLimits.liveCopyWaitsMax { liveCopyWaits += 1 }
+    }
+
+    /// The start of the subscription, for a message that is replayed now.
+    func subscriptionStart(now: WallTime) -> SubscriptionStart {
+        guard filterTag != 0 else { return .unknown }
+        // What the first range had in the SUBACK's millisecond precedes the SUBACK, even if a
+        // publisher's clock says otherwise.
+        let isReadAtOnce = now == startedAt && snapshots.count == 1
+        let lead = isReadAtOnce ? WorkerLimits.messageClockErrorMilliseconds : 0
+        return SubscriptionStart(
+            time: startedAt.shifted(byMilliseconds: lead), filterTag: filterTag)
     }
 
     /// Starts querying the versions of the remaining ranges, which must be known before the replay

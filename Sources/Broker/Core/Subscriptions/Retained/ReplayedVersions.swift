@@ -6,7 +6,8 @@ import Base
 /// A client that subscribes while a message is being retained may get it twice: once as a retained
 /// message and once live. The second copy is dropped if the first had at least the same QoS and no
 /// older message of the topic was sent between them. `ReplayTable` covers the case where the live
-/// copy comes first, while the client's SUBSCRIBE is in progress.
+/// copy comes first, while the client's SUBSCRIBE is in progress. An older live message is skipped
+/// if it precedes the `SubscriptionStart`.
 ///
 /// ```
 ///   route active ---- message committed ---- message matched ----> live copy
@@ -29,7 +30,10 @@ package struct ReplayedVersions: ~Copyable {
     package var isEmpty: Bool { young.isEmpty && old.isEmpty }
 
     /// Records that a session was sent a retained message. `key` identifies the session and topic.
-    package mutating func note(_ key: UInt64, version: UInt64, qos: UInt8, now: Instant) {
+    package mutating func note(
+        _ key: UInt64, version: UInt64, qos: UInt8, start: SubscriptionStart = .unknown,
+        now: Instant
+    ) {
         forget(now)
         if young.count >= generationMax { turn(at: now) }
         if isEmpty { youngSince = now }
@@ -39,11 +43,19 @@ package struct ReplayedVersions: ~Copyable {
             return
         }
         young.remove(key)
-        young.add(ReplayGeneration.Note(key: key, version: version, qos: qos))
+        young.add(ReplayGeneration.Note(key: key, version: version, start: start, qos: qos))
     }
 
-    /// Called for a live message. Returns whether the session has already received it. A live
-    /// message that is older than the replayed one is delivered and clears the entry. The newer
+    /// If a newer message than `version` was recorded, returns the start of its subscription.
+    package func newer(than version: UInt64, _ key: UInt64) -> SubscriptionStart? {
+        guard let known = young.find(key) ?? old.find(key), known.version > version else {
+            return nil
+        }
+        return known.start
+    }
+
+    /// Called for a live message that is owed to the session. Returns whether the session has
+    /// already received it. One that is older than the replayed one clears the entry. The newer
     /// message is then delivered live as well, so the client ends up with the latest value.
     package mutating func recordLive(
         _ key: UInt64, version: UInt64, qos: UInt8, now: Instant
@@ -82,6 +94,7 @@ private struct ReplayGeneration: ~Copyable {
     struct Note {
         var key: UInt64
         var version: UInt64
+        var start: SubscriptionStart
         var qos: UInt8
     }
 

@@ -73,6 +73,7 @@ extension Worker {
             task.position = RetainPosition(key: key)
         }
         task.isExclusive = task.filter.count != entry.filter.count
+        if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, hash) }
         task.holder = holder
         holder.replaying += 1
         replays.start(task, session)
@@ -225,7 +226,9 @@ extension Worker {
         else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
-        if task.expectsLiveCopy(from: RetainMachine.moment(of: snapshot), now: messageTime) {
+        let lead = host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
+        let newest = RetainMachine.moment(of: snapshot).shifted(byMilliseconds: lead)
+        if task.expectsLiveCopy(from: newest, now: messageTime) {
             return queryPage(task, room, session)
         }
         var page = ReplayPage()
@@ -352,6 +355,7 @@ extension Worker {
         if awaitsLiveCopy(in: response, result, through: snapshot, task, session),
             operations.hasRoomForOptionalRetry, isRetried(.replay(task))
         {
+            task.recordLiveCopyWait()
             // While a page counts as in flight, every live copy is recorded.
             replays.beginPage(of: task, messagesMax: 1)
             return resumeQueuedReplays(session)
@@ -482,13 +486,18 @@ extension Worker {
         _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
-        let shared = record.count < WorkerLimits.sharedPayloadMin ? nil : share(record, tenant)
+        let isMarked =
+            session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
+            && sendBuffer.versions.active >= .retention
+        let shared =
+            record.count < WorkerLimits.sharedPayloadMin
+            ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)
         defer { shared?.block.release() }
         var message = Message(record: record, tenant: tenant, block: shared?.block)
         let delivery = Delivery(
             qos: min(message.qos, task.maximumQoS), retain: true,
             subscriptionIDs: SubscriptionIDs(one: task.subscriptionID))
-        if wasDeliveredLive(message, version, delivery.qos, session) { return }
+        if wasDeliveredLive(message, version, delivery.qos, task, session) { return }
         if delivery.qos != .atMostOnce, let stored = session.pointee.stored,
             session.pointee.windows.isStored
         {
@@ -496,6 +505,7 @@ extension Worker {
             let topic = hash.hash(message.topicName)
             stored.replayed.begin(topic, version: version)
             let block = message.record()
+            if isMarked, shared == nil { MessageRecord.markAsCopy(of: version, block.mutableBytes) }
             let copy = ReplayedCopy(
                 task: task, topic: topic, size: block.count, qos: delivery.qos, tenant: tenant,
                 clientID: session.pointee.clientID, incarnation: stored.incarnation)
@@ -512,12 +522,24 @@ extension Worker {
         }
     }
 
-    /// Whether a live message has already been sent in a replay. A live message that arrives while
-    /// the client is subscribing is recorded, because the replay may still find it.
+    /// A shared record must not change, so it gets its mark first.
+    private func share(
+        _ record: UnsafeRawBufferPointer, asCopyOf version: UInt64?, _ tenant: TenantSlot
+    ) -> (block: SharedBlock, isKnown: Bool) {
+        guard let version else { return share(record, tenant) }
+        let copy = SharedBlock.copy(of: record)
+        defer { copy.release() }
+        MessageRecord.markAsCopy(of: version, copy.mutableBytes)
+        return share(copy.bytes, tenant)
+    }
+
+    /// Whether a live message has already been sent in a replay, or is outdated by one. A message
+    /// that arrives while the client is subscribing is recorded, because the replay may find it.
     func wasReplayed(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
         let flags = session.pointee.flags
         let isSubscribing = flags.contains(.replays) || session.pointee.pause.isFor(.busy)
         guard isSubscribing || !replayedVersions.isEmpty else { return false }
+        if !session.pointee.windows.isStored, isOutdated(message, session) { return true }
         let isKnown = replayedVersions.recordLive(
             replayKey(message, session), version: message.retainVersion, qos: qos.rawValue,
             now: now)
@@ -533,7 +555,8 @@ extension Worker {
     /// Whether this retained message, or a newer one on its topic, was delivered live while the
     /// client was subscribing. Otherwise records the message if its live copy may still arrive.
     private func wasDeliveredLive(
-        _ message: borrowing Message, _ version: UInt64, _ qos: QoS, _ session: SessionHandle
+        _ message: borrowing Message, _ version: UInt64, _ qos: QoS, _ task: ReplayTask,
+        _ session: SessionHandle
     ) -> Bool {
         let topic = message.topicName
         let live = replays.liveCopy(topicHash: hash.hash(topic), session)
@@ -545,11 +568,12 @@ extension Worker {
         guard min(clock.steadyTime, messageTime) < freshUntil else { return false }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         replayedVersions.note(
-            replayKey(message, session), version: version, qos: qos.rawValue, now: now)
+            replayKey(message, session), version: version, qos: qos.rawValue,
+            start: task.subscriptionStart(now: messageTime), now: now)
         return false
     }
 
-    private func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
+    func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
         replayKey(hash.hash(message.topicName), session)
     }
 

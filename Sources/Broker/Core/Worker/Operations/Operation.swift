@@ -69,6 +69,7 @@ enum Operation {
     case limits
     case retain(RetainTask)
     case retainedMatch(ReplayTask)
+    case retainedCheck(RetainedCheck)
     /// Adds a session to a shared group. `groupLeave` removes it.
     case groupJoin(SubscribeTask, entry: Int)
     case groupLeave(GroupMembership)

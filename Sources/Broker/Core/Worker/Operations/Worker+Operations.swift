@@ -124,6 +124,7 @@ extension Worker {
         case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
         case .slice(let download): sliceRead(download, isDone ? result.array : [])
         case .retain(let task): retainDone(task, completion.status, result)
+        case .retainedCheck(let check): retainedChecked(check, result, isDone: isDone)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }

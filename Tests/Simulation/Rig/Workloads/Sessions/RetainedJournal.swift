@@ -15,8 +15,6 @@ struct RetainedJournal: Sendable {
     /// just retained can seem too old to have been delivered live (see "Retained messages are
     /// replayed after SUBACK, by version" in Docs/Internals/DECISIONS.md).
     var areClocksApart = false
-    /// Whether older live messages may follow the retained one, if the newest comes last.
-    var allowsOlderValues = false
     private(set) var failures: [String] = []
     /// The number of (subscriber, topic) pairs that were checked.
     private(set) var checkedCount = 0
@@ -99,7 +97,7 @@ struct RetainedJournal: Sendable {
             }
             if index < position { continue }
             isOlder = written < found && !message.payload.isEmpty
-            if isOlder, !allowsOlderValues, !repeated.contains(message.payload) {
+            if isOlder, !repeated.contains(message.payload) {
                 failures.append("\(name) saw the value of \(topic) go back: \(order)")
             }
             hasOlder = written != found && (hasOlder || written < found)

@@ -46,7 +46,6 @@ final class SessionWorkload: Workload {
         rig = world.rig
         scenario = world.scenario
         manager = scenario.has(.adminRequests) ? SimulatedOperator(world) : nil
-        retained.allowsOlderValues = scenario.has(.allowsOlderRetained)
         for number in 0..<2 { add("publisher-\(number)", .publisher, isStored: true) }
         for (number, filter) in Self.filters.shuffled(using: &random).enumerated() {
             add("subscriber-\(number)", .subscriber(filter), isStored: number % 2 == 0)

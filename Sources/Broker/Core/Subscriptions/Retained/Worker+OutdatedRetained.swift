@@ -1,0 +1,142 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import Policy
+import Retain
+
+/// Skips the messages that would take a new subscriber's retained value back.
+///
+/// ```
+///   [5 replayed] [4 live]    4 is skipped if it precedes the only subscription of its topic
+///   [5 live] [4 replayed]    4 is skipped; a later connection has to ask the store
+/// ```
+extension Worker {
+    /// Returns the start of a subscription that began after this live message was published, and
+    /// whose replay has found a newer one.
+    private func laterSubscription(than message: borrowing Message, _ session: SessionHandle)
+        -> SubscriptionStart?
+    {
+        guard !replayedVersions.isEmpty,
+            let start = replayedVersions.newer(
+                than: message.retainVersion, replayKey(message, session)),
+            message.publishedAt < start.time,
+            // A stream's history is old too, and looks like live messages.
+            streams?.subscriptions(of: session.ref).isEmpty != false
+        else { return nil }
+        return start
+    }
+
+    /// Judges a live message for a clean session.
+    func isOutdated(_ message: borrowing Message, _ session: SessionHandle) -> Bool {
+        guard let start = laterSubscription(than: message, session) else { return false }
+        let own = session.pointee.filters.array.compactMap { slot in
+            filters.filter(slot: slot).map { [UInt8]($0.filter) }
+        }
+        return start.isAlone(among: own, for: [UInt8](message.topicName), hash)
+    }
+
+    // MARK: Persistent sessions
+
+    /// Makes a pushed retained message wait if it may be outdated. Returns whether it did.
+    @inline(never)
+    func holdsForCheck(_ entry: PushedEntry, _ stored: StoredState, _ session: SessionHandle)
+        -> Bool
+    {
+        guard entry.sequence != 0 || !stored.isWaitingFull else { return false }
+        let message = Message(record: entry.record, tenant: session.pointee.tenant)
+        guard let check = makeCheck(of: entry, message, stored, session) else { return false }
+        if check.verdict == .pending, !sendQuery(for: check, session) { return false }
+        let record = HeldRecord(share(entry.record, session.pointee.tenant).block)
+        let isLarge = entry.record.count >= WorkerLimits.sharedPayloadMin
+        let download = isLarge ? makeDownload(entry, record.block, session) : nil
+        withExtendedLifetime(record) {
+            stored.wait(WaitingPush(entry, download == nil ? record : nil, download, check: check))
+        }
+        sendWaiting(stored, session)
+        return true
+    }
+
+    private func makeCheck(
+        of entry: PushedEntry, _ message: borrowing Message, _ stored: StoredState,
+        _ session: SessionHandle
+    ) -> RetainedCheck? {
+        let copied = MessageRecord.copiedVersion(of: entry.record)
+        if entry.flags.isRedelivery { return checkRedelivery(message, copied: copied, session) }
+        let isInherited = entry.sequence != 0 && entry.sequence < stored.firstLive
+        if copied != 0 {
+            // `ReplayedCopies` judges the copies that this connection has made.
+            if !isInherited, stored.replayed.contains(hash.hash(message.topicName)) { return nil }
+            return RetainedCheck(.replayedCopy(version: copied), message, session.ref)
+        }
+        guard message.retainVersion != 0, !isInherited,
+            let start = laterSubscription(than: message, session)
+        else { return nil }
+        return RetainedCheck(.live(start), message, session.ref)
+    }
+
+    /// A copy that was sent must be sent again, even if it has been replaced [MQTT-4.4.0-1]. One
+    /// that is behind a newer message was never sent.
+    private func checkRedelivery(
+        _ message: borrowing Message, copied: UInt64, _ session: SessionHandle
+    ) -> RetainedCheck? {
+        // The complement keeps these entries apart from those of replays.
+        let key = ~replayKey(message, session)
+        if message.retainVersion != 0 {
+            replayedVersions.note(key, version: message.retainVersion, qos: 0, now: now)
+        }
+        guard copied != 0, replayedVersions.newer(than: copied, key) != nil else { return nil }
+        let check = RetainedCheck(.replayedCopy(version: copied), message, session.ref)
+        check.verdict = .skip
+        return check
+    }
+
+    private func sendQuery(for check: RetainedCheck, _ session: SessionHandle) -> Bool {
+        guard client.canRetryQuery else { return false }
+        let name = sessionName(session)
+        switch check.subject {
+        case .replayedCopy:
+            var query = ByteWriter(capacity: 64)
+            RetainQuery.writeList(
+                tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &query)
+            let key = RetainKeys.routingKey(tenant: name.tenant, topic: check.topic)
+            return sendQuery(.retain, key, .retainedCheck(check), query.array)
+        case .live:
+            let query = InboxQuery.subscriptions(name, skip: 0)
+            return sendQuery(
+                .inbox, InboxKeys.routingKey(name), .retainedCheck(check), query.encoded)
+        }
+    }
+
+    func retainedChecked(_ check: RetainedCheck, _ result: RawSpan, isDone: Bool) {
+        check.verdict = isDone && confirmsOutdated(check, result) ? .skip : .send
+        withSession(check.session) { session in
+            if let stored = session.pointee.stored { sendWaiting(stored, session) }
+        }
+    }
+
+    private func confirmsOutdated(_ check: RetainedCheck, _ result: RawSpan) -> Bool {
+        switch check.subject {
+        case .replayedCopy(let version):
+            guard let page = RetainResponse(result), !page.hasMore else { return false }
+            // A topic that was cleared has no item.
+            return (page.items.first?.version ?? page.lastVersion) > version
+        case .live(let start):
+            guard let page = SubscriptionsResponse.decode(result.array), !page.hasMore else {
+                return false
+            }
+            return start.isAlone(among: page.subscriptions.map(\.filter), for: check.topic, hash)
+        }
+    }
+
+    /// Completes the first waiting entry without sending it.
+    func skipOutdated(_ entry: WaitingPush, _ stored: StoredState, _ session: SessionHandle) {
+        stored.removeFirstWaiting()
+        entry.download?.cancel()
+        if case .live? = entry.check?.subject, entry.sequence != 0 {
+            stored.depthEstimate.add(entry.size)
+        }
+        stored.sentThrough = max(stored.sentThrough, entry.sequence)
+        finishStored(entry.sequence, size: entry.size, session)
+    }
+}
