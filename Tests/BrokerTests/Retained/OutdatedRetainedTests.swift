@@ -61,7 +61,7 @@ struct OutdatedRetainedTests {
             publisher.publish(topic, "old " + topic, qos: .atLeastOnce, retain: true)
         }
         stage.settle([publisher]) { publisher.sending.isEmpty }
-        let reader = stage.client("reader", expiry: 600) { $0.receiveMaximum = 1 }
+        let reader = stage.client("reader", expiry: 600) { $0.properties.receiveMaximum = 1 }
         reader.acknowledges = false
         for topic in ["a", "b", "c"] {
             #expect(stage.subscribe(reader, topic) == [.grantedQoS2])

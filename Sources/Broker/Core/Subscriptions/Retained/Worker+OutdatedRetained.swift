@@ -110,9 +110,7 @@ extension Worker {
 
     func retainedChecked(_ check: RetainedCheck, _ result: RawSpan, isDone: Bool) {
         check.verdict = isDone && confirmsOutdated(check, result) ? .skip : .send
-        withSession(check.session) { session in
-            if let stored = session.pointee.stored { sendWaiting(stored, session) }
-        }
+        withSession(check.session) { sendQueued($0) }
     }
 
     private func confirmsOutdated(_ check: RetainedCheck, _ result: RawSpan) -> Bool {
