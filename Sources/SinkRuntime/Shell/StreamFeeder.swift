@@ -183,7 +183,10 @@ final class StreamFeeder {
         let terms = InsertTerms(limits: run.definition.queueLimits)
         let origin = run.record.origin
         var messages: [InsertCommand.Message] = []
-        let page = try state.partitions.read(read)
+        var counts = SinkCounts()
+        let page =
+            try state.reader.isSeeking
+            ? state.partitions.read(read) : state.partitions.readWithExpired(read)
         let isNewGap = state.reader.receive(page) { item in
             let topic = UnsafeRawBufferPointer(rebasing: item.record[item.view.topic.range])
             guard !item.record[item.view.clientID.range].elementsEqual(origin),
@@ -192,6 +195,10 @@ final class StreamFeeder {
                         $0.withUnsafeBytes { TopicMatch.matches(filter: $0, topic: topic) }
                     })
             else { return .skipped }
+            guard item.view.remainingExpiry(at: read.now) != 0 else {
+                counts.expired += 1
+                return .skipped
+            }
             messages.append(.init(record: Array(item.record), terms: terms, receivers: [receiver]))
             return .taken
         }
@@ -201,14 +208,24 @@ final class StreamFeeder {
         }
         // A sink has no message that could tell a gap, so it only counts it.
         state.reader.forgetGaps()
-        guard state.reader.cursor != state.stored else { return }
+        if try store(messages, &state) { run.account(counts) }
+    }
+
+    /// Queues messages and stores the reader's cursor. Returns false if they must be read again.
+    @discardableResult
+    private func store(_ messages: [InsertCommand.Message], _ state: inout State)
+        throws(QueueError) -> Bool
+    {
+        guard state.reader.cursor != state.stored else { return true }
         let insert = InboxCommand.insert(
             InsertCommand(tenant: sink.tenant.bytes, messages: messages))
         state.stored = try Self.propose(
             .advance(from: state.stored, insert: insert.encoded), state.reader.cursor, run.queue,
             run.epoch)
         guard state.stored.layout == state.reader.cursor.layout else { throw .lost }
-        if state.stored != state.reader.cursor { state.reader.rewind(to: state.stored) }
+        if state.stored == state.reader.cursor { return true }
+        state.reader.rewind(to: state.stored)
+        return false
     }
 
     /// A gap counts as one message if it is not known how many were for this sink.

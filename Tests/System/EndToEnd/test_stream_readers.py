@@ -194,6 +194,15 @@ class SinkTests(ReaderTest):
         self.assertEqual(status["backlog"] + status["dropped"], 50)
         self.assertEqual(self.readers("edited"), {})
 
+    def test_messages_that_expire_in_the_stream_are_counted(self):
+        web, _ = self.start_sink("stale")
+        with self.node.connect() as client:
+            for _ in range(5):
+                self.assertEqual(client.publish("stale/a", "old", message_expiry=1), 0)
+        wait_until(lambda: not self.node.api("GET", "/streams/stale/messages?filter=stale/a").json["items"])
+        self.node.api("POST", "/sinks/stale/resume")
+        wait_until(lambda: (len(web.messages()), self.sink("stale")["dropped"]) == (50, 5))
+
     def test_deleting_a_sink_leaves_its_unread_messages_in_the_stream(self):
         self.start_sink("left")
         self.assertEqual(self.node.api("DELETE", "/sinks/left").status, 204)

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import MQTT
 import NodeAPI
 import Policy
 
@@ -76,6 +77,23 @@ package struct StreamPartitions {
             channel.runtime.wait(for: ManagementLimits.crowdedPause)
         } while channel.now < deadline
         throw QueueError(.refused(.busy))
+    }
+
+    /// Also returns the messages whose own expiry has passed, so that a sink can count them. A page
+    /// that begins beyond the stream's age is read as usual, and so has a gap.
+    package func readWithExpired(_ usual: StreamRead) throws(QueueError) -> StreamPage {
+        var timeless = usual
+        timeless.now = .zero
+        let page = try read(timeless)
+        let oldest = page.items.first.flatMap { item in
+            page.bytes[item.record].withUnsafeBytes {
+                MessageRecord.origin(of: RawSpan(_unsafeBytes: $0))?.publishedAt.milliseconds
+            }
+        }
+        guard let oldest, oldest &+ record.ageMilliseconds <= usual.now.milliseconds else {
+            return page
+        }
+        return try read(usual)
     }
 
     /// Finds the start of a cursor that has a search.
