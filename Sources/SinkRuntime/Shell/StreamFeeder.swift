@@ -32,6 +32,7 @@ final class StreamFeeder {
     private let position: SinkPosition
     private let filters: [[UInt8]]
     private var state: State?
+    private var unread = UnreadPartitions()
     private var due = Instant.zero
     /// Whether it feeds nothing more until messages leave the queue.
     private(set) var isFull = false
@@ -153,6 +154,7 @@ final class StreamFeeder {
     }
 
     private func begin() throws(QueueError) -> State {
+        unread.reset(run.channel)
         let (record, cursor) = try Self.open(sink, run.queue, run.epoch)
         var reader = StreamReader(
             cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : [],
@@ -174,7 +176,7 @@ final class StreamFeeder {
         guard var read = state.reader.nextRead(now: run.channel.messageTime) else {
             for partition in state.reader.partitions { state.reader.resume(partition) }
             due = run.channel.now + Self.pollInterval
-            return
+            return try passUnreadPartitions(&state)
         }
         read.bytesMax = bytesMax
         let receiver = InsertCommand.Receiver(
@@ -209,6 +211,17 @@ final class StreamFeeder {
         // A sink has no message that could tell a gap, so it only counts it.
         state.reader.forgetGaps()
         if try store(messages, &state) { run.account(counts) }
+    }
+
+    /// Called when the sink has caught up.
+    private func passUnreadPartitions(_ state: inout State) throws(QueueError) {
+        let cursor = state.reader.cursor
+        let read = state.reader.partitions
+        let others = cursor.offsets.indices.filter { position.reads($0) && !read.contains($0) }
+        guard !others.isEmpty else { return }
+        let offsets = unread.advance(cursor.offsets, in: others, of: state.partitions)
+        state.reader.rewind(to: StreamCursor(cursor.layout, offsets: offsets))
+        try store([], &state)
     }
 
     /// Queues messages and stores the reader's cursor. Returns false if they must be read again.

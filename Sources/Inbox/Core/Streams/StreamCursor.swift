@@ -22,7 +22,7 @@ package struct StreamCursor: Equatable, Sendable {
     /// lie ahead. Those are no gap. Set from `ClusterVersion.retention`.
     var begunAt: WallTime?
 
-    init(_ layout: StreamLayout, offsets: [UInt64]) {
+    package init(_ layout: StreamLayout, offsets: [UInt64]) {
         self.layout = layout
         self.offsets = offsets
     }
