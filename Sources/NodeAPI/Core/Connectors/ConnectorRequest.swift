@@ -32,6 +32,14 @@ package struct ConnectorRequest: Equatable, Sendable {
         /// Returns as `bytes` a `StreamReaderPage` of the queue's tenant, from that worker of the
         /// target node. From `ClusterVersion.definitions`.
         case streamReaders(WorkerIndex, after: UInt64)
+        /// Returns as `bytes` the `InsertState` of that worker of the target node, for the messages
+        /// that it routed at least this long ago. From `ClusterVersion.retention`.
+        case insertState(WorkerIndex, ageNanoseconds: UInt64)
+    }
+
+    /// Whether messages are still on their way from a worker to queues and streams.
+    package enum InsertState: UInt8, Sendable {
+        case pending, done, noSuchWorker
     }
 
     /// Begins the cause of `dropped` if a stream has lost messages before a sink read them.
@@ -40,6 +48,7 @@ package struct ConnectorRequest: Equatable, Sendable {
     private enum Kind: UInt8 {
         case command = 1
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget, streamReaders
+        case insertState
     }
 
     /// Its client ID begins with a zero byte. A query within a node may name a client's session.
@@ -81,6 +90,10 @@ package struct ConnectorRequest: Equatable, Sendable {
             writer.append(Kind.streamReaders.rawValue)
             writer.append(bigEndian: worker.rawValue)
             writer.append(bigEndian: serial)
+        case .insertState(let worker, let age):
+            writer.append(Kind.insertState.rawValue)
+            writer.append(bigEndian: worker.rawValue)
+            writer.append(bigEndian: age)
         }
     }
 
@@ -112,6 +125,10 @@ package struct ConnectorRequest: Equatable, Sendable {
         case .streamReaders:
             action = .streamReaders(
                 WorkerIndex(try reader.readUInt16(bytes)), after: try reader.readUInt64(bytes))
+        case .insertState:
+            action = .insertState(
+                WorkerIndex(try reader.readUInt16(bytes)),
+                ageNanoseconds: try reader.readUInt64(bytes))
         }
     }
 }

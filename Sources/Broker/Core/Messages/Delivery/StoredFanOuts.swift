@@ -26,6 +26,7 @@ final class StoredFanOut {
     fileprivate var byteCount = 0
     /// Set for a retained message.
     fileprivate var place: QueuedRetained.Place?
+    fileprivate var queuedAt = Instant.zero
 
     init(
         _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
@@ -173,6 +174,10 @@ struct StoredFanOuts {
 
     func hasMessages(of publisher: UInt64) -> Bool { publishers.queue(of: publisher) != nil }
 
+    func hasMessages(queuedBy moment: Instant) -> Bool {
+        queues.values.contains { $0.first?.queuedAt ?? .distantFuture <= moment }
+    }
+
     func key(for message: borrowing Message, _ hash: TableHash) -> Key {
         let earlier = publishers.queue(before: message)
         let topic = hash.hash(message.topicName)
@@ -199,6 +204,7 @@ struct StoredFanOuts {
         message.byteCount =
             message.record.count + WorkerLimits.fanOutTaskBytes
             + (sharesPlan ? 0 : message.plan.byteCount)
+        message.queuedAt = now
         queue.messages.append(message)
         message.place = retained.add(retainedTopic, to: key.topicHash)
         publishers.add(message.orderKey, to: key.topicHash)

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 import NodeAPI
 import Policy
 
@@ -44,24 +45,44 @@ extension AdminHandler {
             respond(ticket, .bytes(Array(String(worker.nodeLoad.streamBudget(worker.limits)).utf8)))
         case .streamReaders(let index, let serial):
             isSent = listReaders(on: index, after: serial, request, ticket)
+        case .insertState(let index, let age):
+            if index == worker.address.worker || Int(index.rawValue) >= worker.host.workers {
+                respond(ticket, .bytes([insertState(of: index, ageNanoseconds: age).rawValue]))
+            } else {
+                isSent = pass(request, to: index, ticket)
+            }
         case .report: respond(ticket, .bytes(worker.port.connectorReport(of: queue.clientID)))
         }
         if !isSent { respond(ticket, .refused(.busy)) }
     }
 
     /// A thread's channel reaches one worker of its own node, which passes the request on.
+    private func pass(_ request: ConnectorRequest, to index: WorkerIndex, _ ticket: UInt64) -> Bool
+    {
+        let target = WorkerAddress(node: worker.address.node, worker: index)
+        guard Int(index.rawValue) < worker.host.workers,
+            forwarded.add(ticket, to: target.node, now: worker.now)
+        else { return false }
+        let envelope = NodeRequest.connector(request).envelope(ticket: ticket, to: target)
+        worker.sendBuffer.send(.adminRequest, to: target) { $0.append(envelope) }
+        return true
+    }
+
+    private func insertState(of index: WorkerIndex, ageNanoseconds age: UInt64)
+        -> ConnectorRequest.InsertState
+    {
+        guard index == worker.address.worker else { return .noSuchWorker }
+        let moment = Instant(nanoseconds: worker.now.nanoseconds - min(age, worker.now.nanoseconds))
+        let isProposed = worker.client.map[.inbox].contains {
+            worker.client.hasPendingCommand(in: $0.id, proposedBy: moment)
+        }
+        return isProposed || worker.fanOuts.stored.hasMessages(queuedBy: moment) ? .pending : .done
+    }
+
     private func listReaders(
         on index: WorkerIndex, after serial: UInt64, _ request: ConnectorRequest, _ ticket: UInt64
     ) -> Bool {
-        let target = WorkerAddress(node: worker.address.node, worker: index)
-        guard target == worker.address else {
-            guard Int(index.rawValue) < worker.host.workers,
-                forwarded.add(ticket, to: target.node, now: worker.now)
-            else { return false }
-            let envelope = NodeRequest.connector(request).envelope(ticket: ticket, to: target)
-            worker.sendBuffer.send(.adminRequest, to: target) { $0.append(envelope) }
-            return true
-        }
+        guard index == worker.address.worker else { return pass(request, to: index, ticket) }
         var page = StreamReaderPage()
         if let streams = worker.streams, let tenant = worker.tenants.slot(of: request.queue.tenant)
         {

@@ -1,0 +1,54 @@
+import Base
+import NodeAPI
+import Queues
+
+/// Waits until the messages that any worker has routed so far have reached their queues and
+/// streams. It blocks the thread that uses the queue's channel, and ignores nodes that are down.
+struct InsertBarrier {
+    /// About one commit.
+    private static let pause = Duration.milliseconds(10)
+
+    /// Any queue; a request must name one.
+    let queue: ManagedQueue
+    let environment: SinkEnvironment
+
+    /// Also returns after `span`, because an unrelated range may have no quorum.
+    func wait(atMost span: Duration) throws(QueueError) {
+        let deadline = queue.channel.now + span
+        // The second round covers the inserts of the fan-outs that were queued in the first.
+        for _ in 0..<2 { try askAllWorkers(until: deadline) }
+    }
+
+    private func askAllWorkers(until deadline: Instant) throws(QueueError) {
+        let channel = queue.channel
+        let start = channel.now
+        var open = try channel.nodes().map { WorkerAddress(node: $0.node, worker: WorkerIndex(0)) }
+        while !open.isEmpty, channel.now < deadline {
+            guard !environment.isStopping else { throw QueueError(.refused(.stopped)) }
+            let live = try channel.nodes().filter { $0.state != .down }.map(\.node)
+            let asked = open.filter { live.contains($0.node) }
+            let age = channel.now.nanoseconds(since: start)
+            let numbers = asked.map {
+                channel.send(
+                    queue.request(.insertState($0.worker, ageNanoseconds: age)),
+                    to: WorkerAddress(node: $0.node, worker: WorkerIndex(0)))
+            }
+            let timeout = min(deadline, channel.now + SinkLimits.reviewInterval)
+            open = zip(asked, numbers).compactMap {
+                Self.next(after: $0, channel.wait(for: $1, until: timeout))
+            }
+            if open == asked { channel.runtime.wait(for: Self.pause) }
+        }
+    }
+
+    /// The workers of a node are asked one after the other.
+    private static func next(after asked: WorkerAddress, _ response: AdminResponse)
+        -> WorkerAddress?
+    {
+        switch response.bytes?.first.flatMap(ConnectorRequest.InsertState.init) ?? .pending {
+        case .pending: asked
+        case .done: WorkerAddress(node: asked.node, worker: WorkerIndex(asked.worker.rawValue &+ 1))
+        case .noSuchWorker: nil
+        }
+    }
+}
