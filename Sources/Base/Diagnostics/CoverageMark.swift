@@ -21,8 +21,8 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case tenantWindowExpired
 
     // Services
-    case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkAwaitsOtherPositions
-    case streamPositionAbandoned, groupDeadLetter, definitionConflict
+    case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkSkipsCopy
+    case sinkSendsRestOfStream, groupDeadLetter, definitionConflict
 
     /// Called on the thread that reaches a mark.
     package typealias Observer = @Sendable (CoverageMark) -> Void

@@ -34,6 +34,9 @@ package enum SinkLimits {
     package static let takeoverStep = Duration.seconds(2)
     /// How long a partition that is told to stop may wait for its destination's confirmation.
     package static let stopTime = Duration.seconds(4)
+    /// How long a change of `from` waits for the rest of the old source. Without a backlog, the
+    /// operator can then delete the stream or change `from` again at once.
+    static let handoverTime = Duration.seconds(3)
     /// How long a probe waits for a connection, and the pause between two probes.
     static let probeTime = Duration.seconds(2)
     /// How long a node leaves a partition to others after it could not reach the destination.

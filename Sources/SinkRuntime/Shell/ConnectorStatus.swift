@@ -23,14 +23,18 @@ package struct ConnectorStatus: Sendable {
     var isInForce: Bool { partitions.allSatisfy { $0.report.revision >= revision } }
 
     /// Queries all ranges at once, and then all owners. What does not respond is `unknown`.
+    /// See `QueueState.read` for `measured`.
     static func read(
-        _ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel
+        _ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel,
+        measured: [Int]? = nil
     )
         throws(QueueError) -> [ConnectorStatus]
     {
         let nodes = try channel.nodes()
         let names = stored.flatMap(\.record.queues)
-        let queues = QueueState.read(names + stored.map(\.record.deadLetterQueue), channel) {
+        let queues = QueueState.read(
+            names + stored.map(\.record.deadLetterQueue), channel, measured: measured
+        ) {
             $0 < names.count
         }
         let requests = zip(names, queues).map { name, queue in

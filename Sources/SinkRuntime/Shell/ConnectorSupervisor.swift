@@ -103,6 +103,11 @@ final class ConnectorSupervisor {
             }
         }
         measure(queues, isPaused: assignment.record.isPaused)
+        if let coordinator = HandoverCoordinator(assignment, channel, environment) {
+            guard partitions[0].run != nil else { return pause }
+            try coordinator.advance()
+            return SinkLimits.reviewRetry
+        }
         return try replayRetained(assignment) ? .zero : pause
     }
 

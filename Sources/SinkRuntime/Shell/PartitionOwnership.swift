@@ -149,32 +149,45 @@ final class PartitionOwnership {
         // A thread that is stopping still works with the earlier definition, and may move its
         // position. The change is in force only when the next run has settled that position.
         let isRunCurrent = run.record.runs(like: record)
+        guard isRunCurrent || record.handover == nil else { return }
+        if record.handover?.phase != .stopping {
+            guard try connectSource(assignment, to: run, isRunCurrent: isRunCurrent) else { return }
+        }
+        run.order { $0.handover = record.handover }
+        monitor.setRevision(assignment.revision)
+    }
+
+    /// Makes the subscriptions and the position match the definition. Returns whether they do.
+    private func connectSource(
+        _ assignment: ConnectorAssignment, to run: PartitionRun, isRunCurrent: Bool
+    ) throws(QueueError) -> Bool {
+        let record = assignment.record
         // The new source of messages begins before the earlier one ends, so that no message falls
         // between a sink's subscriptions and its position in a stream.
-        if let sink = definition.sink, sink.source != nil {
-            guard isRunCurrent else { return }
+        if let sink = assignment.definition.sink, sink.source != nil {
+            guard isRunCurrent else { return false }
             try settlePosition(of: run)
             do {
-                _ = try StreamFeeder.open(sink, queue, run.epoch)
-                guard try mayRemoveSubscriptions(of: record) else {
-                    return CoverageMark.sinkAwaitsOtherPositions.reach()
-                }
+                _ = try StreamFeeder.open(sink, queue, run.epoch, during: record.handover)
+                guard try mayRemoveSubscriptions(of: record) else { return false }
             } catch {
                 guard error.kind == .definitionInvalid else { throw error }
             }
             try reconcile(assignment, as: run)
         } else {
             try reconcile(assignment, as: run)
-            guard isRunCurrent else { return }
-            try settlePosition(of: run)
+            guard isRunCurrent else { return false }
+            if record.handover == nil { try settlePosition(of: run) }
         }
-        monitor.setRevision(assignment.revision)
+        return true
     }
 
     /// Subscriptions and streams divide the topics differently among the partitions of a sink. The
-    /// subscriptions of each must therefore stay until all have a position.
+    /// subscriptions of each must therefore stay until all have a position, or a handover has one.
     private func mayRemoveSubscriptions(of record: StoredConnector) throws(QueueError) -> Bool {
-        guard record.partitions > 1, try queue.summary().subscriptionCount > 0 else { return true }
+        guard record.handover == nil, record.partitions > 1,
+            try queue.summary().subscriptionCount > 0
+        else { return true }
         for name in record.queues {
             let partition = ManagedQueue(name, queue.channel)
             if try StreamFeeder.storedCursor(of: partition) == nil { return false }
@@ -203,5 +216,6 @@ final class PartitionOwnership {
 extension StoredConnector {
     fileprivate func runs(like other: StoredConnector) -> Bool {
         definition == other.definition && overridesOrigin == other.overridesOrigin
+            && (handover != nil || other.handover == nil)
     }
 }

@@ -1,5 +1,8 @@
 import Base
+import Inbox
 import KV
+import MQTT
+import NodeAPI
 import Policy
 import Queues
 import Sinks
@@ -14,6 +17,8 @@ final class PartitionRun: Sendable {
         var stopBy: Instant?
         /// For a source, the sinks whose messages it would bring back.
         var pairedSinks: [LoopGuard] = []
+        /// Its phase is `stopping` until the supervisor has confirmed the record.
+        var handover: SinkHandover?
     }
 
     let record: StoredConnector
@@ -39,6 +44,10 @@ final class PartitionRun: Sendable {
         (epoch, incarnation) = (attachment.epoch, attachment.incarnation)
         (self.partition, self.queue) = (partition, queue)
         (self.monitor, self.environment) = (monitor, environment)
+        state.withLock {
+            $0.handover = assignment.record.handover
+            $0.handover?.phase = .stopping
+        }
     }
 
     var channel: NodeChannel { queue.channel }
@@ -73,5 +82,20 @@ final class PartitionRun: Sendable {
         } catch {
             return ([], ConnectorFailure(.temporary, "cannot store a dead letter: \(error)"))
         }
+    }
+
+    /// A gap counts as one message if it is not known how many were for this sink.
+    func countGap(from start: UInt64, to end: UInt64, in stream: StoredStream, _ filters: [[UInt8]])
+    {
+        let isKnown =
+            TopicCoverage.covers(filters, all: stream.topics.map { Array($0.utf8) }) && start > 0
+            && start < end
+            && StreamOffset.recoveries(before: start) == StreamOffset.recoveries(before: end)
+        var counts = SinkCounts()
+        counts.expired = isKnown ? Int(end - start) : 1
+        monitor.add(counts)
+        queue.countDropped(
+            counts.expired, .expired,
+            ConnectorRequest.gapCause + "the stream has trimmed messages before the sink read them")
     }
 }

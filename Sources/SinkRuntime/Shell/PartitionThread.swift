@@ -74,7 +74,7 @@ struct PartitionThread {
             // Resuming then retries at once.
             if orders.isPaused { retryNow() }
             var deadline = maintain()
-            if let feeder, let delivery, !orders.isPaused {
+            if let feeder, let delivery, !orders.isPaused, orders.handover == nil {
                 let next = feeder.step(
                     searchWindow: delivery.searchWindow, lastRemoval: delivery.finishedAt)
                 deadline = min(deadline, next)

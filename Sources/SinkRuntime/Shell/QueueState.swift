@@ -82,6 +82,7 @@ package struct QueueState: Sendable {
             let stream = position.stream(in: configuration), stream.layout == cursor.layout
         else { return StreamBacklog() }
         return backlogs.count(
-            in: stream, from: cursor, filters: position.filters, isOwn: position.reads)
+            in: stream, from: cursor, filters: position.filters, isOwn: position.reads
+        ).map { position.limit($0, from: cursor) }
     }
 }

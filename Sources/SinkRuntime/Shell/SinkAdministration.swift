@@ -54,7 +54,7 @@ package struct SinkAdministration {
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
-        let mayOverride = try channel.activeVersion() >= .retention && definition.sink != nil
+        let isFinalized = try channel.activeVersion() >= .retention && definition.sink != nil
         let followsRelease6 = channel.configuration.tenants.settings(for: new.tenant)
             .followsRelease6
         var isNew = false
@@ -62,11 +62,36 @@ package struct SinkAdministration {
             isNew = old == nil
             if isNew { try requireRoom(for: new, in: all) }
             var record = definition.record(replacing: old, number: new.number)
-            record.overridesOrigin = mayOverride && followsRelease6 != all.comesFromRelease6
+            record.overridesOrigin = isFinalized && followsRelease6 != all.comesFromRelease6
+            record.handover =
+                try isFinalized ? definition.handover(replacing: old, in: all) : old?.handover
             if pauses { record.isPaused = true }
             return record
         }
-        return (try waitUntilInForce(stored), isNew)
+        return (try waitUntilInForce(awaitHandover(of: stored)), isNew)
+    }
+
+    /// Waits until the new source gets all messages, and then briefly for the rest of the old one.
+    /// Returns the revision that the handover has reached.
+    private func awaitHandover(of stored: (record: StoredConnector, revision: UInt64))
+        throws(QueueError) -> (record: StoredConnector, revision: UInt64)
+    {
+        var own = stored
+        var phase = stored.record.handover?.phase
+        var end = deadline
+        while phase != nil, channel.now < end, !channel.isClosed {
+            if phase == .finishing { end = min(end, channel.now + SinkLimits.handoverTime) }
+            channel.runtime.wait(for: ManagementLimits.waitSlice)
+            guard let current = channel.configuration.snapshot.connector(role, own.record.name),
+                !current.record.isDeleted
+            else { break }
+            phase = current.record.handover?.phase
+            if current.record.definition == own.record.definition {
+                own = (current.record, current.revision)
+            }
+        }
+        guard phase == nil || phase == .finishing else { throw .notInForce(own.record.subject) }
+        return own
     }
 
     private func requireRoom(for new: StoredConnector, in all: StoredConfiguration)

@@ -8,6 +8,7 @@ final class SinkDelivery {
     private let run: PartitionRun
     private let connector: any SinkConnector
     private let reader: QueueReader
+    private let gate: HandoverGate?
     private let usualWindow: ReaderCredit.Amount
     /// From this size, the waiting messages keep later ones out of the queue.
     private let crowdingBytes: UInt64
@@ -28,6 +29,7 @@ final class SinkDelivery {
         // A limit of 0 means none. A stream fills only half of the queue.
         crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
         reader = QueueReader(run.queue, run.epoch, window: usualWindow)
+        gate = HandoverGate(run, sink)
         let loopGuard: LoopGuard? =
             switch sink.destination {
             case .mqtt(let bridge): LoopGuard(run.record, allowsReplies: bridge.keepsMessages)
@@ -37,7 +39,7 @@ final class SinkDelivery {
         machine = SinkMachine(sink, loopGuard: loopGuard, seed: run.channel.runtime.randomNumber())
     }
 
-    var failure: ConnectorFailure? { machine.backoff.failure }
+    var failure: ConnectorFailure? { machine.backoff.failure ?? gate?.failure }
 
     func retryNow() { machine.retryNow() }
 
@@ -66,6 +68,10 @@ final class SinkDelivery {
             var message = entry
             message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)
             (message.id.incarnation, message.id.partition) = (incarnation, partition)
+            if let gate { return gate.hold(message, receipt) }
+            machine.add(message, receipt, now: now)
+        }
+        for (message, receipt) in gate?.release(window: window(isPaused: isPaused)) ?? [] {
             machine.add(message, receipt, now: now)
         }
         // Reading may have waited, and no batch may start after a change has been confirmed.
@@ -75,9 +81,11 @@ final class SinkDelivery {
             ? .distantFuture : act(now: now, isFeederFull: isFeederFull)
         let finished = machine.takeFinished()
         if !finished.isEmpty { finishedAt = run.channel.now }
-        reader.finish(finished)
+        let removed = gate?.finish(finished) ?? finished
+        reader.finish(removed)
         run.account(machine.takeCounts())
-        return finished.isEmpty ? min(deadline, reader.deadline) : .zero
+        guard finished.isEmpty, removed.isEmpty else { return .zero }
+        return min(deadline, reader.deadline, gate?.deadline ?? .distantFuture)
     }
 
     private func act(now: Instant, isFeederFull: Bool) -> Instant {
@@ -86,6 +94,7 @@ final class SinkDelivery {
         if wasSearching, reader.isFull, now >= nextSample { sampleNewest(now: now) }
         let isFull =
             reader.isFull || isFeederFull && wasSearching || machine.waitingBytes >= crowdingBytes
+            || gate?.isExhausted == true
         switch machine.next(now: now, wallTime: wallTime, isFull: isFull) {
         // A search that has just begun needs a larger window now.
         case .wait(let deadline): return machine.isSearching == wasSearching ? deadline : .zero
@@ -113,5 +122,8 @@ final class SinkDelivery {
     }
 
     /// Acknowledges what the destination has confirmed, so that the next owner does not repeat it.
-    func finish() { try? reader.flush() }
+    func finish() {
+        gate?.flush()
+        try? reader.flush()
+    }
 }

@@ -82,14 +82,20 @@ final class StreamFeeder {
     }
 
     /// Stores the first cursor of a queue, and returns its current one. After a deletion of its
-    /// stream, a sink reads all of the next one.
-    static func open(_ sink: SinkDefinition, _ queue: ManagedQueue, _ epoch: OwnerEpoch)
+    /// stream, a sink reads all of the next one. During a handover, it begins no later than that did.
+    static func open(
+        _ sink: SinkDefinition, _ queue: ManagedQueue, _ epoch: OwnerEpoch,
+        during handover: SinkHandover? = nil
+    )
         throws(QueueError) -> (StoredStream, StreamCursor)
     {
         let configuration = try queue.channel.currentConfiguration()
         let record = try stream(of: sink, in: configuration)
         guard let stored = try storedCursor(of: queue) else {
-            let first = try cursor(for: sink, in: configuration, queue.channel).1
+            var first = try cursor(for: sink, in: configuration, queue.channel).1
+            if let handover, handover.streamNumber == record.number {
+                first.moveBack(to: handover.streamStarts)
+            }
             return (record, try propose(.open, first, queue, epoch))
         }
         if stored.layout == record.layout { return (record, stored) }
@@ -206,7 +212,7 @@ final class StreamFeeder {
         }
         if isNewGap {
             let end = page.items.first?.offset ?? page.next
-            countGap(from: read.offset, to: end, in: state.partitions.record)
+            run.countGap(from: read.offset, to: end, in: state.partitions.record, filters)
         }
         // A sink has no message that could tell a gap, so it only counts it.
         state.reader.forgetGaps()
@@ -239,19 +245,5 @@ final class StreamFeeder {
         if state.stored == state.reader.cursor { return true }
         state.reader.rewind(to: state.stored)
         return false
-    }
-
-    /// A gap counts as one message if it is not known how many were for this sink.
-    private func countGap(from start: UInt64, to end: UInt64, in stream: StoredStream) {
-        let isKnown =
-            TopicCoverage.covers(filters, all: stream.topics.map { Array($0.utf8) }) && start > 0
-            && start < end
-            && StreamOffset.recoveries(before: start) == StreamOffset.recoveries(before: end)
-        var counts = SinkCounts()
-        counts.expired = isKnown ? Int(end - start) : 1
-        run.monitor.add(counts)
-        run.queue.countDropped(
-            counts.expired, .expired,
-            ConnectorRequest.gapCause + "the stream has trimmed messages before the sink read them")
     }
 }

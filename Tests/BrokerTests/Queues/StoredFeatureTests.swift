@@ -81,6 +81,10 @@ struct StoredFeatureTests {
             number: 1)
         record.overridesOrigin = true
         changes["StoredConnector overridesOrigin"] = try StoredChange.put(record)
+        record.overridesOrigin = false
+        record.handover = SinkHandover(
+            StoredStream("s", in: .standard, number: 1, topics: []), leavingWith: nil)
+        changes["StoredConnector handover"] = try StoredChange.put(record)
         return changes
     }
 

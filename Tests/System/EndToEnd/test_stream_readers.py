@@ -186,13 +186,18 @@ class SinkTests(ReaderTest):
     def sink(self, name):
         return self.node.api("GET", f"/sinks/{name}").json
 
-    def test_unread_messages_are_in_the_backlog_and_counted_when_from_is_removed(self):
-        _, sink = self.start_sink("edited", partitions=2)
+    def test_unread_messages_are_in_the_backlog_and_sent_when_from_is_removed(self):
+        web, sink = self.start_sink("edited", partitions=2)
         self.assertEqual((self.sink("edited")["backlog"], self.backlog("edited", "edited")), (50, 50))
         self.assertEqual(self.node.api("PUT", "/sinks/edited", sink).status, 200)
         status = self.sink("edited")
-        self.assertEqual(status["backlog"] + status["dropped"], 50)
+        self.assertEqual((status["backlog"], status["dropped"]), (50, 0))
         self.assertEqual(self.readers("edited"), {})
+        self.assertEqual(self.node.api("PUT", "/sinks/edited", sink | {"from": {"stream": "edited"}}).status, 409)
+        self.publish("edited/a", ["new"])
+        self.node.api("POST", "/sinks/edited/resume")
+        wait_until(lambda: ("edited/a", "new") in web.messages())
+        self.assertEqual(web.messages()[50:], [("edited/a", "new")])
 
     def test_messages_that_expire_in_the_stream_are_counted(self):
         web, _ = self.start_sink("stale")
@@ -225,6 +230,7 @@ class SinkTests(ReaderTest):
                 sent.add(message)
         self.assertEqual(change.result().status, 200)
         wait_until(lambda: sent <= set(web.messages()))
+        self.assertEqual(len(web.messages()), len(sent))
 
     def test_a_recreated_stream_counts_the_unread_messages_and_is_read_from_its_beginning(self):
         web, _ = self.start_sink("renewed")

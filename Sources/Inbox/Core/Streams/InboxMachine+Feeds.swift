@@ -21,11 +21,14 @@ extension InboxMachine {
         case .close: setReplay(nil, of: index, filter, output)
         case .advance(let expected, let insert):
             guard let old else { return output.result.append(status: .noSession) }
+            let onlyMoves = insert.isEmpty && position.version >= .retention
             let isQueued =
-                old.cursor == expected && hasRoomForFeed(index)
-                && insert.dropFirst(2).withUnsafeBytes {
-                    enqueueAll(FieldReader($0), for: index, position, output)
-                }
+                old.cursor == expected
+                && (onlyMoves
+                    || hasRoomForFeed(index)
+                        && insert.dropFirst(2).withUnsafeBytes {
+                            enqueueAll(FieldReader($0), for: index, position, output)
+                        })
             new = StoredReplay(old.subscription, isQueued ? new.cursor : old.cursor)
             if isQueued { setReplay(new, of: index, filter, output) }
         }

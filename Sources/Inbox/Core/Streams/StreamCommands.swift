@@ -93,7 +93,8 @@ package struct FeedCommand: Equatable, Sendable {
         /// Stores the replay. One with the same filter and stream keeps its cursor.
         case open
         /// Queues the messages of an encoded `InboxCommand.insert` and moves the cursor, or does
-        /// neither if the cursor is not `from` or the queue is long.
+        /// neither if the cursor is not `from` or the queue is long. From
+        /// `ClusterVersion.retention`, an `insert` without bytes needs no room.
         case advance(from: StreamCursor, insert: [UInt8])
         case close
     }

@@ -59,6 +59,13 @@ package struct StreamCursor: Equatable, Sendable {
     /// In the byte with the kind of search: `begunAt` follows the offsets.
     private static var begunFlag: UInt8 { 0x80 }
 
+    /// Moves back in the partitions in which it is beyond these offsets.
+    package mutating func moveBack(to limits: [UInt64]) {
+        for (partition, limit) in zip(offsets.indices, limits) {
+            offsets[partition] = min(offsets[partition], limit)
+        }
+    }
+
     func encode(into writer: inout ByteWriter) {
         layout.encode(into: &writer)
         let (kind, value): (UInt8, UInt64) =

@@ -6,7 +6,8 @@ import Base
 /// ```
 ///   name:   sink/NAME or source/NAME
 ///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained,
-///           8 overrides origin) | ID offset u64 | tenant | 0 | definition
+///           8 overrides origin, 16 has handover) | ID offset u64 | tenant | 0 | [ handover | ]
+///           definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -38,6 +39,8 @@ package struct StoredConnector: StoredRecord {
     /// definition was stored. A later change of that setting does not change a running sink. Set
     /// from `ClusterVersion.retention`.
     package var overridesOrigin = false
+    /// Set from when `from` is added or removed until the old source is finished.
+    package var handover: SinkHandover?
 
     package init(
         _ role: Role, name: String, tenant: TenantName, number: UInt64, partitions: Int,
@@ -71,8 +74,10 @@ package struct StoredConnector: StoredRecord {
     package var value: [UInt8] {
         var flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
         if overridesOrigin { flags |= 8 }
+        if handover != nil { flags |= 16 }
+        let rest = (handover?.encoded ?? []) + definition
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
-        return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], definition].joined())
+        return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], rest].joined())
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
@@ -85,6 +90,13 @@ package struct StoredConnector: StoredRecord {
             role, name: String(parts[1]), tenant: tenant,
             number: UInt64(bigEndianBytes: value[...]), partitions: Int(value[8]),
             definition: Array(value[(end + 1)...]))
+        if value[9] & 16 != 0 {
+            guard let found = definition.withRawSpan({ try? SinkHandover($0) }),
+                found.has(partitions, found.queueStarts, found.queueEnds)
+            else { return nil }
+            handover = found
+            definition = Array(definition.dropFirst(found.encoded.count))
+        }
         guard problem == nil else { return nil }
         idOffset = UInt64(bigEndianBytes: value[10...])
         isPaused = value[9] & 1 != 0

@@ -14,4 +14,24 @@ extension ConnectorDefinition {
             && (old?.awaitsRetained == true || !outline.topics.allSatisfy(replayed.contains))
         return record
     }
+
+    /// The handover of the record that stores this definition. One must end before the next begins.
+    package func handover(replacing old: StoredConnector?, in all: StoredConfiguration)
+        throws(QueueError) -> SinkHandover?
+    {
+        guard let old, let sink, let before = try? ConnectorDefinition(old).sink,
+            before.source?.stream != sink.source?.stream
+        else { return old?.handover }
+        guard old.handover == nil else {
+            throw QueueError(
+                .conflict,
+                "\(old.subject) is still sending the messages from before the last change of "
+                    + "'from'; resume or repair it with the current 'from', and then retry")
+        }
+        guard before.source == nil || sink.source == nil else { return nil }
+        let reader = SinkPosition(sink.source == nil ? before : sink, partition: 0)
+        return reader.stream(in: all).map {
+            SinkHandover($0, leavingWith: sink.source == nil ? reader.filters : nil)
+        }
+    }
 }

@@ -81,6 +81,9 @@ package struct StoredFeature: Hashable, Sendable {
         if record.overridesOrigin {
             general.append(Self("sinks that follow CompatibleWithRelease6", .retention))
         }
+        if record.handover != nil {
+            general.append(Self("sinks that change their source in order", .retention))
+        }
         return general
             + given.sorted().compactMap { term in
                 terms[term].map { Self("\(record.role)s with \(term)", $0) }

@@ -119,7 +119,9 @@ package struct StreamReaderSurvey {
             let queue = AdminSessionName(tenant: tenant, clientID: reader.clientID)
             if QueueRole(reader.clientID).isClient {
                 items.append(status(ofClient: reader, &backlogs))
-            } else if let position = SinkPosition(of: queue, in: configuration) {
+            } else if let position = SinkPosition(of: queue, in: configuration),
+                position.sink.source != nil
+            {
                 sinks[position.sink.name, default: []].append((position, reader))
             }
         }

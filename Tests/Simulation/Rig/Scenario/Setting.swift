@@ -42,8 +42,6 @@ enum Setting: Int, CaseIterable {
     /// The length of the queues in `sessions`, which then has slow consumers, and the index of
     /// their `SlowConsumerRule`.
     case slowQueueLength, slowConsumerRule
-    /// The same for any message of a sink.
-    case allowsSinkReordering
     /// For `fleet`. The devices are those of each tenant.
     case tenants, devices, commandBytes, commandExpirySeconds, uploadBytes, linkBytesPerSecond
     case earlyAcknowledgements, sleepMilliseconds
@@ -52,8 +50,8 @@ enum Setting: Int, CaseIterable {
     /// The messages that a destination or a group's members cannot process.
     case poisonPercent
     case refusesByClosing
-    /// The operator stops the publisher, and lets the sink drain, before `removeSinkStream`.
-    case drainsBeforeRemoval
+    /// For scenarios without faults of nodes, which may repeat a batch.
+    case forbidsSinkRepeats
     /// For `groups`.
     case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
 

@@ -28,7 +28,6 @@ final class SinkWorkload: Workload {
     private var excusedAt = 0
     private var outageEnd = 0
     private var burstEnd = 0
-    private var isPublisherStopped = false
     private var letters: Set<String> = []
 
     init(_ world: World) {
@@ -67,7 +66,7 @@ final class SinkWorkload: Workload {
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         sender.act(&random, &journal)
-        if !isPublisherStopped, sender.canPublish,
+        if sender.canPublish,
             world.publishes(&random) || world.isLoaded && world.now < burstEnd
         {
             let payload = sender.actor.publish(
@@ -76,13 +75,14 @@ final class SinkWorkload: Workload {
                 destination.poison.insert(payload)
             }
         }
-        for (topic, payload) in exchange(&destination.arrivals, with: [])
-        where delivered.insert(payload).inserted {
+        for (topic, payload) in exchange(&destination.arrivals, with: []) {
+            guard delivered.insert(payload).inserted else {
+                if world.scenario.has(.forbidsSinkRepeats) { journal.fail("\(payload) came twice") }
+                continue
+            }
             excusedAt = world.now
             if journal.position(of: payload) == nil { journal.fail("'\(payload)' was never sent") }
-            if let last = order.record(payload, key: topic, journal),
-                !world.scenario.has(.allowsSinkReordering)
-            {
+            if let last = order.record(payload, key: topic, journal) {
                 journal.fail("\(payload) came after \(last)")
             }
         }
@@ -112,16 +112,8 @@ final class SinkWorkload: Workload {
             batchMessages = 1 + action.amount % 5
             define()
         case .addSinkStream, .removeSinkStream:
-            isPublisherStopped =
-                action.kind == .removeSinkStream && readsStream
-                && world.scenario.has(.drainsBeforeRemoval)
-            if isPublisherStopped {
-                world.require("the publisher to stop") { isSettled && !world.history.isRecovering }
-                awaitDrain()
-            }
             readsStream = action.kind == .addSinkStream
             define()
-            isPublisherStopped = false
         case .replayLetters:
             guard let record else { return }
             _ = world.operate {

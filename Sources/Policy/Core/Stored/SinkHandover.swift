@@ -1,0 +1,101 @@
+import Base
+
+/// The state of a sink that moves from its subscriptions to a stream, or back. It is a part of the
+/// sink's record, from `ClusterVersion.retention`.
+///
+/// ```
+///   stopping ──note the starts──> switching ──note the ends──> finishing ──> no handover
+/// ```
+/// Between the starts and the ends, a message may reach both the stream and a queue. The old
+/// source skips a message only if it has found its copy in the new one. No partition begins with
+/// the new source before all have finished the old one, because the two divide topics differently.
+///
+/// ```
+///   phase u8 | leaves u8 | stream s16 | number u64 | count u32, filter s16 ... |
+///   four times: count u8, u64 ...
+/// ```
+package struct SinkHandover: Equatable, Sendable {
+    /// What the partitions do.
+    package enum Phase: UInt8, Sendable {
+        /// They stop sending and reading the stream.
+        case stopping
+        /// They add or remove their subscriptions.
+        case switching
+        /// They send the rest of the old source.
+        case finishing
+    }
+
+    package var phase = Phase.stopping
+    /// Whether the stream is the old source.
+    package let leavesStream: Bool
+    package let streamName: String
+    package let streamNumber: UInt64
+    /// The filters with which the sink read the stream that it leaves. Empty for all topics.
+    package private(set) var filters: [[UInt8]] = []
+    /// The next offset of each partition of the stream. Empty until it is noted.
+    package var streamStarts: [UInt64] = []
+    package var streamEnds: [UInt64] = []
+    /// The newest sequence number of each queue. Empty until it is noted.
+    package var queueStarts: [UInt64] = []
+    package var queueEnds: [UInt64] = []
+
+    package init(_ stream: StoredStream, leavingWith filters: [[UInt8]]?) {
+        leavesStream = filters != nil
+        streamName = stream.name
+        streamNumber = stream.number
+        self.filters = filters ?? []
+    }
+
+    /// Nil if the stream was deleted.
+    package func stream(of tenant: TenantName, in all: StoredConfiguration) -> StoredStream? {
+        guard let record = all.stream(streamName, in: tenant)?.record, !record.isDeleted,
+            record.number == streamNumber, has(record.partitions, streamStarts, streamEnds)
+        else { return nil }
+        return record
+    }
+
+    /// Whether the lists that the phase needs have this length.
+    func has(_ count: Int, _ starts: [UInt64], _ ends: [UInt64]) -> Bool {
+        starts.count == (phase == .stopping ? 0 : count)
+            && ends.count == (phase == .finishing ? count : 0)
+    }
+
+    var encoded: [UInt8] {
+        var writer = ByteWriter(capacity: 128)
+        writer.append([phase.rawValue, leavesStream ? 1 : 0])
+        writer.append(lengthPrefixed16: Array(streamName.utf8))
+        writer.append(bigEndian: streamNumber)
+        writer.append(bigEndian: UInt32(filters.count))
+        for filter in filters { writer.append(lengthPrefixed16: filter) }
+        for list in [streamStarts, streamEnds, queueStarts, queueEnds] {
+            writer.append(UInt8(list.count))
+            for number in list { writer.append(bigEndian: number) }
+        }
+        return writer.array
+    }
+
+    /// Ignores the bytes after its own.
+    init(_ bytes: RawSpan) throws(ByteShortage) {
+        var reader = ByteReader(bytes)
+        guard let phase = Phase(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
+        self.phase = phase
+        leavesStream = try reader.readUInt8(bytes) != 0
+        streamName = bytes.string(try reader.takeLengthPrefixed16(bytes))
+        streamNumber = try reader.readUInt64(bytes)
+        for _ in 0..<(try reader.readUInt32(bytes)) {
+            filters.append(bytes.array(try reader.takeLengthPrefixed16(bytes)))
+        }
+        streamStarts = try Self.list(bytes, &reader)
+        streamEnds = try Self.list(bytes, &reader)
+        queueStarts = try Self.list(bytes, &reader)
+        queueEnds = try Self.list(bytes, &reader)
+    }
+
+    private static func list(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
+        -> [UInt64]
+    {
+        var list: [UInt64] = []
+        for _ in 0..<(try reader.readUInt8(bytes)) { list.append(try reader.readUInt64(bytes)) }
+        return list
+    }
+}

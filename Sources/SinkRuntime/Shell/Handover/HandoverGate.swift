@@ -1,0 +1,141 @@
+import Base
+import Inbox
+import Policy
+import Queues
+import Sinks
+
+/// Stands between a partition's queue and its `SinkMachine` in a run that has a `SinkHandover`. It
+/// passes on the rest of the old source, and holds back the new one until the handover ends.
+///
+/// Confined to the partition's thread, and bounded by the reader's credit. Invariant: the machine
+/// never has messages of both the queue and the `StreamRemainder`.
+final class HandoverGate {
+    typealias Entry = (message: SinkMessage, receipt: QueueReceipt)
+
+    private let run: PartitionRun
+    private let position: SinkPosition
+    private var held: [Entry] = []
+    /// Entries that leave the queue unsent, because the stream has their copies.
+    private var skipped: [QueueReceipt] = []
+    private var copies: HandoverCopies?
+    private var remainder: StreamRemainder?
+    /// The number of messages that the machine has.
+    private var unfinished = 0
+    /// The machine needs ascending receipts, so `shift` is added to them. It changes only while the
+    /// machine is empty.
+    private var shift: UInt64 = 0
+    private var lastSequence: UInt64 = 0
+    /// The end of a pause. A response wakes the thread, so polling without it would be a busy loop.
+    private var pauseEnd = Instant.zero
+    /// When to call `release` again at the latest.
+    private(set) var deadline = Instant.distantFuture
+    private(set) var failure: ConnectorFailure?
+
+    init?(_ run: PartitionRun, _ sink: SinkDefinition) {
+        guard let handover = run.record.handover else { return nil }
+        self.run = run
+        position = SinkPosition(sink, partition: run.partition, during: handover)
+    }
+
+    /// Whether no more messages come until some are finished.
+    var isExhausted: Bool { copies != nil && deadline != .zero }
+
+    func hold(_ message: SinkMessage, _ receipt: QueueReceipt) { held.append((message, receipt)) }
+
+    /// Returns the messages that the machine may send now.
+    func release(window: ReaderCredit.Amount) -> [Entry] {
+        var entries = next(window: window)
+        guard let first = entries.first?.receipt else { return [] }
+        if unfinished == 0 { shift = lastSequence &+ 1 &- first.sequence }
+        unfinished += entries.count
+        for index in entries.indices {
+            let receipt = entries[index].receipt
+            lastSequence = receipt.sequence &+ shift
+            entries[index].receipt = QueueReceipt(
+                sequence: lastSequence, byteCount: receipt.byteCount)
+        }
+        return entries
+    }
+
+    /// Takes what the machine has finished, and returns what to remove from the queue.
+    func finish(_ shifted: [QueueReceipt]) -> [QueueReceipt] {
+        unfinished -= shifted.count
+        let receipts = shifted.map {
+            QueueReceipt(sequence: $0.sequence &- shift, byteCount: $0.byteCount)
+        }
+        guard let remainder, remainder.hasUnfinished else {
+            return receipts + exchange(&skipped, with: [])
+        }
+        remainder.finish(receipts)
+        return []
+    }
+
+    /// Stores the position, so that the next run repeats nothing.
+    func flush() { try? remainder?.save() }
+
+    private func next(window: ReaderCredit.Amount) -> [Entry] {
+        deadline = .distantFuture
+        guard let handover = run.orders.handover else {
+            failure = nil
+            guard remainder?.hasUnfinished != true else { return [] }
+            copies = nil
+            remainder = nil
+            return exchange(&held, with: [])
+        }
+        guard handover.phase == .finishing else { return [] }
+        guard run.channel.now >= pauseEnd else { return pause(until: pauseEnd) }
+        do {
+            failure = nil
+            return try nextOfOldSource(handover, window: window)
+        } catch {
+            failure = ConnectorFailure(.temporary, "cannot finish the change of 'from': \(error)")
+            return pause(until: run.channel.now + SinkLimits.reviewRetry)
+        }
+    }
+
+    private func nextOfOldSource(_ handover: SinkHandover, window: ReaderCredit.Amount)
+        throws(QueueError) -> [Entry]
+    {
+        let configuration = run.channel.configuration.snapshot
+        guard let stream = handover.stream(of: run.record.tenant, in: configuration) else {
+            return []
+        }
+        if copies == nil { copies = HandoverCopies(handover, stream, position, run) }
+        if try copies?.load() == true {
+            deadline = .zero
+            return []
+        }
+        guard handover.leavesStream else { return takeHeldWithoutCopies() }
+        if remainder == nil {
+            let last = handover.queueStarts[run.partition]
+            let fed = Array(held.prefix { $0.receipt.sequence <= last })
+            held.removeFirst(fed.count)
+            guard fed.isEmpty, unfinished == 0 else { return fed }
+            guard try run.queue.progress()?.oldestSequence ?? 0 > last else {
+                return pause(until: run.channel.now + ManagementLimits.waitSlice)
+            }
+            remainder = try StreamRemainder(handover, stream, position, run)
+        }
+        let messages = try remainder?.next(window: window) { copies?.take($0) == true }
+        guard let messages else { return [] }
+        if !messages.isEmpty { CoverageMark.sinkSendsRestOfStream.reach() }
+        deadline = .zero
+        return messages.map {
+            ($0, QueueReceipt(sequence: $0.id.sequence, byteCount: $0.byteCount))
+        }
+    }
+
+    private func takeHeldWithoutCopies() -> [Entry] {
+        exchange(&held, with: []).filter { entry in
+            guard copies?.take(entry.message) == true else { return true }
+            skipped.append(entry.receipt)
+            return false
+        }
+    }
+
+    private func pause(until end: Instant) -> [Entry] {
+        pauseEnd = end
+        deadline = end
+        return []
+    }
+}
