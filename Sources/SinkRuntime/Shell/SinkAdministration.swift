@@ -63,8 +63,9 @@ package struct SinkAdministration {
             if isNew { try requireRoom(for: new, in: all) }
             var record = definition.record(replacing: old, number: new.number)
             record.overridesOrigin = isFinalized && followsRelease6 != all.comesFromRelease6
-            record.handover =
-                try isFinalized ? definition.handover(replacing: old, in: all) : old?.handover
+            if isFinalized || old?.handover != nil {
+                record.handover = try definition.handover(replacing: old, in: all)
+            }
             if pauses { record.isPaused = true }
             return record
         }

@@ -82,7 +82,7 @@ final class StreamFeeder {
     }
 
     /// Stores the first cursor of a queue, and returns its current one. After a deletion of its
-    /// stream, a sink reads all of the next one. During a handover, it begins no later than that did.
+    /// stream, a sink reads all of the next one. A handover limits how late it begins.
     static func open(
         _ sink: SinkDefinition, _ queue: ManagedQueue, _ epoch: OwnerEpoch,
         during handover: SinkHandover? = nil

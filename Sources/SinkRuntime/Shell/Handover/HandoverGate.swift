@@ -27,6 +27,8 @@ final class HandoverGate {
     private var lastSequence: UInt64 = 0
     /// The end of a pause. A response wakes the thread, so polling without it would be a busy loop.
     private var pauseEnd = Instant.zero
+    /// See `awaitOldEntries`.
+    private var restartAt = Instant.distantFuture
     /// When to call `release` again at the latest.
     private(set) var deadline = Instant.distantFuture
     private(set) var failure: ConnectorFailure?
@@ -112,7 +114,7 @@ final class HandoverGate {
             held.removeFirst(fed.count)
             guard fed.isEmpty, unfinished == 0 else { return fed }
             guard try run.queue.progress()?.oldestSequence ?? 0 > last else {
-                return pause(until: run.channel.now + ManagementLimits.waitSlice)
+                return awaitOldEntries()
             }
             remainder = try StreamRemainder(handover, stream, position, run)
         }
@@ -123,6 +125,15 @@ final class HandoverGate {
         return messages.map {
             ($0, QueueReceipt(sequence: $0.id.sequence, byteCount: $0.byteCount))
         }
+    }
+
+    /// Usually their acknowledgement is in flight. An entry that was lost on its way is not pushed
+    /// again while later ones are held, so only a new run gets it.
+    private func awaitOldEntries() -> [Entry] {
+        let now = run.channel.now
+        if !held.isEmpty { restartAt = min(restartAt, now + ManagementLimits.operationTime) }
+        if now >= restartAt { run.channel.cancel() }
+        return pause(until: now + ManagementLimits.waitSlice)
     }
 
     private func takeHeldWithoutCopies() -> [Entry] {
