@@ -91,7 +91,7 @@ final class MQTTSink: SinkConnector {
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
-        order.beginBatch(at: batch.first?.id.sequence ?? 0)
+        order.beginBatch(at: batch.first?.id.sequence ?? 0, of: batch.first?.id.incarnation ?? 0)
         while true {
             let mayStart = progress.canStart && (progress.started == 0 || Deadline.now < turnEnd)
             guard mayStart || progress.pending > 0 else { return }

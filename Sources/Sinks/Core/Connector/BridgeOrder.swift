@@ -30,11 +30,14 @@ package struct BridgeOrder {
     private var refused: [UInt64: [(sequence: UInt64, reason: String)]] = [:]
     /// The messages behind a refused one, which later batches have again.
     private var outcomes: [UInt64: Outcome] = [:]
+    /// That of the message IDs. Sequence numbers begin again when a sink leaves a stream.
+    private var incarnation: UInt64 = 0
 
     package init() {}
 
     /// Nothing is in flight, and all messages before `first` are done.
-    package mutating func beginBatch(at first: UInt64) {
+    package mutating func beginBatch(at first: UInt64, of incarnation: UInt64 = 0) {
+        if exchange(&self.incarnation, with: incarnation) != incarnation { outcomes = [:] }
         if !inFlight.isEmpty { (inFlight, counts) = ([:], [:]) }
         refused = [:]
         if !outcomes.isEmpty { outcomes = outcomes.filter { $0.key >= first } }
