@@ -64,7 +64,7 @@ package struct SinkAdministration {
             var record = definition.record(replacing: old, number: new.number)
             record.overridesOrigin = isFinalized && followsRelease6 != all.comesFromRelease6
             if isFinalized || old?.handover != nil {
-                record.handover = try definition.handover(replacing: old, in: all)
+                record.handover = definition.handover(replacing: old, in: all)
             }
             if pauses { record.isPaused = true }
             return record

@@ -193,11 +193,18 @@ class SinkTests(ReaderTest):
         status = self.sink("edited")
         self.assertEqual((status["backlog"], status["dropped"]), (50, 0))
         self.assertEqual(self.readers("edited"), {})
-        self.assertEqual(self.node.api("PUT", "/sinks/edited", sink | {"from": {"stream": "edited"}}).status, 409)
         self.publish("edited/a", ["new"])
         self.node.api("POST", "/sinks/edited/resume")
         wait_until(lambda: ("edited/a", "new") in web.messages())
         self.assertEqual(web.messages()[50:], [("edited/a", "new")])
+
+    def test_a_change_of_from_can_be_undone_before_its_backlog_is_sent(self):
+        web, sink = self.start_sink("undone", partitions=2)
+        for number, definition in enumerate([sink, sink | {"from": {"stream": "undone", "start": "latest"}}] * 2):
+            self.assertEqual(self.node.api("PUT", "/sinks/undone", definition).status, 200)
+            self.publish("undone/a", [f"new {number}"])
+        self.node.api("POST", "/sinks/undone/resume")
+        wait_until(lambda: len(set(web.messages())) == 54)
 
     def test_messages_that_expire_in_the_stream_are_counted(self):
         web, _ = self.start_sink("stale")

@@ -15,19 +15,14 @@ extension ConnectorDefinition {
         return record
     }
 
-    /// The handover of the record that stores this definition. One must end before the next begins.
+    /// The handover of the record that stores this definition. If it replaces an unfinished one,
+    /// the queues and the position stay, so the earlier overlap is sent twice and nothing is lost.
     package func handover(replacing old: StoredConnector?, in all: StoredConfiguration)
-        throws(QueueError) -> SinkHandover?
+        -> SinkHandover?
     {
         guard let old, let sink, let before = try? ConnectorDefinition(old).sink,
             before.source?.stream != sink.source?.stream
         else { return old?.handover }
-        guard old.handover == nil else {
-            throw QueueError(
-                .conflict,
-                "\(old.subject) is still sending the messages from before the last change of "
-                    + "'from'; resume or repair it with the current 'from', and then retry")
-        }
         guard before.source == nil || sink.source == nil else { return nil }
         let reader = SinkPosition(sink.source == nil ? before : sink, partition: 0)
         return reader.stream(in: all).map {
