@@ -7,10 +7,10 @@ import Queues
 /// Moves a `SinkHandover` to its next phase. The supervisor that owns the first partition does
 /// this. It keeps no state, and only replaces the revision that it has examined.
 struct HandoverCoordinator {
-    /// The longest wait for inserts in flight if a later one would be sent twice, and if it could
-    /// be missed. The sink sends nothing meanwhile.
+    /// The longest wait for inserts in flight if a later one would only be sent twice.
     private static let repeatTime = Duration.seconds(1)
-    private static let lossTime = Duration.seconds(30)
+    /// One of the waits for inserts that must not be missed. The sink sends nothing meanwhile.
+    private static let attemptTime = Duration.seconds(10)
 
     private let record: StoredConnector
     private let revision: UInt64
@@ -55,7 +55,7 @@ struct HandoverCoordinator {
         case .switching:
             guard try isInForce() else { break }
             // What took the old routes must be stored before the ends, and then its copies too.
-            try barrier.wait(atMost: Self.lossTime)
+            guard try barrier.wait(atMost: Self.attemptTime) else { break }
             next.streamEnds = try StreamPartitions(stream, channel).ends()
             if handover.leavesStream { try barrier.wait(atMost: Self.repeatTime) }
             next.queueEnds = try progress().map(\.newestSequence)

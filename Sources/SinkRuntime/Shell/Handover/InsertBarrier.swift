@@ -12,14 +12,16 @@ struct InsertBarrier {
     let queue: ManagedQueue
     let environment: SinkEnvironment
 
-    /// Also returns after `span`, because an unrelated range may have no quorum.
-    func wait(atMost span: Duration) throws(QueueError) {
+    /// Returns false after `span`, because an unrelated range may have no quorum.
+    @discardableResult
+    func wait(atMost span: Duration) throws(QueueError) -> Bool {
         let deadline = queue.channel.now + span
         // The second round covers the inserts of the fan-outs that were queued in the first.
-        for _ in 0..<2 { try askAllWorkers(until: deadline) }
+        guard try askAllWorkers(until: deadline) else { return false }
+        return try askAllWorkers(until: deadline)
     }
 
-    private func askAllWorkers(until deadline: Instant) throws(QueueError) {
+    private func askAllWorkers(until deadline: Instant) throws(QueueError) -> Bool {
         let channel = queue.channel
         let start = channel.now
         var open = try channel.nodes().map { WorkerAddress(node: $0.node, worker: WorkerIndex(0)) }
@@ -39,6 +41,7 @@ struct InsertBarrier {
             }
             if open == asked { channel.runtime.wait(for: Self.pause) }
         }
+        return open.isEmpty
     }
 
     /// The workers of a node are asked one after the other.
