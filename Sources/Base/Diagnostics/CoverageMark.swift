@@ -9,7 +9,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
 
     // Inboxes
     case streamMovedInSplit, queueMovedInSplit, bodyCopiedInSplit, ownerAnnounced
-    case ownersFenced, claimRepeated, leaseReturned, leaseRefused
+    case ownersFenced, claimRepeated, leaseReturned, leaseRefused, groupAwaitsMembers
 
     // Connections
     case earlyAcknowledgement, downloadAbandoned, slowConsumerDisconnected, readAhead

@@ -66,20 +66,26 @@ package struct GroupJoinCommand: Equatable, Sendable {
 package struct GroupLeaveCommand: Equatable, Sendable {
     package var group: SessionName
     package var member: [UInt8]
+    /// Apus has closed the member's connection. From `ClusterVersion.retention` on.
+    package var isForced: Bool
 
-    package init(group: SessionName, member: [UInt8]) {
+    package init(group: SessionName, member: [UInt8], isForced: Bool = false) {
         self.group = group
         self.member = member
+        self.isForced = isForced
     }
 
     func encode(into writer: inout ByteWriter) {
         group.encode(into: &writer)
         writer.append(lengthPrefixed16: member)
+        if isForced { writer.append(1) }
     }
 
     init(_ fields: inout FieldReader) {
         group = SessionName(&fields)
         member = fields.bytes16()
+        isForced = fields.remaining > 0
+        if isForced, !fields.flag() { fields.fail() }
     }
 }
 

@@ -139,6 +139,9 @@ package enum InboxLimits {
     package static let groupCreditSeconds = 5
     /// A member's oldest message is reported as holding up its group after this time.
     static let groupStuckSeconds = 10
+    /// How long a declared group waits for a member that Apus has disconnected. It outlasts a stall
+    /// of the members' database, and an abandoned group still ends.
+    static let groupAbsenceSeconds: UInt32 = 3_600
     /// The number of members whose loads are compared for one message.
     static let groupChoices = 16
     /// How long a new leader waits to learn what the members of a group without keys hold.

@@ -11,6 +11,9 @@ final class DeclaredGroup {
     private(set) var barriers: [UInt64] = []
     /// Until then, a withdrawn declaration refuses a late command that would renew it.
     private(set) var removalTime = UInt64.max
+    /// The next sequence when the group last began to wait without members. It is not stored, so
+    /// only the leader's messages may depend on it.
+    var keptBacklogEnd: UInt64 = 0
 
     init() {}
 

@@ -23,9 +23,10 @@ extension InboxMachine {
         declared.replace(with: new, nextSequence: sessions[index].pointee.nextSequence, at: time)
         extras(index).group.declared = declared
         putDeclaration(declared, of: index, output)
+        if new.isWithdrawn || new.keepsWithoutMembers { stopAwaitingMembers(index) }
         setFilters(
             new.isWithdrawn ? [] : [Array(name.clientID.dropFirst())],
-            options: new.keepsWithoutMembers ? 1 : 0,
+            options: collectsMessages(index) ? 1 : 0,
             of: index, removesOthers: true, output)
         putMeta(index, output)
         putCounters(index, output)

@@ -268,6 +268,8 @@ extension InboxMachine {
         guard options.qos > 0, terms?.isAwaited == true,
             policy == .backpressure || policy == .disconnect
         else { return }
+        // Members that return to a full queue could otherwise never work it off.
+        guard !hasKeptBacklog(index) else { return }
         let isBudget = refusal == .droppedOverBudget && version >= .budgets
         disconnectSubscribers(index, isBudget ? .overBudget : .queueFull, output)
     }
@@ -362,6 +364,10 @@ extension InboxMachine {
         output.result.append(status: .ok)
         guard extras(index).group.hasConnectedMember != command.hasConnectedMember else { return }
         extras(index).group.hasConnectedMember = command.hasConnectedMember
+        // A join is too early to end the wait, because its SUBSCRIBE can still fail.
+        if command.hasConnectedMember, !extras(index).group.members.isEmpty {
+            stopAwaitingMembers(index)
+        }
         sessions[index].pointee.queue?.congestionLevel = 0
         putMeta(index, output)
         // Members may have connected or disconnected while the command was being committed.

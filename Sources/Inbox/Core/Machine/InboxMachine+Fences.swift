@@ -104,6 +104,7 @@ extension InboxMachine {
             var exists = true
             for member in lost {
                 session.pointee.leases?.remove(member, isNodeLost: true)
+                awaitReturn(of: member, to: index, output)
                 exists = removeMember(index, member, position, output) > 0
             }
             // Removing the last member may have removed the record.

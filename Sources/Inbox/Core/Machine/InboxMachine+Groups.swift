@@ -62,6 +62,7 @@ extension InboxMachine {
         }
         session.pointee.limits =
             session.pointee.declaration?.applied(to: command.limits) ?? command.limits
+        updateGroupRoute(index, output)
         putMeta(index, output)
         output.result.append(status: .ok)
         output.result.append(bigEndian: session.pointee.incarnation)
@@ -71,6 +72,7 @@ extension InboxMachine {
         _ command: GroupLeaveCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
         guard let index = group(command.group, output) else { return }
+        if command.isForced { awaitReturn(of: command.member, to: index, output) }
         let left = removeMember(index, command.member, position, output)
         if left > 0 { dispatchGroup(index, output) }
         output.result.append(status: .ok)
@@ -101,9 +103,13 @@ extension InboxMachine {
             if position.version >= .rollingUpgrades { renewSources(index, output) }
             return endGroup(index, output)
         }
-        if !declaration.keepsWithoutMembers {
+        if awaitsMembers(index) {
+            CoverageMark.groupAwaitsMembers.reach()
+            extras(index).group.declared?.keptBacklogEnd = sessions[index].pointee.nextSequence
+        } else if !declaration.keepsWithoutMembers {
             reportDropped(index, .groupEnded, removeQueue(index, output), output)
         }
+        updateGroupRoute(index, output)
         extras(index).group.hasConnectedMember = false
         putCounters(index, output)
         putMeta(index, output)

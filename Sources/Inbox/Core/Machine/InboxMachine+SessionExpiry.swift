@@ -35,6 +35,7 @@ extension InboxMachine {
         let session = sessions[index]
         let wasMissed = time.milliseconds > session.pointee.expiresAt + Self.missedAfter
         if session.pointee.wasClosedByStop, wasMissed { return startExpiryInterval(index) }
+        if session.pointee.kind == .group { return settleDueGroup(index, position, output) }
         endSession(index, position, output, .sessionExpired)
     }
 }

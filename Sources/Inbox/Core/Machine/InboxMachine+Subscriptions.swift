@@ -261,6 +261,9 @@ extension InboxMachine {
                 repairRoute(index, filter, wanted, output)
             }
         }
+        if session.pointee.kind == .group, result.items.contains(where: \.wasOpen) {
+            groupRouteChanged(index, output)
+        }
         if session.pointee.extras?.hasWork == false { dropWork(index) }
         trim(index)
         if session.pointee.kind == .residue { putMetaOrRemove(index, output) }

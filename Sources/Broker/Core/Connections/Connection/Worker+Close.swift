@@ -35,7 +35,7 @@ extension Worker {
         raiseDisconnected(session, event, because: cause)
         flapping.countDisconnect(session, event)
         sessions.wills[session]?.pointee.recordClose(event.kind)
-        leave(session)
+        leave(session, isForced: event.kind != .byClient)
         output.settle(session)
         output.tracer?.closing(session, event, cause)
         port.close(session.pointee.connection, afterFlush: true)
@@ -107,7 +107,11 @@ extension Worker {
         let session = sessions[index]
         if session.pointee.phase != .closing {
             reportLoss(reason, session)
-            if case .failed = reason { leave(session, isReset: true) } else { leave(session) }
+            switch reason {
+            case .peerClosed: leave(session, isForced: false)
+            case .failed: leave(session, isForced: false, isReset: true)
+            case .byUs, .inputLimit, .refused: leave(session, isForced: true)
+            }
         }
         output.settle(session)
         output.tracer?.forget(session)
@@ -164,8 +168,8 @@ extension Worker {
     }
 
     /// Removes the session from this worker: drops its routes, detaches its persistent session, and
-    /// releases its client id and quotas.
-    private func leave(_ session: SessionHandle, isReset: Bool = false) {
+    /// releases its client id and quotas. `isForced` means that Apus has ended the connection.
+    private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
@@ -181,7 +185,7 @@ extension Worker {
         largePackets.remove(session.ref)
         if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
         cleanBackpressure.endDelays(session, &timers)
-        leaveGroups(session)
+        leaveGroups(session, isForced: isForced)
         suspendReplays(session)
         replays.remove(session)
         streams?.remove(session.ref)

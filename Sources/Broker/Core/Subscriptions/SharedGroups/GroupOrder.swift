@@ -163,8 +163,8 @@ extension RoutePlan {
         return members[Int(group.firstMember) + position]
     }
 
-    /// Whether a declared group has members, or keeps messages without them. The options of its own
-    /// route tell the latter.
+    /// Whether a declared group has members, or takes messages without them. The options of its own
+    /// route tell the latter; see `InboxMachine.collectsMessages`.
     func collects(_ group: PlanGroup) -> Bool {
         group.memberCount > 1 || members[Int(group.firstMember)].options != 0
     }

@@ -38,6 +38,8 @@ final class GroupMembership {
     var openTakes = 0
     /// Whether the session has left the group. The group is notified once no take is pending.
     var isLeaving = false
+    /// Whether Apus has closed the connection while the session was a member.
+    var isForcedOut = false
     /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.

@@ -141,7 +141,9 @@ extension Worker {
         if share?.oldestLease(of: membership) != nil, membership.hasKeys(options) {
             return retryLater(.leave(membership))
         }
-        let command = GroupLeaveCommand(group: membership.group, member: membership.name)
+        let command = GroupLeaveCommand(
+            group: membership.group, member: membership.name,
+            isForced: membership.isForcedOut && sendBuffer.versions.active >= .retention)
         let isAccepted = propose(
             .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
@@ -154,8 +156,9 @@ extension Worker {
 
     /// Leaves all groups when the connection ends. The member's unfinished messages go to other
     /// members.
-    func leaveGroups(_ session: SessionHandle) {
+    func leaveGroups(_ session: SessionHandle, isForced: Bool) {
         guard let share = session.pointee.cold?.share else { return }
+        for membership in share.memberships { membership.isForcedOut = isForced }
         groupMembers.remove(session.ref)
         reportIsolatedLeases(share, session)
         announceRoom(share)

@@ -1,0 +1,75 @@
+import Base
+import KV
+
+/// Keeps a declared group without `keepsWithoutMembers` alive while it waits for clean members that
+/// Apus has disconnected, or whose node is lost. From `ClusterVersion.retention` on.
+///
+/// The wait is the expiry interval of the group's record, so a long outage restarts it once. The
+/// group's own route collects messages from the first join until the group ends. If it began only
+/// with the wait, it would miss those that are published while the route changes.
+extension InboxMachine {
+    /// Whether the group is declared, and drops its messages when its members have left.
+    private func endsWithMembers(_ index: Int32) -> Bool {
+        version >= .retention && sessions[index].pointee.declaration?.keepsWithoutMembers == false
+    }
+
+    func awaitsMembers(_ index: Int32) -> Bool { sessions[index].pointee.expiryDeadline != nil }
+
+    /// Call it before the member is removed.
+    func awaitReturn(of member: [UInt8], to index: Int32, _ output: MachineOutput) {
+        guard endsWithMembers(index), extras(index).group.hasMember(member) else { return }
+        sessions[index].pointee.expirySeconds = InboxLimits.groupAbsenceSeconds
+        startExpiryInterval(index, isClosedByStop: true)
+        putMeta(index, output)
+        schedule(index)
+    }
+
+    /// The caller writes the meta row.
+    func stopAwaitingMembers(_ index: Int32) {
+        sessions[index].pointee.expirySeconds = 0
+        sessions[index].pointee.expiresAt = 0
+    }
+
+    /// Ends a wait whose deadline has passed. The caller writes the meta row.
+    func settleDueGroup(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
+        stopAwaitingMembers(index)
+        if extras(index).group.members.isEmpty { lastMemberLeft(index, position, output) }
+    }
+
+    // MARK: The group's own route
+
+    /// Whether publishers must store messages for a declared group although they see no member.
+    func collectsMessages(_ index: Int32) -> Bool {
+        guard endsWithMembers(index) else {
+            return sessions[index].pointee.declaration?.keepsWithoutMembers == true
+        }
+        return awaitsMembers(index) || !extras(index).group.members.isEmpty
+    }
+
+    /// While an earlier change of the route is pending, this is left to `groupRouteChanged`.
+    func updateGroupRoute(_ index: Int32, _ output: MachineOutput) {
+        guard endsWithMembers(index), extras(index).intents.isEmpty else { return }
+        setFilters(
+            [Array(name(index).clientID.dropFirst())], options: collectsMessages(index) ? 1 : 0,
+            of: index, removesOthers: false, output)
+        if !extras(index).intents.isEmpty { putCounters(index, output) }
+    }
+
+    /// Drops what has arrived since the group ended, and starts the next change of its route.
+    func groupRouteChanged(_ index: Int32, _ output: MachineOutput) {
+        guard endsWithMembers(index) else { return }
+        if !collectsMessages(index) {
+            reportDropped(index, .groupEnded, removeQueue(index, output), output)
+            putCounters(index, output)
+        }
+        updateGroupRoute(index, output)
+    }
+
+    /// Whether the group still has messages that it kept for disconnected members.
+    func hasKeptBacklog(_ index: Int32) -> Bool {
+        guard let end = sessions[index].pointee.extras?.group.declared?.keptBacklogEnd,
+            let oldest = sessions[index].pointee.queue?.oldestSequence
+        else { return false }
+        return oldest < end
+    }
+}

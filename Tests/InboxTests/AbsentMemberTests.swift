@@ -1,0 +1,72 @@
+import Base
+import Inbox
+import KV
+import Testing
+
+@Suite("A declared group whose members Apus has disconnected")
+struct AbsentMemberTests {
+    private let model = GroupModel(.balanced, deliveriesMax: 0)
+    private let member = GroupMemberName.transient(
+        InboxHarness.home, LivenessEpoch(1), connectionToken: 1)
+
+    init() {
+        declare(revision: 2)
+        #expect(changeRoutes() == [0])
+        join()
+        model.publish(key: 0)
+    }
+
+    private func declare(revision: UInt64) {
+        model.host.apply(.declareGroup(model.group, GroupDeclaration(revision: revision)))
+    }
+
+    private func join() {
+        let limits = QueueLimits(messagesMax: 0, bytesMax: 0, policy: .dropNewest)
+        model.host.apply(.groupJoin(.init(group: model.group, member: member, limits: limits)))
+    }
+
+    private func leave(isForced: Bool) {
+        model.host.apply(.groupLeave(.init(group: model.group, member: member, isForced: isForced)))
+    }
+
+    /// Completes the pending changes of the group's route, and returns their options.
+    private func changeRoutes() -> [UInt8] {
+        model.host.takeIntents().flatMap(\.intents).map { intent in
+            let done = CompleteIntentsCommand.Completed(
+                number: intent.number, filter: intent.subscription.filter)
+            model.host.apply(.completeIntents(.init(session: model.group, intents: [done])))
+            return intent.subscription.options
+        }
+    }
+
+    @Test("it keeps its messages and its route through an edit, and ends if nobody returns")
+    func abandoned() {
+        #expect(changeRoutes() == [1])
+        leave(isForced: true)
+        declare(revision: 3)
+        model.host.pass(seconds: 3_599)
+        #expect(model.state.messages == 1)
+        #expect(changeRoutes() == [])
+        model.host.pass(seconds: 1)
+        #expect(model.state.messages == 0)
+        #expect(changeRoutes() == [0])
+    }
+
+    @Test("it ends with a returned member only if that was online", arguments: [false, true])
+    func returned(wasOnline: Bool) {
+        leave(isForced: true)
+        join()
+        model.host.apply(.groupPresence(.init(group: model.group, hasConnectedMember: wasOnline)))
+        leave(isForced: false)
+        #expect(model.state.messages == (wasOnline ? 0 : 1))
+    }
+
+    @Test("a member that leaves while the route changes leaves neither route nor message behind")
+    func briefMember() {
+        leave(isForced: false)
+        #expect(changeRoutes() == [1])
+        model.publish(key: 0)
+        #expect(changeRoutes() == [0])
+        #expect(model.state.messages == 0)
+    }
+}
