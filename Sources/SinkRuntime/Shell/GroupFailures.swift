@@ -11,6 +11,10 @@ import Sinks
 /// A message leaves one queue only after the other has it, so a failure can repeat it but never
 /// lose it. It blocks the thread that uses its channel.
 package struct GroupFailures {
+    /// How long a skip waits for the leader to page its message in, and the pause between attempts.
+    private static let pagingTime = Duration.seconds(3)
+    private static let pagingPause = Duration.milliseconds(50)
+
     private let group: StoredGroup
     private let queue: ManagedQueue
 
@@ -47,9 +51,26 @@ package struct GroupFailures {
         let cause = state.blocker.flatMap { $0.sequence == sequence ? "it " + $0.history : nil }
         let letters = DeadLetterQueue(of: .group(group), queue.channel, deadline: deadline)
         let letter = try letters.addSkipped(message, cause: cause)
-        guard try remove([sequence], from: state) != [.ok] else { return }
+        if try removeWhenPagedIn(sequence, from: state) { return }
         try letters.remove(letter.id, replays: false)
-        throw gone
+        guard try queue.message(sequence) != nil else { throw gone }
+        throw QueueError(
+            .conflict,
+            "message \(sequence) of \(group.subject) is too far back in the queue; try again when "
+                + "fewer messages are ahead of it. Nothing was skipped")
+    }
+
+    /// Only an entry in memory can be removed. An attempt that fails makes the leader load it.
+    private func removeWhenPagedIn(_ sequence: UInt64, from state: GroupState) throws(QueueError)
+        -> Bool
+    {
+        let channel = queue.channel
+        let deadline = channel.now + Self.pagingTime
+        while try remove([sequence], from: state) != [.ok] {
+            guard channel.now < deadline, try queue.message(sequence) != nil else { return false }
+            channel.wakeup.wait(after: channel.wakeup.count, until: channel.now + Self.pagingPause)
+        }
+        return true
     }
 
     /// Makes dead letters of some of the messages that have failed, and returns those. Returns none

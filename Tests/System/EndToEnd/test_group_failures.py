@@ -152,6 +152,13 @@ class GroupFailureTests(harness.ClusterTest):
         self.assertEqual([one["payload"] for one in harness.wait_until(self.letters)], ["slow"])
         self.assertIn("ackTimeout", harness.wait_until(lambda: "ackTimeout" in self.node.log and self.node.log))
 
+    def test_skip_reaches_into_a_long_queue_without_members(self):
+        self.declare()
+        self.publish(*((1, str(number)) for number in range(1, 1001)))
+        self.ctl("skip", "--sequence", "900")
+        self.assertEqual([one["payload"] for one in self.letters()], ["900"])
+        self.assertEqual(self.status()["queuedMessages"], 999)
+
     def test_the_deadline_holds_after_unsubscribe(self):
         self.declare("--ack-timeout", "3s")
         member = self.member()

@@ -14,6 +14,8 @@ final class DeclaredGroup {
     /// The next sequence when the group last began to wait without members. It is not stored, so
     /// only the leader's messages may depend on it.
     var keptBacklogEnd: UInt64 = 0
+    /// The entry that a `GroupRemoveCommand` last missed. The leader pages it in. Not stored.
+    var missedSequence: UInt64 = 0
 
     init() {}
 

@@ -1,7 +1,8 @@
 import Base
 
 /// Removes messages from a group's queue after their dead letters are stored. Its `BatchResult`
-/// has `noSession` for a message that had left already. From `ClusterVersion.definitions` on.
+/// has `noSession` for a message that had left already, or is not paged in yet. From
+/// `ClusterVersion.definitions` on.
 package struct GroupRemoveCommand: Equatable, Sendable {
     let group: SessionName
     /// The incarnation of the queue that the sequence numbers belong to.

@@ -42,6 +42,7 @@ extension InboxMachine {
         var result = BatchResult(statuses: [])
         for sequence in command.sequences {
             guard let at = sessions[index].pointee.queue?.index(of: sequence) else {
+                extras(index).group.declared?.missedSequence = sequence
                 result.statuses.append(.noSession)
                 continue
             }

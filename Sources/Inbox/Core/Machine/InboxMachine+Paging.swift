@@ -139,6 +139,13 @@ extension InboxMachine {
             let usable = Int(min(pusher.pointee.messageCredit, InboxLimits.packetIDWindow))
             return usable + prefetched + spared - unsent(from: pusher.pointee.nextSequence)
         }
+        if let missed = session.pointee.extras?.group.declared?.missedSequence,
+            let first = queue.paged?.first, missed >= first,
+            Int(clamping: missed - first) < InboxLimits.residentEntriesConnected
+                - queue.residentCount
+        {
+            return Int(missed - first) + 1
+        }
         if let leases = session.pointee.leases, !leases.members.isEmpty {
             let credit = leases.members.count * InboxLimits.groupLeasesPerMember
             let usable = min(credit, residentMax(index))
