@@ -101,8 +101,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The group {{ $labels.name }} of {{ $labels.tenant }} is held up by one message."
-          action: apus ctl consumers names the message. Fix the members, or run apus ctl groups skip.
+          summary: "The group {{ $labels.name }} of {{ $labels.tenant }} is held up by a message or a member."
+          action: apus ctl consumers names it. Disconnect the member, or skip the message.
           console: "/#/group?tenant={{ $labels.tenant }}&group={{ $labels.name }}"
       - alert: ApusGroupBehind
         expr: apus_group_oldest_age_seconds > 300

@@ -189,7 +189,14 @@ struct AlertRules {
             if: busy > 0.9, for: 1)
     }
 
-    mutating func check(_ reading: ServiceMetricRegistry.Reading) {
+    mutating func check(_ readings: [ServiceMetricRegistry.Reading]) {
+        let samples = readings.first { $0.metric.name == "group_member_hung" }?.samples ?? []
+        let hungGroups = Set(samples.filter { $0.value > 0 }.map { $0.labels })
+        for reading in readings { check(reading, hungGroups: hungGroups) }
+    }
+
+    private mutating func check(_ reading: ServiceMetricRegistry.Reading, hungGroups: Set<[String]>)
+    {
         for (labels, value) in reading.samples where value > 0 {
             // The labels of a sink or source are its tenant, role and name.
             func alert(_ name: String, _ state: String, _ action: String) -> Alert {
@@ -219,6 +226,7 @@ struct AlertRules {
                     "WebhookEventsDiscarded", "Events for a webhook were discarded.",
                     "Check the webhook's receiver.")
                 tracker.raise(discarded, ifRisen: value)
+            case "group_stuck" where hungGroups.contains(labels): continue
             default: checkConsumer(reading.metric.name, labels, value)
             }
         }
@@ -238,6 +246,9 @@ struct AlertRules {
         case "group_stuck":
             let action = "`apus ctl consumers` names the message. Fix the members, or skip it."
             tracker.raise(group("GroupStuck", "is held up by one message", action))
+        case "group_member_hung":
+            let action = "`apus ctl consumers` names the member. Disconnect it, or set ackTimeout."
+            tracker.raise(group("GroupStuck", "has a member that does not acknowledge", action))
         case "group_oldest_age_seconds" where value > Self.behindSeconds:
             let action = "Check that its members are online, or add some."
             tracker.raise(group("GroupBehind", "is more than 5 minutes behind", action))

@@ -151,7 +151,7 @@ package final class NodeMonitor: Sendable {
     }
 
     private func checkServices(_ rules: inout AlertRules, at time: WallTime) {
-        for reading in gateway.serviceMetrics.readings { rules.check(reading) }
+        rules.check(gateway.serviceMetrics.readings)
         for expiry in certificates.flatMap(\.store.current.expiries) {
             rules.check(expiry, at: time)
         }

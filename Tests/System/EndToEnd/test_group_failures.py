@@ -159,6 +159,19 @@ class GroupFailureTests(harness.ClusterTest):
         self.assertEqual([one["payload"] for one in self.letters()], ["900"])
         self.assertEqual(self.status()["queuedMessages"], 999)
 
+    def test_a_hung_member_is_named_and_its_backlog_survives_a_kick(self):
+        self.ctl("set", "--filter", f"{self.name}/#")
+        member = self.member(client_id="hung")
+        self.publish((1, "held"))
+        blocker = harness.wait_until(lambda: self.status().get("blockedBy"), "the member is named", 90)
+        self.assertEqual((blocker["code"], blocker["member"]), ("unacknowledged", "hung"))
+        self.assertIn("The member 'hung'", blocker["text"])
+        self.assertLess(self.node.api("DELETE", "/sessions/hung").status, 300)
+        member.wait_closed()
+        self.publish((1, "later"))
+        member = self.member()
+        self.assertEqual({member.receive().payload for _ in range(2)}, {b"held", b"later"})
+
     def test_the_deadline_holds_after_unsubscribe(self):
         self.declare("--ack-timeout", "3s")
         member = self.member()

@@ -110,11 +110,11 @@ enum GroupEndpoint {
 
     private static func json(_ status: GroupStatus) -> JSONValue {
         let blocker = status.blocker.map { blocker -> JSONValue in
-            [
+            .fields([
                 "code": .text(blocker.kind.rawValue), "sequence": .number(blocker.sequence),
                 "topic": .text(blocker.topic.text), "deliveries": .integer(blocker.deliveries),
-                "text": .text(blocker.sentence),
-            ]
+                "text": .text(blocker.sentence), "member": blocker.member.map(JSONValue.text),
+            ])
         }
         return .fields([
             "queuedMessages": .integer(status.messages),

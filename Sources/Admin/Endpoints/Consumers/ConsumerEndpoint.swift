@@ -101,6 +101,7 @@ enum ConsumerEndpoint {
             JSONValue.fields([
                 "code": .text(blocker.code.rawValue), "text": .text(blocker.text),
                 "sequence": blocker.sequence.map(JSONValue.number),
+                "member": blocker.member.map(JSONValue.text),
             ])
         }
         return .fields([

@@ -134,11 +134,11 @@ function connectionCard({ connection, traffic }) {
 }
 
 /**
- * @param {Session} session
+ * @param {{clientID: string}} session
  * @param {string} path
  * @param {string} tenant
  */
-function askToDisconnect({ clientID }, path, tenant) {
+export function askToDisconnect({ clientID }, path, tenant) {
   openDialog({ title: "Disconnect this client?", action: "Disconnect", isDestructive: true },
     [mono(clientID), el("p", {}, "The client may connect again at once. Ban it to keep it out.")],
     async () => {

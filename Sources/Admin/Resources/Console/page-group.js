@@ -1,7 +1,7 @@
 // One shared group: its state, members, backlog and dead letters.
 
 import { get, getIfPresent, request, segment } from "./api.js";
-import { clientColumn, numberColumn, statusColumn, textColumn } from "./columns.js";
+import { clientColumn, numberColumn, textColumn } from "./columns.js";
 import { deadLetterCard } from "./dead-letters.js";
 import { openDialog } from "./dialog.js";
 import { el } from "./dom.js";
@@ -9,17 +9,27 @@ import { bytes, compact, duration } from "./format.js";
 import { button } from "./forms.js";
 import { live, loading } from "./live.js";
 import { queueTable } from "./message.js";
+import { askToDisconnect } from "./page-client.js";
 import { backlogText, blockerTone } from "./page-consumers.js";
 import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { card, facts, mono, muted, notice, row, withCode } from "./widgets.js";
+import { badge, card, facts, mono, muted, notice, presence, row, withCode } from "./widgets.js";
 
-/** @type {Column<Session>[]} */
-const memberColumns = [
+/**
+ * A session's own queue does not include the messages that it has from the group.
+ * @param {string} [hung] the client ID of a member that does not acknowledge
+ * @returns {Column<Session>[]}
+ */
+const memberColumns = (hung) => [
   clientColumn,
-  statusColumn,
+  [
+    "Status",
+    ({ clientID, online }) =>
+      (clientID === hung ? badge("warn", "not acknowledging") : presence(online)),
+    undefined, ({ online }) => Number(!online),
+  ],
   textColumn("User", (session) => session.user),
-  numberColumn("Queued", (session) => session.queuedMessages),
+  numberColumn("Own queue", (session) => session.queuedMessages),
   numberColumn("Queue size", (session) => session.queuedBytes, bytes),
 ];
 
@@ -45,12 +55,16 @@ function askToSkip(group, { text, sequence }, { tenant, reload }) {
  */
 function state(consumer, context) {
   const { blockedBy, group } = consumer;
-  const skip = blockedBy?.sequence !== undefined && row(group === undefined
+  const clientID = blockedBy?.member;
+  const disconnect = clientID !== undefined && button("Disconnect member",
+    () => askToDisconnect({ clientID }, `/sessions/${segment(clientID)}`, context.tenant),
+    { role: "operator" });
+  const actions = blockedBy?.sequence !== undefined && row(disconnect, group === undefined
     ? muted("Declare the group to skip this message.")
     : button("Skip message", () => askToSkip(group, blockedBy, context), { role: "operator" }));
   return [
     blockedBy && notice(blockerTone(blockedBy), withCode(blockedBy.text)),
-    skip,
+    actions,
     facts({
       Backlog: backlogText(consumer), Size: bytes(consumer.backlogBytes),
       "Oldest message": duration(consumer.oldestAgeSeconds), "Per second": compact(consumer.rate),
@@ -69,13 +83,14 @@ async function content(context) {
   if (subscription === undefined) return notice("info", "This group is not declared.");
   /** @type {() => Promise<ConsumerList>} */
   const load = () => get("/consumers", { tenant, kind: "group", name: subscription });
+  const columns = memberColumns(declared?.status?.blockedBy?.member);
   return [
     card({ title: mono(subscription), actions: button("Refresh", reload) },
       live(signal, load, ({ items }) => items.map((one) => state(one, context)))),
     declared?.subscription === subscription
       && deadLetterCard({ name, path, needsCluster: false }, context),
     card({ title: "Members" },
-      pagedTable("/sessions", { tenant, filter: subscription }, memberColumns, "No member found.")),
+      pagedTable("/sessions", { tenant, filter: subscription }, columns, "No member found.")),
     card({ title: "Backlog" }, queueTable(`/groups/${segment(subscription)}/queue`, tenant)),
   ];
 }

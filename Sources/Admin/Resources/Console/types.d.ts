@@ -134,7 +134,7 @@ interface Group {
   name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
   queuedMessages: number; queuedBytes: number; group: string; filter: string; strategy?: string;
 }
-interface Blocker { code: string; text: string; sequence?: number }
+interface Blocker { code: string; text: string; sequence?: number; member?: string }
 interface Consumer {
   kind: "group" | "sink" | "reader" | "session"; tenant: string; name: string; group?: string;
   stream?: string; filter?: string; backlog?: number; backlogBytes?: number; rate?: number;

@@ -397,6 +397,8 @@ package struct GroupCreditMessage: Equatable, Sendable {
     package var tag = MemberTag.none
     /// The leases that the member has. Sent to a new leader, from `ClusterVersion.budgets` on.
     package var held: [UInt64] = []
+    /// Sent while the member has leases, from `ClusterVersion.retention` on. It is only reported.
+    package var clientID: [UInt8] = []
 
     package init(
         group: SessionName, member: [UInt8], connectionToken: UInt64, credit: UInt32,
@@ -416,9 +418,11 @@ package struct GroupCreditMessage: Equatable, Sendable {
         writer.append(bigEndian: connectionToken)
         writer.append(bigEndian: credit)
         writer.append(bigEndian: ownerEpoch.rawValue)
-        (access ?? (held.isEmpty ? nil : GroupMemberAccess()))?.encode(into: &writer)
-        if tag != .none || !held.isEmpty { writer.append(bigEndian: tag.rawValue) }
-        if !held.isEmpty { writer.append(list16: held) { $0.append(bigEndian: $1) } }
+        let hasList = !held.isEmpty || !clientID.isEmpty
+        (access ?? (hasList ? GroupMemberAccess() : nil))?.encode(into: &writer)
+        if tag != .none || hasList { writer.append(bigEndian: tag.rawValue) }
+        if hasList { writer.append(list16: held) { $0.append(bigEndian: $1) } }
+        if !clientID.isEmpty { writer.append(lengthPrefixed16: clientID) }
     }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> GroupCreditMessage? {
@@ -430,6 +434,7 @@ package struct GroupCreditMessage: Equatable, Sendable {
         if fields.remaining > 4 { message.access = GroupMemberAccess(&fields) }
         if fields.remaining > 0 { message.tag = MemberTag(rawValue: fields.u32()) }
         if fields.remaining > 0 { message.held = fields.list16 { $0.u64() } }
+        if fields.remaining > 0 { message.clientID = fields.bytes16() }
         return fields.isComplete ? message : nil
     }
 }

@@ -59,6 +59,9 @@ package struct GroupState: Equatable, Sendable {
     package var blocker: Message?
     /// The messages that must become dead letters, oldest first.
     package var failed: [Message] = []
+    /// The client ID of the member that holds an `unacknowledged` blocker. It is known, and
+    /// encoded, from `ClusterVersion.retention` on.
+    package var hungMember: [UInt8] = []
 
     package init() {}
 
@@ -75,6 +78,7 @@ package struct GroupState: Equatable, Sendable {
             state.leased = fields.u32()
             if fields.flag() { state.blocker = Message(&fields) }
             state.failed = fields.list16 { Message(&$0) }
+            if fields.remaining > 0 { state.hungMember = fields.bytes16() }
             return state
         }
     }
@@ -88,5 +92,6 @@ package struct GroupState: Equatable, Sendable {
         writer.append(blocker == nil ? 0 : 1)
         blocker?.encode(into: &writer)
         writer.append(list16: failed) { $1.encode(into: &$0) }
+        if !hungMember.isEmpty { writer.append(lengthPrefixed16: hungMember) }
     }
 }

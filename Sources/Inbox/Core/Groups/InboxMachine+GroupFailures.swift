@@ -30,6 +30,9 @@ extension InboxMachine {
         state.failed = Array(
             leases.failures.failed.filter { isQueued($0.sequence) }.prefix(GroupState.failedMax))
         state.blocker = state.failed.first ?? leases.blocker(isQueued: isQueued)
+        if let blocker = state.blocker, blocker.trouble == .unacknowledged {
+            state.hungMember = leases.holder(of: blocker.sequence)?.clientID ?? []
+        }
         return state
     }
 

@@ -226,6 +226,7 @@ extension InboxMachine {
             if let newest = credit.held.max() {
                 leases.recordEarlierLease(newest, of: credit.member)
             }
+            if !credit.clientID.isEmpty { leases.setClientID(credit.clientID, of: credit.member) }
             if credit.tag != .none { leases.setTag(credit.tag, of: credit.member) }
             leases.claim(credit.held.filter { queue?.index(of: $0) != nil }, for: credit.member)
             leases.recordAccess(credit, from: address) { queue?.index(of: $0) != nil }

@@ -14,6 +14,8 @@ final class GroupLeases {
         /// The name under which the member joined.
         let name: [UInt8]
         let nameHash: UInt64
+        /// Empty until the member has renewed its credit while it had leases.
+        var clientID: [UInt8] = []
         let address: WorkerAddress
         /// The token of the member's connection, unique within its worker.
         let token: UInt64
@@ -127,6 +129,10 @@ final class GroupLeases {
 
     /// Position of a member, if it is online.
     func position(of name: [UInt8]) -> Int? { positions[ByteKey(name)] }
+
+    func setClientID(_ clientID: [UInt8], of name: [UInt8]) {
+        if let at = position(of: name) { members[at].clientID = clientID }
+    }
 
     func isLeased(_ sequence: UInt64) -> Bool {
         holders[sequence] != nil || !discarded.isEmpty && discarded.contains(sequence)

@@ -55,6 +55,7 @@ extension ConsumerBlocker {
             }
         self.init(code, message.sentence)
         sequence = message.sequence
+        member = message.member
     }
 }
 

@@ -16,6 +16,8 @@ package struct ConsumerBlocker: Equatable, Sendable {
     package let text: String
     /// The message that holds a group up.
     package var sequence: UInt64?
+    /// The client ID of the member that does not acknowledge that message.
+    package var member: String?
 
     package init(_ code: Code, _ text: String) {
         self.code = code

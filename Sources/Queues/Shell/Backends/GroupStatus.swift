@@ -16,7 +16,9 @@ package struct GroupStatus: Sendable {
         package let sequence: UInt64
         package let topic: [UInt8]
         package let deliveries: Int
-        /// Says which message it is, and what has happened to it.
+        /// The client ID of the member that does not acknowledge it, if that is known.
+        package let member: String?
+        /// Says which message or member it is, and what has happened.
         package let sentence: String
     }
 
@@ -94,10 +96,18 @@ extension GroupStatus.Blocker {
         let letterBytes =
             Int(preview.payloadBytes) + preview.topic.count + preview.properties.count
             + Self.letterOverheadBytes
-        let subject =
-            "Message \(message.sequence) on '\(String(decoding: preview.topic, as: UTF8.self))'"
-        if state.failed.isEmpty {
-            kind = message.trouble == .unacknowledged ? .unacknowledged : .returning
+        let place = "\(message.sequence) on '\(String(decoding: preview.topic, as: UTF8.self))'"
+        let subject = "Message \(place)"
+        let clientID = String(decoding: state.hungMember, as: UTF8.self)
+        member = clientID.isEmpty ? nil : clientID
+        if message.trouble == .unacknowledged {
+            let holder = clientID.isEmpty ? "A member" : "The member '\(clientID)'"
+            kind = .unacknowledged
+            sentence =
+                "\(holder) has not acknowledged its oldest message (\(place)) for at least "
+                + "\(message.seconds) s. Disconnect it, or give the group an `ackTimeout`."
+        } else if state.failed.isEmpty {
+            kind = .returning
             sentence = "\(subject) \(message.history)."
         } else {
             guard Int(letters.queuedBytes) + letterBytes > ManagementLimits.deadLetterBytes else {

@@ -19,7 +19,8 @@ package struct ConsumerMetrics {
                 + "the gauges of groups and readers."
         ),
         ("group_oldest_age_seconds", "Age of the oldest of them."),
-        ("group_stuck", "1 if one message holds the group up."),
+        ("group_stuck", "1 if one message or member holds the group up."),
+        ("group_member_hung", "1 if that is a connected member which does not acknowledge."),
         ("group_dead_letters", "Its stored dead letters."),
         ("stream_reader_backlog_messages", "The largest backlog among the readers of a stream."),
         (
@@ -32,7 +33,7 @@ package struct ConsumerMetrics {
                 + "messages."
         ),
     ].map { ServiceMetric($0, .gauge, labels: ["tenant", "name"], help: $1) }
-    private static let firstReaderMetric = 4
+    private static let firstReaderMetric = 5
 
     private var series: [Key: MetricSeries] = [:]
 
@@ -46,8 +47,10 @@ package struct ConsumerMetrics {
         for group in Self.select(groups, limit: ConsumerLimits.measuredGroupsMax) {
             guard let backlog = group.backlog, let name = group.declaredName else { continue }
             let isStuck = group.blocker?.sequence != nil
-            let row = [
-                backlog, group.oldestAgeSeconds ?? 0, isStuck ? 1 : 0, group.deadLetters ?? 0,
+            let isHung = group.blocker?.code == .unacknowledged
+            let row: [Int] = [
+                backlog, group.oldestAgeSeconds ?? 0, isStuck ? 1 : 0, isHung ? 1 : 0,
+                group.deadLetters ?? 0,
             ]
             for (metric, value) in row.enumerated() {
                 values[Key(metric: metric, labels: [group.id.tenant.text, name])] = value

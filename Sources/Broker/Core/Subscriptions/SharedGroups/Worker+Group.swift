@@ -337,6 +337,9 @@ extension Worker {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
+        if !membership.held.isEmpty, sendBuffer.versions.active >= .retention {
+            message.clientID = membership.clientID
+        }
         if claimsLeases { message.held = membership.claims(options) }
         if sendBuffer.versions.active >= .budgets,
             InboxKeys.isOrderedGroup(membership.group.clientID)
