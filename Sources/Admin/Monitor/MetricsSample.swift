@@ -73,7 +73,8 @@ struct MetricsSample {
         values[Part.sinks.key(0)] = Self.rate(
             exchange(&delivered, with: total), total, seconds: seconds)
         values[Part.sinks.key(1)] = total
-        values[Part.sinks.key(2)] = sum("sink_queues") { _ in true }
+        values[Part.sinks.key(2)] =
+            sum("sink_queues") { _ in true } + sum("group_letter_queues") { _ in true }
     }
 
     private static func named(_ ids: [MetricID]) -> [(id: MetricID, name: String)] {

@@ -14,6 +14,7 @@ extension Consumer {
         backlog = status.messages
         backlogBytes = Int(clamping: status.bytes)
         deadLetters = status.deadLetters
+        hasLetterQueue = status.hasLetterQueue
         setOldest(status.oldest, now: now)
         progress = Progress(status.consumed, at: instant)
         if status.onlineMembers == 0 { stop(.noMembers) }

@@ -49,6 +49,8 @@ package struct Consumer: Sendable {
     /// Messages per second.
     package private(set) var rate: Double?
     package var deadLetters: Int?
+    /// See `GroupStatus.hasLetterQueue`.
+    var hasLetterQueue = false
     /// How much of what its stream keeps a reader has not read. At 100, it loses messages.
     package var retentionPercent: Int?
     package var blocker: ConsumerBlocker?

@@ -23,6 +23,8 @@ package struct GroupStatus: Sendable {
     }
 
     package var messages, members, onlineMembers, inFlight, deadLetters: Int
+    /// The first dead letter creates their queue, which counts as a persistent session.
+    package var hasLetterQueue: Bool
     package var bytes: UInt64
     /// The number of messages that have left the queue.
     package var consumed: UInt64
@@ -48,7 +50,8 @@ package struct GroupStatus: Sendable {
             return GroupStatus(
                 messages: Int(state.messages), members: Int(state.members),
                 onlineMembers: Int(state.onlineMembers), inFlight: Int(state.leased),
-                deadLetters: Int(letters.queuedMessages), bytes: state.bytes,
+                deadLetters: Int(letters.queuedMessages), hasLetterQueue: letters.incarnation != 0,
+                bytes: state.bytes,
                 consumed: state.consumed,
                 oldest: oldest[index].map { WallTime(milliseconds: $0.publishedAt) },
                 blocker: blocking[index].flatMap { Blocker(state, $0, letters) })

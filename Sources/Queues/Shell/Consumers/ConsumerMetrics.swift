@@ -22,6 +22,7 @@ package struct ConsumerMetrics {
         ("group_stuck", "1 if one message or member holds the group up."),
         ("group_member_hung", "1 if that is a connected member which does not acknowledge."),
         ("group_dead_letters", "Its stored dead letters."),
+        ("group_letter_queues", "Persistent sessions that hold those dead letters."),
         ("stream_reader_backlog_messages", "The largest backlog among the readers of a stream."),
         (
             "stream_reader_oldest_age_seconds",
@@ -33,7 +34,7 @@ package struct ConsumerMetrics {
                 + "messages."
         ),
     ].map { ServiceMetric($0, .gauge, labels: ["tenant", "name"], help: $1) }
-    private static let firstReaderMetric = 5
+    private static let firstReaderMetric = 6
 
     private var series: [Key: MetricSeries] = [:]
 
@@ -50,7 +51,7 @@ package struct ConsumerMetrics {
             let isHung = group.blocker?.code == .unacknowledged
             let row: [Int] = [
                 backlog, group.oldestAgeSeconds ?? 0, isStuck ? 1 : 0, isHung ? 1 : 0,
-                group.deadLetters ?? 0,
+                group.deadLetters ?? 0, group.hasLetterQueue ? 1 : 0,
             ]
             for (metric, value) in row.enumerated() {
                 values[Key(metric: metric, labels: [group.id.tenant.text, name])] = value
