@@ -9,6 +9,10 @@ package enum AdminLimits {
     /// queue, which has room for a burst of requests for replies.
     package static let connectionsExcessMax = 32
     package static let backlog = 4_096
+    /// A new connection that sends more without completing a request head counts as idle. With TLS,
+    /// there must be room for the handshake and a whole record.
+    static let newConnectionBytes = 8 << 10
+    static let newTLSConnectionBytes = 32 << 10
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
     /// cluster's administrators, for metrics, and of all others. Further ones get status 503.
     package static let requestsMax = 64

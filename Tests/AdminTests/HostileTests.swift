@@ -1,3 +1,4 @@
+import Admin
 import Base
 import TestKit
 import Testing
@@ -125,12 +126,36 @@ struct HostileTests {
 
     @Test("silent connections above the limit do not keep a health check out")
     func manyConnections() throws {
-        let rig = try AdminRig { $0.connectionsMax = 32 }
+        var limits = RequestLimits()
+        limits.newConnectionBytesMax = 0
+        let rig = try AdminRig(requestLimits: limits, change: { $0.connectionsMax = 32 })
         var silent = (0..<200).map { _ in HTTPConnection(port: rig.httpPort) }
         #expect(rig.request("GET", "/healthz")?.status == 200)
         #expect(silent[0].isEnded() && rig.state.evictedConnectionCount == 200 + 1 - 32)
         silent.removeAll()
         #expect(rig.request("GET", "/healthz")?.status == 200)
+    }
+
+    @Test("connections that are all opened before their first requests are all served")
+    func burst() throws {
+        let rig = try AdminRig {
+            $0.connectionsMax = 4
+            $0.idleTime = .seconds(3_600)
+        }
+        let opened = (0..<50).map { _ in HTTPConnection(port: rig.httpPort) }
+        for connection in opened.reversed() {
+            connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            #expect(connection.reply() != nil)
+        }
+    }
+
+    @Test("new connections with long incomplete heads count towards the limit")
+    func longHeads() throws {
+        let rig = try AdminRig { $0.connectionsMax = 4 }
+        let opened = (0..<10).map { _ in HTTPConnection(port: rig.httpPort) }
+        for connection in opened { connection.send("GET /" + String(repeating: "a", count: 9_000)) }
+        #expect(Patience.waits { rig.state.evictedConnectionCount >= 6 })
+        withExtendedLifetime(opened) {}
     }
 
     @Test("random bytes and damaged requests never stop the port", arguments: Seed.series(3))

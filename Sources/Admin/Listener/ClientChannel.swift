@@ -5,7 +5,8 @@ import NIOCore
 /// Hummingbird's HTTP/1.1 connection, behind the handlers that read what precedes HTTP.
 ///
 /// ```
-///   socket -> ProxyHeaderHandler -> TLSHandler (optional) -> RequestLineHandler -> Hummingbird
+///   socket -> FirstInputMeter -> ProxyHeaderHandler -> TLSHandler (optional)
+///          -> RequestLineHandler -> Hummingbird
 /// ```
 struct ClientChannel: ServerChildChannel {
     let http: HTTP1Channel
@@ -16,6 +17,7 @@ struct ClientChannel: ServerChildChannel {
         connections.add(channel)
         return channel.eventLoop.makeCompletedFuture {
             let pipeline = channel.pipeline.syncOperations
+            try pipeline.addHandler(FirstInputMeter(connections))
             try pipeline.addHandler(ProxyHeaderHandler(peer: channel.remoteAddress, options))
             if let tls = options.tls { try pipeline.addHandler(TLSHandler(tls)) }
             try pipeline.addHandler(RequestLineHandler())

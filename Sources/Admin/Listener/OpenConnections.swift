@@ -4,16 +4,17 @@ import NIOCore
 /// The connections of one HTTP listener. Shared by threads.
 ///
 /// ```
-///   accepted ──> idle ──first head──> queued ──> busy <──> idle
+///   accepted ──> new ───first head──> queued ──> busy <──> idle
 ///                                                 ↑↓
 ///                                               parked
 /// ```
-/// Above `AdminOptions.connectionsMax`, a new connection replaces an idle one, so that a health
+/// Above `AdminOptions.connectionsMax`, a connection replaces an idle one, so that a health
 /// check never waits for other clients to leave. The listener stops accepting at
 /// `AdminLimits.connectionsExcessMax` more, or while that many are queued for a task.
 ///
-/// Queued and parked connections count towards neither of the first two limits. A connection is
-/// parked while it has an entry in the `RequestTable`, which bounds their number.
+/// New, queued and parked connections count towards neither of the first two limits. A connection
+/// is parked while it has an entry in the `RequestTable`. That table also bounds the new ones,
+/// which clients open by the hundred before they write to any. Further ones begin as idle.
 final class OpenConnections: Sendable {
     private struct Entry {
         let channel: any Channel
@@ -33,6 +34,7 @@ final class OpenConnections: Sendable {
     private struct State {
         /// The idle and the busy connections.
         var entries: [ObjectIdentifier: Entry] = [:]
+        var new: [ObjectIdentifier: Entry] = [:]
         var queued: [ObjectIdentifier: Entry] = [:]
         var parked: [ObjectIdentifier: Parked] = [:]
         /// The parked connections whose input has ended, oldest first.
@@ -96,17 +98,43 @@ final class OpenConnections: Sendable {
         }
     }
 
+    /// How much a connection may send, and still count as new.
+    var newConnectionBytes: Int {
+        options.tls == nil ? AdminLimits.newConnectionBytes : AdminLimits.newTLSConnectionBytes
+    }
+
     func add(_ channel: any Channel) {
         let key = ObjectIdentifier(channel)
         let entry = Entry(
             channel: channel, peer: channel.remoteAddress?.ipAddress ?? "", idleSince: .now())
-        state.withLock { $0.entries[key] = entry }
+        let isNew = admin.requests.addNewConnection(bytes: newConnectionBytes)
+        state.withLock { state in
+            if isNew { state.new[key] = entry } else { state.entries[key] = entry }
+        }
         channel.closeFuture.whenComplete { _ in self.remove(key) }
         evict(above: options.connectionsMax, sparing: key)
     }
 
+    private func takeNew(_ key: ObjectIdentifier, from state: inout State) -> Entry? {
+        guard let entry = state.new.removeValue(forKey: key) else { return nil }
+        admin.requests.removeNewConnection(bytes: newConnectionBytes)
+        return entry
+    }
+
+    /// Makes a connection idle if it is still new after more than `newConnectionBytes`.
+    func inputExceeded(_ channel: any Channel) {
+        let key = ObjectIdentifier(channel)
+        let wasNew = state.withLock { state in
+            guard let entry = takeNew(key, from: &state) else { return false }
+            state.entries[key] = entry
+            return true
+        }
+        if wasNew { evict(above: options.connectionsMax, sparing: key) }
+    }
+
     private func remove(_ key: ObjectIdentifier) {
         let parked = state.withLock { state in
+            _ = takeNew(key, from: &state)
             state.entries[key] = nil
             state.queued[key] = nil
             return state.unpark(key)
@@ -119,7 +147,9 @@ final class OpenConnections: Sendable {
     func headArrived(_ channel: any Channel) {
         let key = ObjectIdentifier(channel)
         state.withLock { state in
-            if let entry = state.entries.removeValue(forKey: key) { state.queued[key] = entry }
+            if let entry = takeNew(key, from: &state) ?? state.entries.removeValue(forKey: key) {
+                state.queued[key] = entry
+            }
         }
         resumeAccepting()
     }
@@ -127,15 +157,18 @@ final class OpenConnections: Sendable {
     /// Records that the handling of a request has begun or ended.
     func setBusy(_ isBusy: Bool, _ channel: any Channel) {
         let key = ObjectIdentifier(channel)
-        state.withLock { state in
+        let isFirst = state.withLock { state in
+            let isFirst = state.queued[key] != nil
             if isBusy, let entry = state.queued.removeValue(forKey: key) ?? state.unpark(key)?.entry
             {
                 state.entries[key] = entry
             }
             state.entries[key]?.idleSince = isBusy ? nil : .now()
+            return isFirst
         }
         // While the listener does not accept, no new connection would make room.
-        evict(above: options.connectionsMax + AdminLimits.connectionsExcessMax - 1, sparing: key)
+        let excess = isFirst ? 0 : AdminLimits.connectionsExcessMax - 1
+        evict(above: options.connectionsMax + excess, sparing: key)
         resumeAccepting()
     }
 
@@ -158,6 +191,7 @@ final class OpenConnections: Sendable {
         let key = ObjectIdentifier(channel)
         let gone = state.withLock { state -> WaitingRequest? in
             state.entries[key]?.isInputClosed = true
+            state.new[key]?.isInputClosed = true
             state.queued[key]?.isInputClosed = true
             guard state.parked[key]?.entry.isInputClosed == false else { return nil }
             state.parked[key]?.entry.isInputClosed = true
@@ -216,7 +250,7 @@ final class OpenConnections: Sendable {
 
     func closeAll() {
         let channels = state.withLock { state in
-            state.entries.values.map(\.channel) + state.queued.values.map(\.channel)
+            [state.entries, state.new, state.queued].flatMap { $0.values.map(\.channel) }
                 + state.parked.values.map(\.entry.channel)
         }
         for channel in channels { channel.close(promise: nil) }

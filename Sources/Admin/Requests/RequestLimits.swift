@@ -16,6 +16,8 @@ package struct RequestLimits: Sendable {
     /// A caller that has closed its side of the connection has probably gone, but may still read.
     /// Only this many such requests of one owner go on waiting.
     package var halfClosedMax = 64
+    /// The input that all new connections may buffer before their first request heads are complete.
+    package var newConnectionBytesMax = 32 << 20
 
     /// How many descriptors the entries may take from MQTT clients, and where to report their use.
     package var descriptorRoom: @Sendable () -> Int = { .max }

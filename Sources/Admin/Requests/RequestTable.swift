@@ -53,6 +53,11 @@ final class RequestTable: Sendable {
         var count = Use()
         var requestBytes = Use()
         var replyBytes = Use()
+        /// The connections that may be about to send a request, and the input that they may buffer.
+        var newConnections = 0
+        var newConnectionBytes = 0
+
+        var descriptors: Int { count.total + newConnections }
 
         /// Removes an entry from the totals, and returns it.
         mutating func take(_ id: UInt64) -> Entry? {
@@ -91,7 +96,31 @@ final class RequestTable: Sendable {
     var openCount: Int { state.withLock { $0.openCount } }
 
     private var entryCapacity: Int {
-        min(max(limits.descriptorRoom(), limits.entriesMin), limits.entriesMax)
+        let room = limits.descriptorRoom() - state.withLock { $0.newConnections }
+        return min(max(room, limits.entriesMin), limits.entriesMax)
+    }
+
+    /// Lends a descriptor to a connection that has sent nothing yet, if there is room. Nobody has
+    /// authenticated these connections, so they get at most half of the free descriptors.
+    func addNewConnection(bytes: Int) -> Bool {
+        let room = limits.descriptorRoom()
+        return state.withLock { state in
+            guard state.newConnections < room - state.descriptors,
+                state.newConnectionBytes + bytes <= limits.newConnectionBytesMax
+            else { return false }
+            state.newConnections += 1
+            state.newConnectionBytes += bytes
+            limits.reportDescriptors(state.descriptors)
+            return true
+        }
+    }
+
+    func removeNewConnection(bytes: Int) {
+        state.withLock { state in
+            state.newConnections -= 1
+            state.newConnectionBytes -= bytes
+            limits.reportDescriptors(state.descriptors)
+        }
     }
 
     /// Returns nil if the caller may have no more entries. An owner that is alone always has room
@@ -104,7 +133,7 @@ final class RequestTable: Sendable {
             guard state.count.hasRoom(for: owner, capacity: capacity) else { return nil }
             state.lastID += 1
             state.put(Entry(owner: owner, requestCapacity: bytesMax), state.lastID)
-            limits.reportDescriptors(state.count.total)
+            limits.reportDescriptors(state.descriptors)
             return state.lastID
         }
         return id.map { WaitingRequest($0, of: owner, in: self) }
@@ -159,7 +188,7 @@ final class RequestTable: Sendable {
     func remove(_ id: UInt64) {
         state.withLock { state in
             _ = state.take(id)
-            limits.reportDescriptors(state.count.total)
+            limits.reportDescriptors(state.descriptors)
         }
     }
 
