@@ -119,7 +119,8 @@ enum MonitorEndpoint {
         let responses = try await journals(.alerts, request)
         let own = await snapshot(of: request.client.adminGateway.node, request.client)
         var alerts = AlertRules.cluster(responses.nodes, own)
-        alerts += Safeguard.alerts(try await journals(.safeguards, request))
+        let safeguards = try await journals(.safeguards, request)
+        alerts += Safeguard.alerts(safeguards) + RuleFileComparison.alerts(safeguards)
         for (node, entries) in responses.journals { alerts += entries.map { (Alert($0), node) } }
         let items = alerts.sorted { $0.0.isCritical && !$1.0.isCritical }.map { alert, node in
             responses.item(

@@ -27,6 +27,7 @@ package final class NodeMonitor: Sendable {
     private let tenantSamples = NodeJournal(
         countMax: MonitorLimits.samplesMax, bytesMax: MonitorLimits.tenantSampleBytes)
     private let options: Guarded<RunningOptions>
+    private let safeguards: Guarded<JournalEntry>
     /// The parts that the last reload could not apply.
     private let failedSubjects = Guarded<[String]>([])
 
@@ -40,13 +41,14 @@ package final class NodeMonitor: Sendable {
             certificates.context(of: listener.name).map { (listener.name, $0) }
         }
         options = Guarded(RunningOptions(configuration))
+        safeguards = Guarded(Safeguard.entry(configuration))
         gateway[.start] = NodeJournal([JournalEntry(time: wallTime().milliseconds)])
-        gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)])
         gateway[.samples] = samples
         gateway[.sinkSamples] = sinkSamples
         gateway[.tenantSamples] = tenantSamples
         gateway[.logLines] = log.lines
         gateway[.logWarnings] = log.warnings
+        publishSafeguards()
     }
 
     /// Call it once, when the loops run. `listeners` have their bound addresses.
@@ -64,7 +66,13 @@ package final class NodeMonitor: Sendable {
         failedSubjects.withLock { $0 = failed }
         guard let configuration else { return }
         publishOptions { $0.reload(configuration, failed: failed) }
-        if failed.isEmpty { gateway[.safeguards] = NodeJournal([Safeguard.entry(configuration)]) }
+        if failed.isEmpty { safeguards.withLock { $0 = Safeguard.entry(configuration) } }
+        publishSafeguards()
+    }
+
+    private func publishSafeguards() {
+        let ruleFile = RuleFileComparison.entry(gateway.inspector.fileRules)
+        gateway[.safeguards] = NodeJournal([safeguards.withLock { $0 }, ruleFile])
     }
 
     private func publishOptions(after change: (inout RunningOptions) -> Void) {
