@@ -87,6 +87,11 @@ package struct ScenarioDraw {
         if scenario[.version] < ClusterVersion.definitions.rawValue {
             scenario[.outageMaxAgeSeconds] = 0
         }
+        // Replicas of 0.7.0 end a group whoever has disconnected its members.
+        if scenario[.version] < ClusterVersion.retention.rawValue, scenario.has(.ackTimeoutSeconds)
+        {
+            scenario[.groupEndsWithMembers] = 0
+        }
         drawActions()
         defer { limitStreamsToVersion() }
         // Without faults of nodes, nothing excuses a refusal or a disconnect.
