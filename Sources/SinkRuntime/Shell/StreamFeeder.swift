@@ -92,7 +92,10 @@ final class StreamFeeder {
         let configuration = try queue.channel.currentConfiguration()
         let record = try stream(of: sink, in: configuration)
         guard let stored = try storedCursor(of: queue) else {
-            var first = try cursor(for: sink, in: configuration, queue.channel).1
+            var (bounds, first) = try cursor(for: sink, in: configuration, queue.channel)
+            if try queue.channel.activeVersion() >= .retention {
+                first = bounds.cursor(beginningAt: queue.channel.messageTime) ?? first
+            }
             if let handover, handover.streamNumber == record.number {
                 first.moveBack(to: handover.streamStarts)
             }
@@ -167,7 +170,7 @@ final class StreamFeeder {
             isOwn: position.reads)
         let configuration = run.channel.configuration.snapshot
         if let (bounds, first) = try? Self.cursor(for: sink, in: configuration, run.channel),
-            first == cursor
+            first.hasPosition(of: cursor)
         {
             reader.excuseTrimming(before: bounds.oldestStarts)
             reader.begin(at: bounds.start, now: run.channel.messageTime)

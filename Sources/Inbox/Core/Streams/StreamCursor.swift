@@ -59,6 +59,13 @@ package struct StreamCursor: Equatable, Sendable {
     /// In the byte with the kind of search: `begunAt` follows the offsets.
     private static var begunFlag: UInt8 { 0x80 }
 
+    /// Compares all but the time at which the readers began.
+    package func hasPosition(of other: StreamCursor) -> Bool {
+        var copy = self
+        copy.begunAt = other.begunAt
+        return copy == other
+    }
+
     /// Moves back in the partitions in which it is beyond these offsets.
     package mutating func moveBack(to limits: [UInt64]) {
         for (partition, limit) in zip(offsets.indices, limits) {
