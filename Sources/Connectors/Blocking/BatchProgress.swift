@@ -1,3 +1,4 @@
+import Base
 import Sinks
 
 /// Follows a batch whose messages start in order, and are confirmed one by one in any order.
@@ -35,7 +36,7 @@ struct BatchProgress {
     mutating func confirm(_ offset: Int) { _ = end(offset, .handled) }
 
     mutating func reject(
-        _ offset: Int, _ reason: String, _ evidence: SendResult.Evidence = .certain
+        _ offset: Int, _ reason: String, _ evidence: Blame.Evidence = .certain
     ) {
         if end(offset, .handled) {
             rejections.append(.init(offset: offset, reason: reason, evidence))

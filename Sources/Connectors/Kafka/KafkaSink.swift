@@ -9,7 +9,7 @@ import Sinks
 final class KafkaSink: SinkConnector {
     private enum Target {
         case topic(OpaquePointer?)
-        case rejected(String, SendResult.Evidence)
+        case rejected(String, Blame.Evidence)
     }
 
     /// A batch ends after this time of looking up new topics.

@@ -186,7 +186,7 @@ final class PostgresSink: SinkConnector {
             batch.prefix(offset), to: connection, isDryRun: isDryRun, isRetry: true)
         guard before.handled == offset else { return before }
         // Row security or the syntax of a type give the same errors as a missing privilege.
-        let evidence: SendResult.Evidence = refusal.failure.kind == .message ? .refused : .doubtful
+        let evidence: Blame.Evidence = refusal.failure.kind == .message ? .refused : .doubtful
         return SendResult(
             handled: offset + 1,
             rejections: before.rejections + [

@@ -1,3 +1,4 @@
+import Base
 import Sinks
 
 /// The number of messages in a partition's next batch.
@@ -52,7 +53,7 @@ struct BatchSize {
             || failure.retryAfter == nil && (failuresInRow > 1 || suspects > 0)
         {
             let isSearch = failure.kind == .message || failure.suspect == .content
-            limit = max(count / 2, 1)
+            limit = Blame.half(of: count)
             suspects = isSearch ? count : 0
         }
         return limit < count

@@ -1,18 +1,14 @@
 import Base
 import Sinks
 
-/// Tells refused messages from a destination that refuses everything.
+/// Applies `Blame` to the waiting messages of a sink.
 ///
-/// The first few refusals in a row become dead letters. Later ones are *held*: they go on waiting,
-/// while `ProbeRounds` looks for a message that is accepted. That message ends the run. It shows
-/// that the destination works, so the older ones that are still refused are at fault themselves.
+/// While messages are held, `ProbeRounds` looks for one that is accepted. That message ends the
+/// run. It shows that the destination works, so the older ones that are still refused are at fault.
 ///
 /// Owned by a `SinkMachine`.
 struct RefusalRun {
-    private let blockAfter: Int
-    private var refusals = 0
-    /// A refused message before this sequence number is at fault.
-    private var blamedEnd: UInt64 = 0
+    private var blame: Blame
     /// What `blameOlderHalf` has given up since a message was accepted.
     private var blamedBytes = 0
     /// The first of those that have used this partition, up to one more than a few.
@@ -22,29 +18,31 @@ struct RefusalRun {
     var probes: ProbeRounds?
 
     /// With 0, nothing is held.
-    init(blockAfter: Int) { self.blockAfter = blockAfter }
+    init(blockAfter: Int) { blame = Blame(blockAfter: blockAfter) }
 
-    var isOngoing: Bool { refusals > 0 }
+    var isOngoing: Bool { blame.refusals > 0 }
 
     /// Returns false if the message becomes a dead letter now.
     mutating func holds(
         _ rejection: SendResult.Rejection, at offset: Int, in waiting: WaitingMessages
     ) -> Bool {
-        guard rejection.evidence != .certain, blockAfter > 0 else { return false }
-        if waiting[note: offset].refusal == nil || probes == nil { refusals += 1 }
-        guard probes == nil else { return true }
-        guard waiting.sequence(at: offset) >= blamedEnd,
-            refusals > blockAfter || rejection.evidence == .doubtful
-        else { return false }
-        probes = ProbeRounds()
+        let verdict = blame.recordRefusal(
+            of: waiting.sequence(at: offset), rejection.evidence,
+            isRepeat: waiting[note: offset].refusal != nil)
+        guard verdict == .held else { return false }
+        if probes == nil { probes = ProbeRounds() }
         return true
     }
 
     /// Until the next call, refused messages before `sequence` become dead letters at once.
     mutating func end(blamingBefore sequence: UInt64) {
-        refusals = 0
+        blame.recordAcceptance(blamingBefore: sequence)
         blamedBytes = 0
-        blamedEnd = sequence
+        probes = nil
+    }
+
+    mutating func stopHolding(blamingBefore sequence: UInt64? = nil) {
+        blame.stopHolding(blamingBefore: sequence)
         probes = nil
     }
 
@@ -65,13 +63,13 @@ struct RefusalRun {
             topics.count > refused.topics || publishers.count > refused.publishers
         else { return false }
         blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage) / 2
-        blamedEnd = waiting.sequence(at: waiting.count / 2) + 1
-        probes = nil
+        stopHolding(blamingBefore: waiting.sequence(at: waiting.count / 2) + 1)
         return true
     }
 
     /// Explains a pause.
     func failure(_ reason: String) -> ConnectorFailure {
+        let refusals = blame.refusals
         let subject = refusals == 1 ? "a message was" : "\(refusals) messages in a row were"
         return ConnectorFailure(
             .configuration,

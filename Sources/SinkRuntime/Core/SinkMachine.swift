@@ -10,8 +10,8 @@ import Sinks
 ///              │                 └──> letters ──deadLetter──────> │
 ///              └──expire────────────────────────────────────────> │
 /// ```
-/// `BatchSize` and `RefusalRun` decide what a failure means. Owned by one thread, and bounded by
-/// what it is given. Invariants:
+/// `Blame` decides what a failure means, and `BatchSize` and `RefusalRun` apply that. Owned by one
+/// thread, and bounded by what it is given. Invariants:
 ///
 /// - No message is sent after a later one of its topic was confirmed.
 /// - Nothing is sent while a dead letter is not stored.
@@ -289,7 +289,7 @@ package struct SinkMachine {
 
     private mutating func remove(_ offsets: [Int]) {
         waiting.remove(at: offsets)
-        if waiting.isEmpty { refusals.probes = nil }
+        if waiting.isEmpty { refusals.stopHolding() }
     }
 
     /// Drops the expired messages, and sets the remaining seconds of the others.

@@ -1,23 +1,15 @@
+import Base
+
 /// What became of a batch.
 package struct SendResult: Equatable, Sendable {
-    /// How sure it is that a rejected message is at fault, and not the destination.
-    package enum Evidence: Sendable {
-        /// The connector has found the fault itself, or the message is too large.
-        case certain
-        /// The destination blames the message. It may blame every message for a while.
-        case refused
-        /// The destination gives the same response to a wrong setup.
-        case doubtful
-    }
-
     /// A message that cannot be delivered as it is.
     package struct Rejection: Equatable, Sendable {
         /// Counted from the start of the batch.
         package var offset: Int
         package var reason: String
-        package var evidence: Evidence
+        package var evidence: Blame.Evidence
 
-        package init(offset: Int, reason: String, _ evidence: Evidence = .certain) {
+        package init(offset: Int, reason: String, _ evidence: Blame.Evidence = .certain) {
             self.evidence = evidence
             self.offset = offset
             self.reason = reason
@@ -34,6 +26,12 @@ package struct SendResult: Equatable, Sendable {
     /// Whether no confirmed message had anything to write, as with an empty `forEach`. They then
     /// do not show that the destination works.
     package let wroteNothing: Bool
+
+    /// How the attempt has ended. A destination that takes no message for now is unreachable.
+    package var outcome: Blame.Outcome {
+        if let failure { return failure.kind == .message ? .refused : .unreachable }
+        return handled == 0 ? .unreachable : rejections.isEmpty ? .accepted : .refused
+    }
 
     /// Omits rejections beyond the handled prefix, because those messages will be sent again.
     package init(

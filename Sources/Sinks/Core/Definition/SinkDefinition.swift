@@ -1,3 +1,4 @@
+import Base
 import Policy
 
 /// A validated sink. It names secret files, and holds none of their contents.
@@ -49,8 +50,6 @@ package struct SinkDefinition: Sendable {
     }
 
     package static let partitionsMax = 64
-    /// More refusals in a row suggest a fault of the destination, not of the messages.
-    private static let blockAfterDefault = 10
     /// High enough to be no limit in practice.
     private static let blockAfterMax = 1_000_000_000
 
@@ -97,7 +96,7 @@ package struct SinkDefinition: Sendable {
         let letters = try reader.object("deadLetters", QueueLimit.fields + ["blockAfter"])
         deadLetters = try QueueLimit(letters)
         blockAfter =
-            try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Self.blockAfterDefault
+            try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Blame.blockAfterDefault
         replaysRetained = try reader.flag("retained") ?? false
         outageMaxAge = try reader.duration("outageMaxAge", in: DefinitionReader.messageAges)
         outageQoS0Only = try reader.flag("outageQoS0Only") ?? false
