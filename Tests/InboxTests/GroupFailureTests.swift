@@ -61,7 +61,7 @@ struct GroupFailureTests {
         #expect(model.state.failed == [.init(1, .returned, deliveries: limit)])
     }
 
-    @Test("messages that have returned twice are delivered one at a time", arguments: strategies)
+    @Test("three messages that have returned twice go one at a time", arguments: strategies)
     func isolation(strategy: GroupStrategy) throws {
         let model = GroupModel(strategy, deliveriesMax: 5)
         model.connect()
@@ -72,6 +72,54 @@ struct GroupFailureTests {
         #expect(model.members[0].held == [1])
         model.acknowledge(1)
         #expect(model.members[0].held == [2])
+    }
+
+    /// Runs one member, which crashes at a bad message and is restarted.
+    private func consume(_ model: GroupModel, steps: Int, isBad: (UInt64) -> Bool) throws {
+        for _ in 0..<steps {
+            model.storeLetters()
+            guard let first = model.members[0].held.first else {
+                model.renewCredit()
+                continue
+            }
+            if isBad(first) { try crash(model, at: first) } else { model.acknowledge(first) }
+        }
+    }
+
+    @Test("a deployment costs a batching member few batches", arguments: strategies, [2, 100])
+    func batches(strategy: GroupStrategy, limit: Int) throws {
+        let model = GroupModel(strategy, deliveriesMax: UInt16(limit), credit: 64)
+        model.connect()
+        for key in 0..<40 { model.publish(key: key) }
+        for _ in 0..<2 { try crash(model, at: 1) }
+        for _ in 0..<3 { for sequence in model.members[0].held { model.acknowledge(sequence) } }
+        #expect(model.processed.count == 40)
+        #expect(model.violations == [])
+    }
+
+    @Test("members that fail at everything cost ten letters", arguments: strategies)
+    func outage(strategy: GroupStrategy) throws {
+        let model = GroupModel(strategy, deliveriesMax: 3)
+        model.connect()
+        for number in 0..<60 { model.publish(key: number % 20) }
+        try consume(model, steps: 400) { _ in true }
+        #expect(model.letters.count == 10)
+        try consume(model, steps: 100) { _ in false }
+        #expect(model.processed.count == 50)
+        #expect(model.violations == [])
+    }
+
+    @Test("a burst of poison holds up no other key", arguments: [GroupStrategy.balanced, .topic])
+    func burst(strategy: GroupStrategy) throws {
+        let model = GroupModel(strategy, deliveriesMax: 3)
+        model.connect()
+        for key in 0..<45 { model.publish(key: key) }
+        try consume(model, steps: 400) { $0 <= 25 }
+        #expect(model.processed.count == 20)
+        model.publish(key: 45)
+        try consume(model, steps: 50) { $0 <= 25 }
+        #expect(model.letters == Set(1...25))
+        #expect(model.violations == [])
     }
 
     @Test("the last delivery is alone, also after a single return", arguments: strategies)

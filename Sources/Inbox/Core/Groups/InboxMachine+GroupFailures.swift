@@ -50,7 +50,7 @@ extension InboxMachine {
                 continue
             }
             endLease(index, sequence)
-            sessions[index].pointee.leases?.forgetFailures(of: sequence)
+            sessions[index].pointee.leases?.forgetFailures(of: sequence, isAccepted: false)
             removeEntry(index, at, output)
             result.statuses.append(.ok)
         }

@@ -58,7 +58,9 @@ extension InboxMachine {
         guard let leases = sessions[index].pointee.leases else { return }
         let sender = sessions[index].pointee.hasKeys ? item.memberToken : nil
         for entry in item.entries where entry.kind != .failedAlone {
-            if entry.kind == .acknowledged { leases.forgetFailures(of: entry.sequence) }
+            if entry.kind == .acknowledged {
+                leases.forgetFailures(of: entry.sequence, isAccepted: true)
+            }
             if let sender, let holder = leases.holder(of: entry.sequence), holder.token != sender {
                 continue
             }

@@ -7,7 +7,7 @@ import KV
 /// A member refuses an entry that it may not read, and is not offered it again until its rules or
 /// its connection change. A revoked member is offered an entry only if no other online member can
 /// still accept it. An entry that all online members have refused stays in the queue, unless
-/// `takeUnreadable` returns it. `DeliveryFailures` tells which entries must be delivered alone.
+/// `takeUnreadable` returns it. `DeliveryFailures` tells which entries need a smaller window.
 final class GroupLeases {
     /// A member that is online.
     struct Member {
@@ -40,8 +40,10 @@ final class GroupLeases {
         var firstPassed = UInt64.max
         /// Higher for a member that came online later.
         var serial: UInt64 = 0
-        /// It gets no entry until it holds none, because one entry must be alone with it.
+        /// It gets no entry until it holds none, because of the window of a suspect entry.
         var isIsolating = false
+        /// The smallest window of the suspects that it has got since it last held nothing.
+        var window = Int32.max
         /// How often it has repeated its credit since the first of `held` became the first.
         var renewals = 0
 
@@ -160,9 +162,8 @@ final class GroupLeases {
         if !claims.isEmpty { claims[entry.sequence] = nil }
         runs.recordLease(isSameMember: leaseTurn == member + 1, members: members.count)
         leaseTurn = member + 1
-        let isAlone = failures.needsIsolation(entry.sequence)
+        if failures.affectsLeases { narrowWindow(of: member, for: entry) }
         change(member) {
-            if isAlone { $0.isIsolating = true }
             $0.held.append(entry.sequence)
             $0.heldBytes += byteCount
         }
@@ -251,12 +252,14 @@ final class GroupLeases {
         }
         if gone.room > 0 { withRoom -= 1 }
         nextUnleased = min(nextUnleased, gone.firstPassed)
+        // Members that connect only briefly end no round.
+        retryHeldIfIdle()
         for sequence in gone.held {
             CoverageMark.leaseReturned.reach()
             let tag = holders.removeValue(forKey: sequence)?.tag ?? .none
             if tag.isKey { _ = keys.release(tag) }
             if !isNodeLost {
-                failures.recordReturn(sequence, key: tag, wasAlone: gone.held.count == 1)
+                failures.recordReturn(sequence, key: tag, among: gone.held)
             }
             nextUnleased = min(nextUnleased, sequence)
         }
@@ -358,7 +361,7 @@ final class GroupLeases {
     /// Nil if all members have refused the entry, or if its key waits.
     private func member(forKeyOf entry: SessionQueue.Entry) -> Int? {
         switch failures.stage(of: entry) {
-        case .waiting, .failed: return nil
+        case .waiting, .failed, .held: return nil
         case .lastDelivery: if let newest = newestReader(of: entry) { return newest }
         case nil: break
         }
@@ -415,11 +418,26 @@ final class GroupLeases {
 
     // MARK: Entries that fail
 
-    /// Whether the member can take the entry now. If the entry must be alone, the member gets no
+    /// Call it before the entry is added to those that the member holds.
+    private func narrowWindow(of at: Int, for entry: SessionQueue.Entry) {
+        let window = Int32(clamping: failures.window(of: entry.sequence) ?? .max)
+        change(at) {
+            $0.window = $0.held.isEmpty ? window : min($0.window, window)
+            if $0.held.count + 1 >= $0.window { $0.isIsolating = true }
+        }
+    }
+
+    private func retryHeldIfIdle() {
+        if holders.isEmpty, failures.retryHeld() { examineAllAgain() }
+    }
+
+    /// Whether the member can take the entry now. If the entry's window is full, the member gets no
     /// others until it has finished those that it holds.
     private func makeRoom(for entry: SessionQueue.Entry, _ at: Int) -> Bool {
         guard members[at].room > 0 else { return false }
-        guard failures.needsIsolation(entry.sequence), !members[at].held.isEmpty else {
+        guard failures.affectsLeases, let window = failures.window(of: entry.sequence),
+            members[at].held.count >= window
+        else {
             return true
         }
         change(at) { $0.isIsolating = true }
@@ -430,10 +448,10 @@ final class GroupLeases {
     private func candidate(forSuspect entry: SessionQueue.Entry) -> Candidate? {
         var chosen: Int?
         switch failures.stage(of: entry) {
-        case .waiting, .failed: return .skip
+        case .waiting, .failed, .held: return .skip
         case .lastDelivery: chosen = newestReader(of: entry)
         case nil:
-            guard failures.needsIsolation(entry.sequence) else { return nil }
+            guard failures.window(of: entry.sequence) != nil else { return nil }
             chosen = members.indices.first { members[$0].held.isEmpty && mayRead(entry, $0) }
         }
         if chosen == nil {
@@ -465,6 +483,7 @@ final class GroupLeases {
         renewalsInRound = 0
         if failures.affectsLeases { examineAllAgain() }
         failures.roundEnded(isQueued: isQueued)
+        retryHeldIfIdle()
     }
 
     func setDeliveriesMax(_ count: Int) {
@@ -482,8 +501,10 @@ final class GroupLeases {
     func confirmFailure(of sequence: UInt64) { failures.confirmFailure(of: sequence) }
 
     /// Call it for an entry that leaves the queue.
-    func forgetFailures(of sequence: UInt64) {
-        if !failures.isEmpty, failures.forget(sequence) { examineAllAgain() }
+    func forgetFailures(of sequence: UInt64, isAccepted: Bool) {
+        if !failures.isEmpty, failures.forget(sequence, isAccepted: isAccepted) {
+            examineAllAgain()
+        }
     }
 
     /// The entry that keeps returning, or else the one that a member has held for longest.
