@@ -23,5 +23,7 @@ package struct Backoff {
         retryNow()
     }
 
+    mutating func retry(by deadline: Instant) { retryAt = min(retryAt, deadline) }
+
     mutating func retryNow() { (retryAt, delay) = (.zero, SinkLimits.retryDelayMin) }
 }

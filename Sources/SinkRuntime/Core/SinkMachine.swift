@@ -98,6 +98,7 @@ package struct SinkMachine {
             counts.expired += 1
             return finished.append(receipt)
         }
+        cutoff?.recordWaiting(message)
         loopGuard?.mark(&message)
         refusals.recordSender(of: message)
         var end = WallTime.distantFuture
@@ -129,10 +130,8 @@ package struct SinkMachine {
 
     /// `isFull` says that no message will be added until some are finished.
     package mutating func next(now: Instant, wallTime: WallTime, isFull: Bool = false) -> Action {
-        let failedRequest = backoff.failure == nil ? nil : sentAt
-        if cutoff?.advance(failedRequest: failedRequest, now: now, wallTime: wallTime) == true {
-            nextExpiryScan = .zero
-        }
+        if cutoff?.advance(now: now, wallTime: wallTime) == true { nextExpiryScan = .zero }
+        if let due = cutoff?.nextAttempt, letters.isEmpty { backoff.retry(by: due) }
         if wallTime >= nextExpiryScan { expire(at: wallTime) }
         guard !isEmpty else { return .wait(until: .distantFuture) }
         if letters.isEmpty, refusals.probes != nil { return probe(now: now, isFull: isFull) }
@@ -140,7 +139,7 @@ package struct SinkMachine {
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(ManagementLimits.writeMessages).map(\.letter))
         }
-        // Only a delivery ends an outage, and the cutoff could drop each message during the delay.
+        // The cutoff follows the attempts, so the batch's delay must not postpone them.
         let isDropping = cutoff != nil && backoff.failure != nil
         let due = isDropping ? now : waiting[note: 0].addedAt + delay
         guard now >= due || isFull || waiting.count >= size.limit || waitingBytes >= bytesMax else {
@@ -181,6 +180,7 @@ package struct SinkMachine {
             result = SendResult(
                 handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
         }
+        cutoff?.record(result, sentAt: sentAt, now: now)
         let handled = min(max(result.handled, 0), count)
         if isDryRun, handled > 0, result.rejections.isEmpty, !result.wroteNothing {
             refusals.end(blamingBefore: waiting.sequence(at: sentOffset))

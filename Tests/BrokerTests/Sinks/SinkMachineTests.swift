@@ -90,7 +90,10 @@ struct SinkMachineTests {
         machine.sent(3, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
         // A failure that is shorter than the age leaves an old backlog alone.
         #expect(dropped(at: 59) == [])
-        #expect(dropped(at: 60) == [1])
+        // The destination may be back, until another attempt has failed.
+        #expect(dropped(at: 60) == [])
+        machine.sent(3, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        #expect(dropped(at: 90) == [1])
         machine.sent(2, SendResult(handled: 2), now: .zero)
         #expect(machine.takeFinished().count == 2)
         // Both were still in the stored queue when the outage ended.
@@ -98,6 +101,24 @@ struct SinkMachineTests {
         add(5, at: 59)
         #expect(dropped(at: 600) == [4])
         #expect(machine.takeCounts().expired == 2)
+    }
+
+    @Test("only an unreachable destination ages messages, and on time", arguments: [false, true])
+    func ageing(isRefusal: Bool) throws {
+        let json = #"{"topics": ["a"], "custom": {"name": "c"}, "outageMaxAge": "9s"}"#
+        var machine = SinkMachine(try SinkDefinition(name: "s", json: Array(json.utf8)), seed: 1)
+        var message = SinkMessage(topic: [97], payload: [])
+        message.time = WallTime(milliseconds: 40_000)
+        machine.add(message, QueueReceipt(sequence: 1, byteCount: 1), now: .zero)
+        let refusal = SendResult(handled: 1, rejections: [.init(offset: 0, reason: "", .doubtful)])
+        let outage = SendResult(handled: 0, failure: .init(.temporary, "down"))
+        for time in stride(from: UInt64(0), to: 52_500, by: 100) {
+            let now = Instant.zero + .milliseconds(time)
+            if case .send = machine.next(now: now, wallTime: WallTime(milliseconds: time)) {
+                machine.sent(1, isRefusal ? refusal : outage, now: now)
+            }
+        }
+        #expect(machine.takeCounts().expired == (isRefusal ? 0 : 1))
     }
 
     @Test("outageQoS0Only keeps a message that a bridge may send with QoS 1")
@@ -115,8 +136,10 @@ struct SinkMachineTests {
             machine.add(message, receipt, now: .zero)
         }
         let later = WallTime(milliseconds: 60_000)
-        _ = machine.next(now: .zero, wallTime: later)
-        machine.sent(4, SendResult(handled: 0, failure: .init(.temporary, "down")), now: .zero)
+        for now in [Instant.zero, .zero + .seconds(2)] {
+            _ = machine.next(now: now, wallTime: later, isFull: true)
+            machine.sent(4, SendResult(handled: 0, failure: .init(.temporary, "down")), now: now)
+        }
         _ = machine.next(now: .zero + .seconds(2), wallTime: later)
         #expect(machine.takeFinished().map(\.sequence) == [1, 2])
     }
