@@ -18,6 +18,9 @@ struct BatchProgress {
 
     var canStart: Bool { started < stages.count && failure == nil }
 
+    /// Whether the peer has refused a message.
+    var hasRefusal: Bool { rejections.contains { $0.evidence != .certain } }
+
     var result: SendResult {
         let handled = stages.firstIndex { $0 != .handled } ?? stages.count
         return SendResult(

@@ -40,6 +40,18 @@ struct Deadline {
         return Int32(min(left / 1_000_000 + 1, Self.sliceMilliseconds))
     }
 
+    /// The time that the next wait may take, if it must also end by `instant`.
+    func slice(until instant: Instant) throws(ConnectorFailure) -> Duration {
+        let most = Duration.milliseconds(try slice())
+        return min(most, instant - Self.now)
+    }
+
+    /// Throws only at a cancellation.
+    func pause(for span: Duration) throws(ConnectorFailure) {
+        let end = Self.now + span
+        while Self.now < end { ThreadPause.wait(for: try renewed.slice(until: end)) }
+    }
+
     /// Runs a call that cannot be interrupted on another thread, and abandons it at the deadline.
     /// The call must end by itself.
     func run<Value: Sendable>(_ call: @escaping @Sendable () -> Value) throws(ConnectorFailure)

@@ -5,12 +5,12 @@ import Sinks
 /// The outbound direction of a bridge. Nothing is in flight between two calls of `send`, so a
 /// message's packet ID is its place in the batch.
 ///
-/// MQTT 3.1.1 refuses a message by closing the connection. After a close, the first messages
-/// in flight are therefore sent singly, each after a ping, to find out whether one is the cause.
+/// Many brokers refuse a message by closing the connection, so `send` reconnects at once after a
+/// close. If that succeeds, the batch counts as refused, and its caller halves it. Its first
+/// unconfirmed message is the likeliest cause, and goes alone, as `CloseTrial` directs.
 final class MQTTSink: SinkConnector {
-    private static let closesMax = 3
-    /// Most closes have other causes, and sending singly is slow. A later culprit closes again.
-    private static let suspectsMax = 16
+    /// If nothing is sent for this long, the suspects of a close have expired or been removed.
+    private static let suspicionTime = Duration.seconds(5)
     private static let defaultWindow = 1_024
     /// `send` starts no message after this time, so that the others are acknowledged locally.
     private static let turnTime = Duration.milliseconds(500)
@@ -24,9 +24,12 @@ final class MQTTSink: SinkConnector {
 
     private let destination: MQTTDestination
     private let session: RemoteSession
-    /// How many of the next messages are sent singly.
-    private var suspects = 0
-    private var closes: (id: SinkMessage.ID, count: Int)?
+    /// Whether the next message goes alone, after a ping.
+    private var sendsAlone = false
+    private var trial = CloseTrial()
+    /// The last message that was in flight at a close whose cause is not known yet.
+    private var lastSuspect: UInt64?
+    private var lastSend = Instant.zero
     /// When `messagesPerSecond` allows the next message.
     private var nextSend = Instant.zero
     private var order = BridgeOrder()
@@ -38,47 +41,100 @@ final class MQTTSink: SinkConnector {
 
     var bridge: BridgeState? { session.state }
 
-    func maintain() throws(ConnectorFailure) { try session.maintain() }
+    func maintain() throws(ConnectorFailure) {
+        if Deadline.now - lastSend > Self.suspicionTime { endSuspicion(wasRefusal: false) }
+        try session.maintain()
+    }
+
     func close() { session.close() }
 
     func send(_ batch: ArraySlice<SinkMessage>) -> SendResult {
-        let isSingle = suspects > 0
-        let batch = batch.prefix(isSingle ? 1 : Self.batchMax)
+        defer { lastSend = Deadline.now }
+        while true {
+            let part = batch.prefix(sendsAlone ? 1 : Self.batchMax)
+            let result = attempt(part)
+            record(result, of: part)
+            // The caller would blame a single message for one close.
+            guard part.count == 1, result.failure?.kind == .message else { return result }
+        }
+    }
+
+    private func attempt(_ batch: ArraySlice<SinkMessage>) -> SendResult {
         var progress = BatchProgress(count: batch.count)
+        let start = Deadline.now
         do {
-            try session.maintain()
-            let socket = try session.open()
-            if isSingle { try socket.ping(session.deadline) }
+            let socket = try checkedSocket()
             try transfer(batch, over: socket, &progress)
+            // Some brokers close the connection after a PUBACK with a failure code.
+            if progress.hasRefusal { try socket.ping(session.deadline) }
+            sendsAlone = progress.failure != nil
+        } catch {
+            if progress.started > 0, let socket = session.socket, mayBeRefusal(socket) {
+                readAcknowledgements(socket, of: batch, &progress)
+                handleClose(error, of: batch, after: Deadline.now - start, &progress)
+            } else {
+                progress.fail(error)
+                session.close()
+            }
+            sendsAlone = true
+        }
+        if progress.hasRefusal { endSuspicion(wasRefusal: true) }
+        return progress.result
+    }
+
+    /// Replaces a connection that the broker has closed since the last batch.
+    private func checkedSocket() throws(ConnectorFailure) -> RemoteSocket {
+        let isOld = session.socket != nil && !trial.isOngoing
+        let socket = try session.open()
+        do {
+            let idleEnd = Deadline.now + min(trial.idleTime, session.remote.timeout)
+            repeat {
+                try session.maintain(waiting: session.deadline.slice(until: idleEnd))
+            } while Deadline.now < idleEnd
+            if sendsAlone { try socket.ping(session.deadline) }
+            return socket
+        } catch {
+            trial.recordBreak()
+            guard isOld, mayBeRefusal(socket) else { throw error }
+            session.close()
+            return try checkedSocket()
+        }
+    }
+
+    private func mayBeRefusal(_ socket: RemoteSocket) -> Bool {
+        socket.wasClosedByPeer && socket.input.disconnect.map(Self.messageFaults.contains) != false
+    }
+
+    private func handleClose(
+        _ cause: ConnectorFailure, of batch: ArraySlice<SinkMessage>, after time: Duration,
+        _ progress: inout BatchProgress
+    ) {
+        let last = batch[batch.startIndex + progress.started - 1]
+        lastSuspect = lastSuspect ?? last.id.sequence
+        if sendsAlone, progress.pending > 0,
+            let evidence = trial.recordClose(at: last, after: time, now: Deadline.now)
+        {
+            progress.reject(0, "\(cause), several times in response to this message", evidence)
+        }
+        do {
+            try session.reopen(after: trial.pause)
+            if progress.failure == nil { progress.fail(ConnectorFailure(.message, cause.reason)) }
         } catch {
             progress.fail(error)
-            if progress.pending > 0, mayBeRefusal {
-                suspects = max(suspects, min(progress.pending, Self.suspectsMax))
-                if isSingle, let id = batch.first?.id, countClose(at: id) == Self.closesMax {
-                    progress.reject(
-                        0, "\(error), \(Self.closesMax) times in response to this message",
-                        .doubtful)
-                    suspects = 1
-                }
-            }
-            session.close()
         }
-        let result = progress.result
-        if isSingle { suspects -= result.handled }
-        // The next attempt probes the broker with one message.
-        if result.failure != nil { suspects = max(suspects, 1) }
-        return result
     }
 
-    private var mayBeRefusal: Bool {
-        guard let socket = session.socket, socket.wasClosedByPeer else { return false }
-        return socket.input.disconnect.map(Self.messageFaults.contains) ?? true
+    private func record(_ result: SendResult, of batch: ArraySlice<SinkMessage>) {
+        let handled = batch.prefix(result.handled)
+        guard let last = handled.last else { return }
+        // All before the first rejection were accepted.
+        trial.end(accepting: handled.prefix(result.rejections.first?.offset ?? .max))
+        if let lastSuspect, last.id.sequence >= lastSuspect { endSuspicion(wasRefusal: false) }
     }
 
-    private func countClose(at id: SinkMessage.ID) -> Int {
-        let count = closes?.id == id ? min((closes?.count ?? 0) + 1, Self.closesMax) : 1
-        closes = (id, count)
-        return count
+    private func endSuspicion(wasRefusal: Bool) {
+        lastSuspect = nil
+        session.explainReopening(wasRefusal: wasRefusal)
     }
 
     private func transfer(

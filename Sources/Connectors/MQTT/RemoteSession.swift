@@ -31,6 +31,8 @@ final class RemoteSession {
     private(set) var socket: RemoteSocket?
     private var lastPing = Instant.zero
     private var hasSubscribed = false
+    /// The new sessions of `reopen` that `state` does not count yet.
+    private var unexplainedSessions = 0
     /// The losses that have not been reported yet.
     private var losses = SourceBatch()
 
@@ -75,6 +77,22 @@ final class RemoteSession {
         announce(over: socket)
         state.isConnected = true
         return socket
+    }
+
+    /// Connects again after a close that may be a refusal. A new session counts only once the close
+    /// proves to be none, because sending the retained messages again could repeat the refusal.
+    func reopen(after pause: Duration) throws(ConnectorFailure) {
+        close()
+        try deadline.pause(for: pause)
+        let counted = state.newSessions
+        _ = try open()
+        unexplainedSessions += state.newSessions - counted
+        state.newSessions = counted
+    }
+
+    func explainReopening(wasRefusal: Bool) {
+        if !wasRefusal { state.newSessions += unexplainedSessions }
+        unexplainedSessions = 0
     }
 
     private func announce(over socket: RemoteSocket) {

@@ -28,6 +28,8 @@ struct ProbeRounds {
 
     /// The batches that follow the first held message at once. They pass a short burst in order.
     private static let firstBatches = 16
+    /// The same for refusals that seldom end by themselves. A recovery among these is unlikely.
+    private static let firstBatchesIfLasting = 256
     /// The oldest message may be at fault too, so each round retries one more, up to this number.
     private static let oldestMax = 16
     /// A destination that recovers during a round accepts a later message first. So the rounds stay
@@ -39,8 +41,7 @@ struct ProbeRounds {
 
     private var survey = SenderSurvey()
     /// Nil during a pause.
-    private var round: Round? = Round(
-        oldest: 0..<0, newPublishers: 0, knownPublishers: 0, batches: firstBatches)
+    private var round: Round?
     /// The rounds that have followed a pause.
     private var rounds = 0
     /// Set while the destination is down or has asked for the pause.
@@ -49,6 +50,12 @@ struct ProbeRounds {
     private var heldEnd: UInt64 = 0
     /// Whether the messages at hand have not sufficed to find an accepted one.
     private(set) var hasPaused = false
+
+    init(isRefusalLasting: Bool) {
+        round = Round(
+            oldest: 0..<0, newPublishers: 0, knownPublishers: 0,
+            batches: isRefusalLasting ? Self.firstBatchesIfLasting : Self.firstBatches)
+    }
 
     /// The senders of the waiting messages, once their refusals have outlasted most outages.
     var longRefused: (topics: Int, publishers: Int)? {

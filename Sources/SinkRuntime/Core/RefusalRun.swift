@@ -9,6 +9,8 @@ import Sinks
 /// Owned by a `SinkMachine`.
 struct RefusalRun {
     private var blame: Blame
+    /// A broker refuses by its rules and limits, whereas a service also does so in a deployment.
+    private let isBridge: Bool
     /// What `blameOlderHalf` has given up since a message was accepted.
     private var blamedBytes = 0
     /// The first of those that have used this partition, up to one more than a few.
@@ -18,7 +20,10 @@ struct RefusalRun {
     var probes: ProbeRounds?
 
     /// With 0, nothing is held.
-    init(blockAfter: Int) { blame = Blame(blockAfter: blockAfter) }
+    init(blockAfter: Int, isBridge: Bool = false) {
+        blame = Blame(blockAfter: blockAfter)
+        self.isBridge = isBridge
+    }
 
     var isOngoing: Bool { blame.refusals > 0 }
 
@@ -30,7 +35,9 @@ struct RefusalRun {
             of: waiting.sequence(at: offset), rejection.evidence,
             isRepeat: waiting[note: offset].refusal != nil)
         guard verdict == .held else { return false }
-        if probes == nil { probes = ProbeRounds() }
+        if probes == nil {
+            probes = ProbeRounds(isRefusalLasting: isBridge && rejection.evidence == .refused)
+        }
         return true
     }
 

@@ -50,7 +50,8 @@ package struct SinkMachine {
 
     /// `loopGuard` is set if messages can return from the destination.
     package init(_ sink: SinkDefinition, loopGuard: LoopGuard? = nil, seed: UInt64) {
-        refusals = RefusalRun(blockAfter: sink.blockAfter)
+        let isBridge = if case .mqtt = sink.destination { true } else { false }
+        refusals = RefusalRun(blockAfter: sink.blockAfter, isBridge: isBridge)
         bytesMax = sink.batch.bytes
         delay = sink.batch.delay
         condition = sink.condition

@@ -5,12 +5,11 @@ final class ModelDestination {
     /// One partition's connection.
     final class Connection: SinkConnector {
         private static let latencyMillisecondsMax: UInt64 = 40
-        /// As a bridge does, it blames a message after the destination has closed this often.
-        private static let closesMax = 3
 
         private let destination: ModelDestination
         private let runtime: RigRuntime
-        private var closes: [String: Int] = [:]
+        /// As in a bridge, the message after a close goes alone, and gets its verdict in one call.
+        private var sendsAlone = false
 
         init(_ destination: ModelDestination, _ runtime: RigRuntime) {
             self.destination = destination
@@ -29,21 +28,25 @@ final class ModelDestination {
                 return SendResult(
                     handled: 0, failure: ConnectorFailure(.temporary, "the destination is down"))
             }
+            let batch = batch.prefix(sendsAlone ? 1 : .max)
+            sendsAlone = false
             for (offset, message) in batch.enumerated() {
                 let payload = String(decoding: message.payload, as: UTF8.self)
-                if destination.poison.contains(payload) { return refuse(payload, at: offset) }
+                if destination.poison.contains(payload) {
+                    return refuse(at: offset, of: batch.count)
+                }
                 destination.arrivals.append(
                     (String(decoding: message.topic, as: UTF8.self), payload))
             }
             return SendResult(handled: batch.count)
         }
 
-        private func refuse(_ payload: String, at offset: Int) -> SendResult {
-            closes[payload, default: 0] += 1
-            if destination.refusesByClosing, closes[payload, default: 0] < Self.closesMax {
+        private func refuse(at offset: Int, of count: Int) -> SendResult {
+            sendsAlone = destination.refusesByClosing
+            if destination.refusesByClosing, count > 1 {
                 return SendResult(
                     handled: offset,
-                    failure: ConnectorFailure(.temporary, "the connection was closed"))
+                    failure: ConnectorFailure(.message, "the connection was closed"))
             }
             return SendResult(
                 handled: offset + 1, rejections: [.init(offset: offset, reason: "poison", .refused)]

@@ -1,0 +1,113 @@
+"""Bridges to a mosquitto that refuses messages, and over a link that keeps breaking."""
+
+import contextlib
+import random
+import select
+import socket
+import socketserver
+import threading
+import unittest
+
+import destinations
+from destinations import Mosquitto, running
+from mqtt_client import Message
+from test_connectors import NUMBERS, ConnectorTest
+
+COUNT = 10_000
+SCATTERED, ADJACENT = range(99, COUNT, 100), range(5_000, 5_100)
+SIZE_LIMIT, OVERSIZED = "max_packet_size 300", "x" * 400
+
+
+class BreakingLink(socketserver.ThreadingTCPServer):
+    """A proxy that ends each connection after a random number of the client's bytes."""
+
+    daemon_threads = True
+
+    def __init__(self, remote):
+        super().__init__(("127.0.0.1", 0), None)
+        self.remote, self.random, self.breaks = remote, random.Random(1), 0
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+
+    def start(self):
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+    def finish_request(self, client, _):
+        left = self.random.randrange(2_000)
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.remote.port)) as broker:
+            while True:
+                source = select.select([broker, client], [], [])[0][0]
+                data = source.recv(256)
+                left -= len(data) if source is client else 0
+                if not data or left < 0:
+                    break
+                (broker if source is client else client).sendall(data)
+        self.breaks += 1
+
+
+@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+class BridgeRefusalTests(ConnectorTest):
+    def check(self, remote, mqtt, count, refused=(), bad=None, **definition):
+        """A close can lose acknowledgements, so only the first copies must be in order."""
+        reader = self.subscriber(remote)
+        self.create(mqtt={"address": remote.address} | mqtt, **definition)
+        messages = [Message(*(bad if number in refused else (f"t/{number % 7}", str(number))), 1, False, {})
+                    for number in range(count)]
+        for start in range(0, count, 100):
+            self.assertEqual(set(self.client.publish_all(messages[start:start + 100])), {0})
+        newest = -1
+        for number in range(count):
+            if number not in refused:
+                while (arrived := int(reader.receive().payload)) <= newest:
+                    pass
+                self.assertEqual(arrived, number)
+                newest = number
+        self.expect(backlog=0, deadLetters=len(refused), dropped=0)
+
+    def check_oversized(self, refused):
+        remote = running(self, Mosquitto(SIZE_LIMIT))
+        self.check(remote, {"version": "3.1.1"}, COUNT, refused, ("t/1", OVERSIZED), outageMaxAge="2s")
+
+    def check_denied(self, refused):
+        """With this limit, mosquitto 2.0.11 closes the connection after its PUBACK with 0x87."""
+        rules = self.cluster.write("acl", "topic deny t/denied\ntopic readwrite #\n")
+        remote = running(self, Mosquitto("max_queued_messages 0", f"acl_file {rules}"))
+        self.check(remote, {"version": "5"}, COUNT, refused, ("t/denied", "x"), outageMaxAge="2s")
+
+    def test_scattered_refusals_become_letters_with_mqtt_311(self):
+        self.check_oversized(SCATTERED)
+
+    def test_adjacent_refusals_become_letters_with_mqtt_311(self):
+        self.check_oversized(ADJACENT)
+
+    def test_scattered_refusals_become_letters_with_mqtt_5(self):
+        self.check_denied(SCATTERED)
+
+    def test_adjacent_refusals_become_letters_with_mqtt_5(self):
+        self.check_denied(ADJACENT)
+
+    def check_breaking_link(self, version):
+        remote = running(self, Mosquitto())
+        link = running(self, BreakingLink(remote))
+        self.check(remote, {"address": link.address, "version": version, "clientID": "bridge"}, 2_000)
+        self.assertGreater(link.breaks, 10)
+
+    def test_a_breaking_link_makes_no_letter_with_mqtt_311(self):
+        self.check_breaking_link("3.1.1")
+
+    def test_a_breaking_link_makes_no_letter_with_mqtt_5(self):
+        self.check_breaking_link("5")
+
+    def test_a_refused_retained_message_is_not_queued_again(self):
+        remote = running(self, Mosquitto(SIZE_LIMIT))
+        reader = self.subscriber(remote, "r/#")
+        self.publish(OVERSIZED, topic="r/list", retain=True)
+        self.create(topics=["r/#"], outageMaxAge="2s",
+                    mqtt={"address": remote.address, "version": "3.1.1", "resendRetained": True})
+        self.expect("in response to this message", state="blocked")
+        self.publish(*NUMBERS, topic="r/1")
+        self.assert_receives(reader, *NUMBERS)
+        self.expect(backlog=0, deadLetters=1, dropped=0)
