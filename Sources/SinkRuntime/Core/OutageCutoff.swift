@@ -53,6 +53,10 @@ struct OutageCutoff {
         outage = (result.handled > 0 ? sentAt : outage?.start ?? sentAt, end)
     }
 
+    mutating func extendOutage(until now: Instant) {
+        outage = outage.map { ($0.start, max($0.end, now)) }
+    }
+
     /// Returns whether the cutoff has moved.
     mutating func advance(now: Instant, wallTime: WallTime) -> Bool {
         guard let outage else { return false }

@@ -121,6 +121,9 @@ package struct SinkMachine {
         counts.lastRejection = reason
     }
 
+    /// Notes that the connector has failed to connect between two batches.
+    mutating func recordUnreachable(now: Instant) { cutoff?.extendOutage(until: now) }
+
     /// Ends the wait after a failure, because its cause has probably gone.
     package mutating func retryNow() {
         backoff.retryNow()

@@ -123,6 +123,7 @@ struct PartitionThread {
             if upkeep.failure != nil { retryNow() }
             upkeep.succeed()
         } catch {
+            delivery?.recordUnreachable()
             upkeep.fail(error, now: run.channel.now)
         }
         maintainedAt = run.channel.now

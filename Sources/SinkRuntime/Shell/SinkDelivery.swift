@@ -43,6 +43,8 @@ final class SinkDelivery {
 
     func retryNow() { machine.retryNow() }
 
+    func recordUnreachable() { machine.recordUnreachable(now: run.channel.now) }
+
     /// How far the partition reads ahead to get past refused messages. Zero at other times.
     var searchWindow: ReaderCredit.Amount {
         guard machine.isSearching else { return (0, 0) }
