@@ -39,7 +39,7 @@ struct SimulationTests {
     @Test("the draw avoids exactly the issues whose scenarios must fail")
     func knownIssues() throws {
         let failing = try Self.files.filter { try text(of: $0).contains("\nfails ") }
-        #expect(failing.sorted() == KnownIssue.allCases.map { "\($0).scenario" }.sorted())
+        #expect(failing.sorted() == KnownIssue.all.map { "\($0.name).scenario" }.sorted())
     }
 
     @Test(

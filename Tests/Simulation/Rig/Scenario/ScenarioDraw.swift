@@ -29,7 +29,7 @@ package struct ScenarioDraw {
         let settings = words.map { word in Setting.allCases.first { "\($0)" == word } }
         for attempt in 0..<attemptsMax {
             var scenario = ScenarioDraw(seed: attempt == 0 ? seed : seeds.next() >> 24).scenario
-            for issue in KnownIssue.allCases where avoidsKnownIssues { issue.avoid(in: &scenario) }
+            for issue in KnownIssue.all where avoidsKnownIssues { issue.avoid(&scenario) }
             let names =
                 [scenario.nodeCount > 1 ? "cluster" : "single"] + scenario.workloads.map(\.rawValue)
                 + scenario.faults.map(\.kind.rawValue)
