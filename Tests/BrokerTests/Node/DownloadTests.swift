@@ -94,6 +94,25 @@ struct DownloadTests {
         #expect(isComplete)
     }
 
+    @Test("slow clients keep their common copy through a shortage, and their tenant is not charged")
+    func pinnedCopy() throws {
+        var limits = NodeLimits()
+        limits.memory = 100 << 20
+        let node = try RefusalRig { $0.limits = NodeLimitStore(limits) }
+        let worker = node.rig.rigWorkers[0].worker
+        let devices = try (0..<5).map { try device(node, "device-\($0)") }
+        let image = (0..<900_000).map { UInt8($0 % 251) }
+        try publish([image], node)
+        worker.recordMemoryUse(81 << 20)
+        stall(node)
+        #expect(worker.pinnedRecordCount == 1)
+        #expect(node.rig.accounts.account(of: .standard).bufferedBytes < image.count / 2)
+        let isComplete = devices.allSatisfy { $0.delivery()?.payload == image }
+        #expect(isComplete)
+        stall(node)
+        #expect(worker.pinnedRecordCount == 0)
+    }
+
     @Test("a client that only reads outlasts its keep alive")
     func keepAlive() throws {
         let node = try RefusalRig()

@@ -128,6 +128,7 @@ package final class Worker {
     var acknowledging = AcknowledgingSessions()
     /// The downloads that have bytes in memory. Their sessions' credit bounds them.
     var downloads: [Download] = []
+    var pinnedRecords = PinnedRecords()
     var readProgress = ReadProgress()
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues: OutboxDispatchQueues

@@ -96,7 +96,7 @@ extension Worker {
     /// Drops the caches of the downloads that wait for their clients, newest first, until the rest
     /// has room.
     func reviewDownloads() {
-        guard !downloads.isEmpty else { return }
+        guard !downloads.isEmpty || !pinnedRecords.isEmpty else { return }
         let shares = nodeLoad.shares(limits)
         var freed = 0
         for download in downloads.reversed() {
@@ -109,7 +109,12 @@ extension Worker {
             download.isListed = download.cachedRecord != nil
         }
         downloads = downloads.filter(\.isListed)
+        for key in pinnedRecords.unneeded(hasRoom: { mayCache($0, $1, shares) }) {
+            pinnedRecords.remove(key, &output.memory)
+        }
     }
+
+    package var pinnedRecordCount: Int { pinnedRecords.count }
 
     /// Returns the bytes that become free.
     private func review(_ download: Download, hasRoom: Bool, _ session: SessionHandle) -> Int {
@@ -119,7 +124,12 @@ extension Worker {
         output.settle(session)
         guard download.position == 0 || port.stalledOutputBytes(session.pointee.connection) != nil
         else { return 0 }
-        return download.recordIdle(isMemoryFull: isFull, hasRoom: hasRoom)
+        let mayKeep =
+            hasRoom
+            || pinnedRecords.admit(
+                download, of: session.pointee.tenant,
+                bytesMax: limits.memory / PinnedRecords.limitDivisor / host.workers, &output.memory)
+        return download.recordIdle(isMemoryFull: isFull, hasRoom: mayKeep)
     }
 
     private func mayCache(_ bytes: Int, _ tenant: TenantSlot, _ shares: MemoryShares) -> Bool {
@@ -133,6 +143,7 @@ extension Worker {
     /// The whole message if it has room again, which costs the store no more than a slice. A new
     /// copy needs a quarter more, so that the next review does not drop it.
     private func partToRead(of download: Download, _ session: SessionHandle) -> Range<Int> {
+        if pinnedRecords.contains(download.key) { return 0..<download.size }
         let added = sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
         return mayCache(added, session.pointee.tenant, nodeLoad.shares(limits))
             ? 0..<download.size : download.nextRead
@@ -145,7 +156,9 @@ extension Worker {
             return
         }
         let name = sessionName(session)
-        let mayReadAll = nodeLoad.shares(limits).hasRoom(forResponse: download.size)
+        let mayReadAll =
+            pinnedRecords.contains(download.key)
+            || nodeLoad.shares(limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
             sendBuffer.versions.active >= .definitions
