@@ -9,6 +9,12 @@ extension Worker {
     func handleFullQueue(
         _ outcome: InsertOutcome, _ task: InsertTask, _ index: Int, _ failure: inout PublishOutcome?
     ) {
+        if outcome == .droppedOverBudget, let tracker = task.tracker,
+            trackers[tracker].pointee.source?.lacksMemory == true
+        {
+            failure = .refused(.quotaExceeded)
+            return
+        }
         let receiver = receiver(outcome, task, index)
         let policy = tenants.queuePolicy(task.tenant).whenFull
         let (loss, effect) = FullQueueRule.decide(policy, receiver, outcome)

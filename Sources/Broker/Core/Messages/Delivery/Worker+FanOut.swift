@@ -29,7 +29,7 @@ extension Worker {
         let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull, refusesToStore(&message, plan, origin) { return }
         let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
-        if isBroadcast, refusesBroadcast(&message, plan, origin) { return }
+        if isBroadcast, refusesBroadcast(&message, plan, &progress) { return }
         var isQueued = false
         if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)

@@ -153,7 +153,7 @@ package struct MemoryShares {
     }
 
     /// The pressure according to the accounts, which can be ahead of the measurement.
-    private var accountedPressure: MemoryPressure {
+    var accountedPressure: MemoryPressure {
         let total = other + buffered
         if total >= limit - limitMargin { return .over }
         return total >= high ? .high : .none

@@ -21,12 +21,24 @@ extension Worker {
     }
 
     /// Returns true if a message for many persistent sessions was rejected, and has had no effect.
+    /// If its publisher would not repeat it by itself, connected subscribers still get it.
     @inline(never)
-    func refusesBroadcast(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin)
-        -> Bool
-    {
-        tenants[message.tenant].pointee.account.stopped.contains(.broadcasts) && !origin.isWill
-            && refusesToStore(&message, plan, origin)
+    func refusesBroadcast(
+        _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
+    ) -> Bool {
+        guard tenants[message.tenant].pointee.account.stopped.contains(.broadcasts) else {
+            return false
+        }
+        switch progress.origin {
+        case .outbox, .group: return false
+        case .none, .session, .batch, .admin:
+            if progress.origin.canBeHeld(sessions) {
+                return refusesToStore(&message, plan, progress.origin)
+            }
+            progress.hasSpace = false
+            progress.source?.lacksMemory = true
+            return false
+        }
     }
 
     /// Charges what a connection holds on this worker. `bytes` may be negative.
@@ -79,8 +91,6 @@ extension Worker {
 }
 
 extension MemoryShares {
-    /// A tenant's other publishes go on until it holds 94 % of what the others leave.
-    private static var lastShareDivisor: Int { 4 }
 
     /// Publishes add only to the indexes of queues, so they stop only if those are the cause.
     fileprivate func stops(of account: TenantAccount) -> TenantAccount.Stops {
@@ -88,7 +98,8 @@ extension MemoryShares {
         guard !mayGrow(account[.replicas] + indexes) else { return [] }
         let dominantBytes = max(charged / 4, budget)
         guard indexes > dominantBytes, !mayGrow(indexes) else { return .storedState }
-        return mayGrow(indexes / Self.lastShareDivisor)
+        // At the limit, this node refuses its own publishers, and the others must do so too.
+        return accountedPressure != .over
             ? [.storedState, .broadcasts] : [.storedState, .broadcasts, .publishes]
     }
 }

@@ -281,6 +281,8 @@ struct PublishSource {
     let plan: RoutePlan
     let publisher: UInt64
     let tenant: TenantSlot
+    /// Offline queues take no broadcast now, and the publish fails if one of them misses it.
+    var lacksMemory = false
 }
 
 /// Identifies a `PublishTracker` by slab index and generation.
