@@ -143,6 +143,20 @@ struct UnfitNodeTests {
         #expect(cluster.pass(seconds: 10) { !cluster.lags(2) })
     }
 
+    @Test("a node counts the usage that it has missed, once, before and after it catches up")
+    func usageWhilePaused() throws {
+        let cluster = try Cluster(allowance: 0)
+        func used(on node: Int) -> Int {
+            cluster.rig.rigWorkers[node].worker.options.accounts.account(of: .standard).used(
+                .totalRetainMessageSpaceBytes)
+        }
+        try cluster.pause()
+        #expect(used(on: 2) == used(on: 0) && used(on: 2) > 600_000)
+        cluster.rig.fillDisk(of: 2, false)
+        cluster.pass(seconds: 60, isIdle: true)
+        #expect(used(on: 2) == used(on: 0))
+    }
+
     @Test("a deletion reaches a node that takes no entries")
     func deletionWhilePaused() throws {
         let cluster = try Cluster(publishingOn: 2, allowance: 0)
