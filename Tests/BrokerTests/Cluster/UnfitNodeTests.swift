@@ -146,10 +146,7 @@ struct UnfitNodeTests {
     @Test("a node counts the usage that it has missed, once, before and after it catches up")
     func usageWhilePaused() throws {
         let cluster = try Cluster(allowance: 0)
-        func used(on node: Int) -> Int {
-            cluster.rig.rigWorkers[node].worker.options.accounts.account(of: .standard).used(
-                .totalRetainMessageSpaceBytes)
-        }
+        func used(on node: Int) -> Int { cluster.rig.retainedBytes(countedBy: node) }
         try cluster.pause()
         #expect(used(on: 2) == used(on: 0) && used(on: 2) > 600_000)
         cluster.rig.fillDisk(of: 2, false)

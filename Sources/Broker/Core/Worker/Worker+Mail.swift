@@ -46,7 +46,7 @@ extension Worker {
             routeLease.requestReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
-        case .rangeReport: receiveRangeReport(body)
+        case .rangeReport: receiveRangeReport(body, from: sender)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
         case .routePatch: routing.catchUp()
         case .routeLease:

@@ -53,6 +53,7 @@ package final class Worker {
     package let client: RangeClient
     package let host: RangeHost
     var remoteRanges: RemoteRanges
+    var usageCorrections: UsageCorrections
     var cluster = ClusterCoordinator()
     /// Ranges may have changed in this turn. At its end, group members send their credit again.
     var hasRangeUpdates = false
@@ -172,6 +173,7 @@ package final class Worker {
         client = parts.client
         host = parts.host
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
+        usageCorrections = UsageCorrections(parts.usage)
         overload = OverloadController(options)
         authorizations = AuthorizationTracker(rulesEpoch: port.authoriserEpoch)
         queueScreen = QueueScreen(hash: hash, isClustered: options.isClustered)
@@ -253,6 +255,7 @@ package final class Worker {
             hasRangeUpdates = false
             regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
+            endCorrectionsOfLedRanges()
         }
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         if draining.mayHaveWork { drainSome() }

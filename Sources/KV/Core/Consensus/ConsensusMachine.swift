@@ -407,7 +407,11 @@ package final class ConsensusMachine {
             let sent = traffic.sending.first {
                 $0.replica == member.id && $0.range == group.range
             }
-            if let sent {
+            // A replica on a full disk may refuse the snapshot, and then needs the log.
+            let mayRefuse =
+                sent != nil && member.match >= group.log.base.index
+                && group.members.node(of: member.id).map(fullPeers.contains) == true
+            if let sent, !mayRefuse {
                 needed = min(needed, max(member.match, sent.index ?? sent.needed))
             } else if member.next > group.log.base.index {
                 needed = min(needed, member.match)

@@ -23,7 +23,9 @@ extension RangeHost {
         }
         let version = sendBuffer.versions.active
         for node in nodeRegistry.alive where node != address.node {
-            let report = RangeReport(range, holdings: range.hasReplica(on: node) ? nil : holdings)
+            let mayBePaused = version >= .retention && clusterView.lagging.contains(node)
+            let countsItself = range.hasReplica(on: node) && !mayBePaused
+            let report = RangeReport(range, holdings: countsItself ? nil : holdings)
             sendBuffer.send(.rangeReport, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
                 report.encode(into: &$0, version: version)
             }

@@ -8,7 +8,7 @@ package enum SnapshotLimits {
     /// later.
     package static let sendingMax = 4
     package static let receivingMax = 4
-    /// The free disk space below which a node accepts only small or shrinking snapshots. Its log,
+    /// The free disk space below which a node accepts no large snapshot of a new replica. Its log,
     /// its checkpoints and its next start need that space.
     package static let freeBytesMin: UInt64 = 256 << 20
     /// The rate limit over all snapshots that a node sends, which leaves disk and link capacity for

@@ -66,7 +66,9 @@ package final class SnapshotStage {
         guard part.offset > 0, let state = intakes[range]?.intake.state else { return fits }
         // As in `SpaceReclaimer`, rewriting a range pays once it has lost a quarter.
         let freesSpace = part.end <= store.approximateSize(of: state.storedBounds) / 4 * 3
-        return freesSpace && (fits || freeBytes >= FullDiskLimits.floorBytes)
+        // A quorum may wait for a replica that the node already has.
+        let isWanted = freesSpace || mayGrow && (try? store.get(AppliedState.key(range))) != nil
+        return isWanted && (fits || freeBytes >= FullDiskLimits.floorBytes)
     }
 
     package func drop(_ range: RangeID) { intakes[range] = nil }

@@ -10,6 +10,11 @@ extension Rig {
         fillDisk(of: node)
     }
 
+    package func retainedBytes(countedBy node: Int) -> Int {
+        monitor?.processes[node]?.accounts.account(of: .standard).used(
+            .totalRetainMessageSpaceBytes) ?? 0
+    }
+
     /// From now on, each `period` begins with a stall.
     package func stallDisk(of node: Int, for length: Duration, every period: Duration) {
         disks[node].stalls = StallCycle(start: now, length: length, period: period)

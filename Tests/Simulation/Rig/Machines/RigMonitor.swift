@@ -22,7 +22,7 @@ final class RigMonitor {
     /// Gossip declares a node dead after about this long.
     private static let silenceMax = Duration.seconds(5)
 
-    private var processes: [Int: Process] = [:]
+    private(set) var processes: [Int: Process] = [:]
     private var due = Instant.zero
     /// The last step in which each node refused to store messages because of full disks.
     private var lackedSpaceAt: [Int: Instant] = [:]

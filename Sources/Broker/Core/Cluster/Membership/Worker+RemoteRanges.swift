@@ -4,17 +4,53 @@ import KV
 
 /// Handles ranges that have no replica on this node. See `RemoteRanges`.
 extension Worker {
-    func receiveRangeReport(_ body: RawSpan) {
-        guard let report = try? RangeReport(body) else {
+    func receiveRangeReport(_ body: RawSpan, from sender: WorkerAddress) {
+        guard var report = try? RangeReport(body) else {
             metrics.damagedFrames &+= 1
             return
         }
+        guard sender.node != address.node else { return correctUsage(by: report) }
         let isPaused = nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
+        let range = report.descriptor
+        let isLocal = range.hasReplica(on: address.node)
+        if isLocal, isPaused {
+            if report.holdings != nil { relay(report) }
+        } else if usageCorrections.contains(range.id) {
+            relay(RangeReport(range))
+        }
+        if isLocal { report.holdings = nil }
         let ranges = remoteRanges.receive(report, map: host.map, now: now, isPaused: isPaused)
         guard !ranges.isEmpty else { return }
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
             sendBuffer.send(.remoteRanges, to: loop) { RangeMapMessage.encode(ranges, into: &$0) }
+        }
+    }
+
+    private func relay(_ report: RangeReport) {
+        let version = sendBuffer.versions.active
+        for worker in 0..<host.workers {
+            let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
+            sendBuffer.send(.rangeReport, to: loop) { report.encode(into: &$0, version: version) }
+        }
+    }
+
+    /// A relayed report without holdings ends the correction.
+    private func correctUsage(by report: RangeReport) {
+        let range = report.descriptor.id
+        guard let reported = report.holdings else { return usageCorrections.remove(range) }
+        var own: [UsageLedger.Holding] = []
+        host.forEachMachine { if $0.id == range { own = $1.holdings } }
+        usageCorrections.correct(
+            range, adding: address.worker.rawValue == 0 ? reported : [], subtracting: own)
+    }
+
+    /// A node gets no reports of the ranges that it leads.
+    @inline(never)
+    func endCorrectionsOfLedRanges() {
+        guard !usageCorrections.isEmpty else { return }
+        for range in client.map.all where range.leader?.node == address.node {
+            usageCorrections.remove(range.id)
         }
     }
 
