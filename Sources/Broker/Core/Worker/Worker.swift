@@ -255,7 +255,6 @@ package final class Worker {
             hasRangeUpdates = false
             regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
-            endCorrectionsOfLedRanges()
         }
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         if draining.mayHaveWork { drainSome() }

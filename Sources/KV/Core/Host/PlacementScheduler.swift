@@ -108,10 +108,14 @@ struct PlacementScheduler: ~Copyable {
     /// Returns the replicas to report now, and schedules the next reports. A replica is reported if
     /// it is the leader of a range that not every node replicates.
     mutating func takeReports(
-        of replicas: [RangeReplica], in nodeRegistry: NodeRegistry, at now: Instant
+        of replicas: [RangeReplica], in nodeRegistry: NodeRegistry, at now: Instant,
+        hasPausedNode: Bool
     ) -> [RangeReplica] {
         let reported = replicas.filter {
-            $0.isLeading && Placement.isPartial($0.descriptor.id.store, nodeRegistry)
+            let store = $0.descriptor.id.store
+            return $0.isLeading
+                && (Placement.isPartial(store, nodeRegistry)
+                    || hasPausedNode && store.holdsMessages)
         }
         reportsDue = reported.isEmpty ? .distantFuture : now + RangeLimits.reportRepeat
         return reported

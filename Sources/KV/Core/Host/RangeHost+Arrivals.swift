@@ -34,7 +34,10 @@ extension RangeHost {
             } else if kind == .clusterView {
                 let unfit = clusterView.unfit
                 try liveness.receiveView(body)
-                if clusterView.unfit != unfit { wakeBalancer() }
+                if clusterView.unfit != unfit {
+                    wakeBalancer()
+                    placement.reportSoon()
+                }
             } else if kind == .nodeSilent {
                 try receiveSilence(body)
             } else if kind == .recovery {

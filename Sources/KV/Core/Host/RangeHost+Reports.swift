@@ -10,9 +10,15 @@ extension RangeHost {
     }
 
     func reportRanges() {
-        for replica in placement.takeReports(of: replicas, in: nodeRegistry, at: now) {
-            report(replica)
-        }
+        let reported = placement.takeReports(
+            of: replicas, in: nodeRegistry, at: now,
+            hasPausedNode: clusterView.unfit.keys.contains(where: mayBePaused))
+        for replica in reported { report(replica) }
+    }
+
+    /// A paused replica does not receive the log either.
+    private func mayBePaused(_ node: NodeID) -> Bool {
+        sendBuffer.versions.active >= .retention && clusterView.unfit[node]?.reason == .fullDisk
     }
 
     private func report(_ replica: RangeReplica) {
@@ -23,8 +29,7 @@ extension RangeHost {
         }
         let version = sendBuffer.versions.active
         for node in nodeRegistry.alive where node != address.node {
-            let mayBePaused = version >= .retention && clusterView.lagging.contains(node)
-            let countsItself = range.hasReplica(on: node) && !mayBePaused
+            let countsItself = range.hasReplica(on: node) && !mayBePaused(node)
             let report = RangeReport(range, holdings: countsItself ? nil : holdings)
             sendBuffer.send(.rangeReport, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
                 report.encode(into: &$0, version: version)

@@ -12,8 +12,6 @@ struct UsageCorrections {
 
     init(_ usage: UsageLedger) { self.usage = usage }
 
-    var isEmpty: Bool { corrections.isEmpty }
-
     func contains(_ range: RangeID) -> Bool { corrections[range] != nil }
 
     mutating func correct(

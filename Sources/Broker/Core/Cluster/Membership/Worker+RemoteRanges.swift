@@ -10,21 +10,20 @@ extension Worker {
             return
         }
         guard sender.node != address.node else { return correctUsage(by: report) }
-        let isPaused = nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
-        let range = report.descriptor
-        let isLocal = range.hasReplica(on: address.node)
-        if isLocal, isPaused {
-            if report.holdings != nil { relay(report) }
-        } else if usageCorrections.contains(range.id) {
-            relay(RangeReport(range))
+        if report.descriptor.hasReplica(on: address.node) {
+            if isPaused, report.holdings != nil { relay(report) }
+            report.holdings = nil
         }
-        if isLocal { report.holdings = nil }
         let ranges = remoteRanges.receive(report, map: host.map, now: now, isPaused: isPaused)
         guard !ranges.isEmpty else { return }
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
             sendBuffer.send(.remoteRanges, to: loop) { RangeMapMessage.encode(ranges, into: &$0) }
         }
+    }
+
+    private var isPaused: Bool {
+        nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
     }
 
     private func relay(_ report: RangeReport) {
@@ -45,12 +44,12 @@ extension Worker {
             range, adding: address.worker.rawValue == 0 ? reported : [], subtracting: own)
     }
 
-    /// A node gets no reports of the ranges that it leads.
-    @inline(never)
-    func endCorrectionsOfLedRanges() {
-        guard !usageCorrections.isEmpty else { return }
-        for range in client.map.all where range.leader?.node == address.node {
-            usageCorrections.remove(range.id)
+    /// Ends the corrections that no report renews. One worker calls it about once a second.
+    func reviewUsageCorrections(of ranges: [RangeDescriptor]) {
+        for range in ranges where usageCorrections.contains(range.id) {
+            let isFollower =
+                range.hasReplica(on: address.node) && range.leader?.node != address.node
+            if !isPaused || !isFollower { relay(RangeReport(range)) }
         }
     }
 

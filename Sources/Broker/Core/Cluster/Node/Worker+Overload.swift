@@ -44,6 +44,7 @@ extension Worker {
         let ranges = client.map.all.filter(\.id.store.holdsMessages)
         options.peerDirectory.follow(voters: ranges.map(\.voters), on: address.node)
         options.peerDirectory.reportDisks(to: nodeLoad)
+        reviewUsageCorrections(of: ranges)
     }
 
     /// Checks a message that may have to be stored while space is short. Returns true if the
