@@ -130,7 +130,7 @@ struct NodeStoreTests {
         for _ in 0..<100 { node.turn() }
         #expect(node.host.metrics.checkpoints == 0)
         let isCovered = Patience.waits {
-            node.store.makeRoom(free: 1 << 30)
+            node.store.makeRoom(free: 20 << 20)
             node.turn()
             return node.host.isCovered
         }

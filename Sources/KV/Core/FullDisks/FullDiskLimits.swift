@@ -14,4 +14,11 @@ package enum FullDiskLimits {
     static let offerRoundTimeouts = 10
     /// Each this many bytes of an offer delay the next one by an election timeout.
     static let offerBytesPerTimeout: UInt64 = 8 << 20
+    /// What a checkpoint leaves for the log, and for the files of the state store.
+    private static let checkpointMarginBytes = 4 << 20
+
+    /// The free space that a worker needs to write this many bytes of changes.
+    static func checkpointBytes(changes: Int) -> UInt64 {
+        UInt64(min(2 * changes + checkpointMarginBytes, RangeLimits.layerBytesMax))
+    }
 }

@@ -355,9 +355,8 @@ package final class NodeStore: RangeSource, Sendable {
     /// else would trigger one while publishes are rejected. A worker whose ranges are unchanged
     /// writes none. Any thread may call this.
     package func makeRoom(free: UInt64) {
-        guard free > UInt64(RangeLimits.layerBytesMax) else { return }
         let worker = requests.add(0, 1) % UInt64(workerCount)
-        responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
+        responses.put(.roomWanted(freeBytes: free), worker: WorkerIndex(UInt16(worker)), token: 0)
     }
 
     /// Whether the node considers its disk full. Any thread may read this.

@@ -12,9 +12,10 @@ package final class StateStoreClient: StateStorePort {
     enum Response: Sendable {
         case values([[UInt8]?])
         case checkpointWritten
-        /// Requests a checkpoint however little has changed, because the log is too long or the
-        /// disk is full.
+        /// Requests a checkpoint however little has changed, because the log is too long.
         case checkpointWanted
+        /// The same for a full disk, if the checkpoint fits.
+        case roomWanted(freeBytes: UInt64)
         /// See `SnapshotStage.install`.
         case installed(RangeID, AppliedState?)
         case rows(StateRows)
@@ -76,6 +77,10 @@ package final class StateStoreClient: StateStorePort {
             case .values(let values): host.completeRead(ticket, values)
             case .checkpointWritten: host.completeCheckpoint()
             case .checkpointWanted: host.requestCheckpoint()
+            case .roomWanted(let free):
+                if free > FullDiskLimits.checkpointBytes(changes: host.layerBytes) {
+                    host.requestCheckpoint()
+                }
             case .installed(let range, let state): host.completeInstall(range, state)
             case .rows(let rows): host.completeLoad(rows)
             case .removed(let range): host.completeRemoval(range)
