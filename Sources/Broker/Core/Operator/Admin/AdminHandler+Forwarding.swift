@@ -46,7 +46,10 @@ extension AdminHandler {
     }
 
     func sendResponse(_ response: AdminResponse, to requester: RemoteRequestTable.Requester) {
-        let bytes = response.encoded
+        send(response.encoded, to: requester)
+    }
+
+    private func send(_ bytes: [UInt8], to requester: RemoteRequestTable.Requester) {
         worker.sendBuffer.send(.adminResponse, to: requester.address) {
             $0.append(bigEndian: requester.ticket)
             $0.append(bytes)
@@ -60,7 +63,9 @@ extension AdminHandler {
             return
         }
         guard forwarded.remove(ticket) else { return }
-        worker.port.sendAdminResponse(
-            ticket, body.withUnsafeBytes { [UInt8]($0[reader.offset...]) })
+        let bytes = body.withUnsafeBytes { [UInt8]($0[reader.offset...]) }
+        // Another node may have sent the request that this worker has passed on.
+        if let requester = remoteRequests.take(ticket) { return send(bytes, to: requester) }
+        worker.port.sendAdminResponse(ticket, bytes)
     }
 }
