@@ -104,7 +104,7 @@ class BridgeRefusalTests(ConnectorTest):
     def test_a_refused_retained_message_is_not_queued_again(self):
         remote = running(self, Mosquitto(SIZE_LIMIT))
         reader = self.subscriber(remote, "r/#")
-        self.publish(OVERSIZED, topic="r/list", retain=True)
+        self.assertLess(self.client.publish("r/list", OVERSIZED, retain=True), 128)
         self.create(topics=["r/#"], outageMaxAge="2s",
                     mqtt={"address": remote.address, "version": "3.1.1", "resendRetained": True})
         self.expect("in response to this message", state="blocked")
