@@ -71,6 +71,7 @@ struct OutdatedRetainedTests {
         for topic in ["a", "b"] {
             publisher.publish(topic, "new " + topic, qos: .atLeastOnce, retain: true)
         }
+        publisher.publish("c", "not queued", qos: .atMostOnce, retain: true)
         stage.pass([publisher], turns: 200)
         reader.acknowledges = true
         stage.connect(reader, expiry: 600, cleanStart: false)

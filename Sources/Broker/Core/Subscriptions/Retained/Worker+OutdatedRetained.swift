@@ -97,7 +97,7 @@ extension Worker {
         switch check.subject {
         case .replayedCopy:
             var query = ByteWriter(capacity: 64)
-            RetainQuery.writeList(
+            RetainQuery.writeMatch(
                 tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &query)
             let key = RetainKeys.routingKey(tenant: name.tenant, topic: check.topic)
             return sendQuery(.retain, key, .retainedCheck(check), query.array)
@@ -116,9 +116,18 @@ extension Worker {
     private func confirmsOutdated(_ check: RetainedCheck, _ result: RawSpan) -> Bool {
         switch check.subject {
         case .replayedCopy(let version):
-            guard let page = RetainResponse(result), !page.hasMore else { return false }
+            guard let page = RetainResponse(result), !page.hasMore, !page.isBusy else {
+                return false
+            }
             // A topic that was cleared has no item.
-            return (page.items.first?.version ?? page.lastVersion) > version
+            guard let item = page.items.first else { return page.lastVersion > version }
+            // The queue may lack a replacement with QoS 0, and the client would get no value.
+            return item.version > version
+                && result.withUnsafeBytes {
+                    let record = UnsafeRawBufferPointer(rebasing: $0[item.record.range])
+                    return Message.isRecord(RawSpan(_unsafeBytes: record))
+                        && Message(record: record, tenant: TenantSlot(0)).qos != .atMostOnce
+                }
         case .live(let start):
             guard let page = SubscriptionsResponse.decode(result.array), !page.hasMore else {
                 return false
