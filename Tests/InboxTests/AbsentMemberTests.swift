@@ -20,7 +20,8 @@ struct AbsentMemberTests {
         model.host.apply(.declareGroup(model.group, GroupDeclaration(revision: revision)))
     }
 
-    private func join() {
+    private func join(as other: [UInt8]? = nil) {
+        let member = other ?? member
         let limits = QueueLimits(messagesMax: 0, bytesMax: 0, policy: .dropNewest)
         model.host.apply(.groupJoin(.init(group: model.group, member: member, limits: limits)))
     }
@@ -59,6 +60,19 @@ struct AbsentMemberTests {
         model.host.apply(.groupPresence(.init(group: model.group, hasConnectedMember: wasOnline)))
         leave(isForced: false)
         #expect(model.state.messages == (wasOnline ? 0 : 1))
+    }
+
+    @Test("a member that returns beside a connected one ends the wait")
+    func returnedBesideAnother() {
+        let other = GroupMemberName.transient(
+            InboxHarness.home, LivenessEpoch(1), connectionToken: 2)
+        join(as: other)
+        model.host.apply(.groupPresence(.init(group: model.group, hasConnectedMember: true)))
+        leave(isForced: true)
+        join()
+        leave(isForced: false)
+        model.host.apply(.groupLeave(.init(group: model.group, member: other, isForced: false)))
+        #expect(model.state.messages == 0)
     }
 
     @Test("a member that leaves while the route changes leaves neither route nor message behind")

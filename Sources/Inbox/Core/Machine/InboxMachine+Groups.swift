@@ -54,6 +54,11 @@ extension InboxMachine {
             else {
                 return output.result.append(status: .quotaExceeded)
             }
+            // Beside connected members, no change of presence would end the wait.
+            if extras.group.hasConnectedMember, !extras.group.members.isEmpty, awaitsMembers(index)
+            {
+                stopAwaitingMembers(index)
+            }
             extras.group.addMember(command.member)
             session.pointee.leases?.membersChanged()
             beginKey(index, .member, command.member)
