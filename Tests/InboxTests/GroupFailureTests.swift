@@ -102,10 +102,21 @@ struct GroupFailureTests {
         let model = GroupModel(strategy, deliveriesMax: 3)
         model.connect()
         for number in 0..<60 { model.publish(key: number % 20) }
-        try consume(model, steps: 400) { _ in true }
+        // A lone key gives up further messages after 24 retries.
+        try consume(model, steps: strategy == .single ? 70 : 400) { _ in true }
         #expect(model.letters.count == 10)
         try consume(model, steps: 100) { _ in false }
         #expect(model.processed.count == 50)
+        #expect(model.violations == [])
+    }
+
+    @Test("a burst of poison does not stop its own key for good", arguments: strategies)
+    func loneKey(strategy: GroupStrategy) throws {
+        let model = GroupModel(strategy, deliveriesMax: 3)
+        model.connect()
+        for _ in 0..<45 { model.publish(key: 0) }
+        try consume(model, steps: 600) { $0 <= 25 }
+        #expect(model.processed.count == 20)
         #expect(model.violations == [])
     }
 

@@ -42,6 +42,7 @@ struct DeliveryFailures {
     /// From the group's declaration, or 0 for no limit.
     private(set) var deliveriesMax = 0
     private var blame = Blame()
+    private var loneKey = LoneKeyRun()
     private var returns: [UInt64: Returns] = [:]
     private var stages: [UInt64: (stage: Stage, key: MemberTag)] = [:]
     private var stagedKeys: [MemberTag: UInt64] = [:]
@@ -102,8 +103,11 @@ struct DeliveryFailures {
 
     /// See `AcknowledgementKind.failedAlone`.
     mutating func confirmFailure(of sequence: UInt64) {
-        guard stages[sequence]?.stage == .lastDelivery else { return }
+        guard let known = stages[sequence], known.stage == .lastDelivery else { return }
         let isRepeat = retried.remove(sequence) != nil
+        if loneKey.recordFailure(of: sequence, key: known.key, isRetry: isRepeat) {
+            blame = Blame()
+        }
         switch blame.recordRefusal(of: sequence, .refused, isRepeat: isRepeat) {
         case .blamed: stages[sequence]?.stage = .failed
         case .held:
@@ -173,7 +177,10 @@ struct DeliveryFailures {
             retried.remove(sequence)
             if known.stage == .held { held.removeAll { $0 == sequence } }
         }
-        if isAccepted { blame.recordAcceptance() }
+        if isAccepted {
+            blame.recordAcceptance()
+            loneKey.recordAcceptance(of: sequence)
+        }
         isEmpty = returns.isEmpty && blame.refusals == 0
         let hasRetried = isAccepted && retryHeld()
         return hasRetried || known != nil
