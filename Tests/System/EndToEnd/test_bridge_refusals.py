@@ -10,6 +10,7 @@ import unittest
 
 import destinations
 from destinations import Mosquitto, running
+from harness import wait_until
 from mqtt_client import Message
 from test_connectors import NUMBERS, ConnectorTest
 
@@ -100,6 +101,20 @@ class BridgeRefusalTests(ConnectorTest):
 
     def test_a_breaking_link_makes_no_letter_with_mqtt_5(self):
         self.check_breaking_link("5")
+
+    def test_a_held_message_does_not_block_a_change_of_source(self):
+        remote = running(self, Mosquitto(SIZE_LIMIT))
+        reader, mqtt = self.subscriber(remote, "s/#"), {"address": remote.address, "version": "3.1.1"}
+        self.assertEqual(self.node.api("PUT", "/streams/history", {"topics": ["s/#"]}).status, 201)
+        self.create(topics=["s/#"], mqtt=mqtt)
+        self.publish(OVERSIZED, topic="s/camera")
+        self.expect("in response to this message", state="blocked")
+        changed = {"topics": ["s/#"], "mqtt": mqtt, "from": {"stream": "history", "start": "latest"}}
+        self.assertEqual(self.node.api("PUT", self.path, changed).status, 200)
+        self.publish(*NUMBERS, topic="s/1")
+        wait_until(lambda: self.node.api("GET", self.path).json["deadLetters"], seconds=120)
+        self.expect(backlog=0, deadLetters=1, dropped=0)
+        self.assert_receives(reader, *NUMBERS)
 
     def test_a_refused_retained_message_is_not_queued_again(self):
         remote = running(self, Mosquitto(SIZE_LIMIT))
