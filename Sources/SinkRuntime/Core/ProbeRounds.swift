@@ -36,9 +36,14 @@ struct ProbeRounds {
     /// short for as long as most outages last, which is about 15 s.
     private static let shortRounds = 5
     private static let shortBatches = 2
+    /// These take about a minute, which outlasts the period of most rate limits.
+    private static let throttledRounds = 7
     /// A later round takes a twentieth of the longest pause.
     private static let roundTime = SinkLimits.retryDelayMax / 20
 
+    private let mayBeThrottled: Bool
+    /// The first topics of the refused messages, up to a few.
+    private var refusedTopics: Set<[UInt8]> = []
     private var survey = SenderSurvey()
     /// Nil during a pause.
     private var round: Round?
@@ -51,7 +56,9 @@ struct ProbeRounds {
     /// Whether the messages at hand have not sufficed to find an accepted one.
     private(set) var hasPaused = false
 
-    init(isRefusalLasting: Bool) {
+    /// `mayBeThrottled` says that a rate limit would look like these refusals.
+    init(isRefusalLasting: Bool, mayBeThrottled: Bool) {
+        self.mayBeThrottled = mayBeThrottled
         round = Round(
             oldest: 0..<0, newPublishers: 0, knownPublishers: 0,
             batches: isRefusalLasting ? Self.firstBatchesIfLasting : Self.firstBatches)
@@ -63,6 +70,9 @@ struct ProbeRounds {
     }
 
     mutating func recordRefusal(at offset: Int, in waiting: WaitingMessages) {
+        if refusedTopics.count < SenderSurvey.fewSenders {
+            refusedTopics.insert(waiting[offset].topic)
+        }
         if offset == waiting.count(before: heldEnd) { heldEnd = waiting.sequence(at: offset) + 1 }
     }
 
@@ -80,7 +90,7 @@ struct ProbeRounds {
         survey.update(waiting, held: held)
         let isUrgent =
             survey.ofNewPublishers.isUrgent || survey.ofKnownPublishers.isUrgent
-            || held < waiting.count(before: survey.urgentEnd)
+            || mayOvertake && held < waiting.count(before: survey.urgentEnd)
         guard isUrgent, !mustPause else {
             round = nil
             hasPaused = true
@@ -88,6 +98,12 @@ struct ProbeRounds {
         }
         round = Round()
         return continueRound(waiting, held: held, now: now)
+    }
+
+    /// A batch that is accepted makes dead letters of the held messages of its topics.
+    private var mayOvertake: Bool {
+        !mayBeThrottled || refusedTopics.count < SenderSurvey.fewSenders
+            || rounds > Self.throttledRounds
     }
 
     private mutating func beginRound(_ waiting: WaitingMessages, held: Int) {
@@ -118,7 +134,7 @@ struct ProbeRounds {
             left.knownPublishers -= 1
             return .single(offset: offset)
         }
-        guard held < waiting.count else { return nil }
+        guard held < waiting.count, mayOvertake else { return nil }
         if waiting.sequence(at: held) < survey.urgentEnd { return .batch(offset: held) }
         let deadline = left.deadline ?? now + Self.roundTime
         guard left.batches > 0, now < deadline else { return nil }

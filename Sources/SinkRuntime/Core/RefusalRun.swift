@@ -8,6 +8,9 @@ import Sinks
 ///
 /// Owned by a `SinkMachine`.
 struct RefusalRun {
+    /// So few letters are easy to replay, if `blameRest` was wrong.
+    private static let smallRestMax = 100
+
     private var blame: Blame
     /// A broker refuses by its rules and limits, whereas a service also does so in a deployment.
     private let isBridge: Bool
@@ -36,7 +39,9 @@ struct RefusalRun {
             isRepeat: waiting[note: offset].refusal != nil)
         guard verdict == .held else { return false }
         if probes == nil {
-            probes = ProbeRounds(isRefusalLasting: isBridge && rejection.evidence == .refused)
+            probes = ProbeRounds(
+                isRefusalLasting: isBridge && rejection.evidence == .refused,
+                mayBeThrottled: isBridge && rejection.evidence == .doubtful)
         }
         return true
     }
@@ -71,6 +76,18 @@ struct RefusalRun {
         else { return false }
         blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage) / 2
         stopHolding(blamingBefore: waiting.sequence(at: waiting.count / 2) + 1)
+        return true
+    }
+
+    /// For the rest of a sink's old source, which no later message may follow as evidence. Very
+    /// many
+    /// refusals of many senders suggest a fault of the destination, and stay held.
+    mutating func blameRest(_ waiting: WaitingMessages) -> Bool {
+        guard let refused = probes?.longRefused, blamedBytes < SinkLimits.searchBytes,
+            refused.publishers <= SenderSurvey.fewSenders || waiting.count <= Self.smallRestMax
+        else { return false }
+        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage)
+        stopHolding(blamingBefore: waiting.sequence(at: waiting.count - 1) + 1)
         return true
     }
 
