@@ -77,8 +77,9 @@ final class MQTTSink: SinkConnector {
                 session.close()
             }
             sendsAlone = true
+            // A refusal without a close does not explain an earlier close.
+            if progress.hasRefusal { endSuspicion(wasRefusal: true) }
         }
-        if progress.hasRefusal { endSuspicion(wasRefusal: true) }
         return progress.result
     }
 
