@@ -47,6 +47,8 @@ package struct SinkMachine {
     private var cutoff: OutageCutoff?
     private var counts = SinkCounts()
     package private(set) var backoff: Backoff
+    /// Set while a handover withholds all later messages until the waiting ones are finished.
+    var isFinishingSource = false
 
     /// `loopGuard` is set if messages can return from the destination.
     package init(_ sink: SinkDefinition, loopGuard: LoopGuard? = nil, seed: UInt64) {
@@ -158,7 +160,9 @@ package struct SinkMachine {
         case .single(let offset): return send(from: offset, messagesMax: 1, now: now)
         case .batch(let offset): return send(from: offset, messagesMax: size.limit, now: now)
         case nil:
-            if isFull, refusals.blameOlderHalf(of: waiting) {
+            if isFinishingSource
+                ? refusals.blameRest(waiting) : isFull && refusals.blameOlderHalf(of: waiting)
+            {
                 backoff.retryNow()
                 return send(from: 0, messagesMax: 1, now: now)
             }

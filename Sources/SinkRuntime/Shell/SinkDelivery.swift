@@ -97,6 +97,7 @@ final class SinkDelivery {
         let isFull =
             reader.isFull || isFeederFull && wasSearching || machine.waitingBytes >= crowdingBytes
             || gate?.isExhausted == true
+        machine.isFinishingSource = gate?.isExhausted == true
         switch machine.next(now: now, wallTime: wallTime, isFull: isFull) {
         // A search that has just begun needs a larger window now.
         case .wait(let deadline): return machine.isSearching == wasSearching ? deadline : .zero

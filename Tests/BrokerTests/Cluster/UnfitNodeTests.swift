@@ -157,9 +157,20 @@ struct UnfitNodeTests {
     @Test("a deletion reaches a node that takes no entries")
     func deletionWhilePaused() throws {
         let cluster = try Cluster(publishingOn: 2, allowance: 0)
+        var heldBytes: Int {
+            var bytes = 0
+            cluster.rig.host(of: 2).forEachMachine { _, machine in
+                for holding in machine.holdings { bytes += holding.amounts.retainedBytes }
+            }
+            return bytes
+        }
+        #expect(cluster.retain("old", bytes: 500_000))
         try cluster.pause()
-        #expect(cluster.retain("large", bytes: 0))
-        #expect(cluster.pass(seconds: 40, isIdle: true) { !cluster.lags(2) })
+        #expect(heldBytes > 500_000)
+        // The shell does this on a full disk.
+        cluster.rig.host(of: 2).requestCheckpoint()
+        #expect(cluster.retain("large", bytes: 0) && cluster.retain("old", bytes: 0))
+        #expect(cluster.pass(seconds: 40, isIdle: true) { heldBytes < 1_000 })
     }
 
     @Test(

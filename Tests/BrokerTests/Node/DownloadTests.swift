@@ -143,7 +143,7 @@ struct DownloadTests {
             node.rig.skip(.milliseconds(250))
             node.pass(2)
             side.worker.checkWrites()
-            if quarter == 190 { #expect(!node.rig.events.contains { $0.event.kind == .idle }) }
+            if quarter == 170 { #expect(!node.rig.events.contains { $0.event.kind == .idle }) }
         }
         #expect(node.rig.events.count { $0.event.kind == .idle } == 1)
     }

@@ -17,6 +17,7 @@ struct ReplayQuotaTests {
         table.configure(defaults: defaults, tenants: [:], acceptsUnknown: true)
         let cluster = try QueueStage {
             $0.nodes = 1
+            $0.hasDisk = true
             $0.versions = [.supported]
             $0.tenants = TenantStore(table)
         }
