@@ -103,9 +103,11 @@ def queues() -> Results:
         with node.connect("sender", user=USER, timeout=600) as sender:
             refused = sum(sender.publish("news", os.urandom(50), message_expiry=86_400) != 0 for _ in range(100))
         full = at_rest()
+        cached = node.metrics()['apus_memory_bytes{owner="store_cache"}']
         yield not refused and full <= 1.2 * empty, (
             f"{count} sessions: {empty / MIB:.0f} MiB when empty, "
-            f"{full / empty:.2f} times that with 100 expiring messages each")
+            f"{full / empty:.2f} times that with 100 expiring messages each, "
+            f"or {(full - cached) / empty:.2f} without the store's cache")
 
 
 def resume_slowly(node: harness.Node, number: int, context: ssl.SSLContext) -> ssl.SSLSocket:
