@@ -18,6 +18,8 @@ struct TenantRegistry: ~Copyable {
     private let load: NodeLoad
     /// The usage that this worker's range replicas have counted since `publishUsage`.
     private let ledger: UsageLedger
+    /// By name, for the tenants that have any.
+    private var usages: [[UInt8]: WorkerUsage] = [:]
     var replicaMemory = ReplicaMemory()
     private var settingChangesSeen: UInt64 = 0
     private var debugged: Set<TenantSlot> = []
@@ -238,10 +240,14 @@ struct TenantRegistry: ~Copyable {
 
     /// Adds this turn's changes to the accounts that all workers share.
     mutating func publishUsage(to nodeLoad: NodeLoad) {
-        ledger.drain { name, changes in
+        ledger.drain { key, drained in
+            guard let usage = usages[key] ?? addUsage(key) else {
+                return nodeLoad.addQueuedBytes(drained.storedBytes)
+            }
+            let (name, account) = (usage.name, usage.account)
+            let changes = usage.add(drained)
+            if usage.isEmpty { usages[key] = nil }
             nodeLoad.addQueuedBytes(changes.storedBytes)
-            guard let name = name.withRawSpan({ TenantName(bytes: $0) }) else { return }
-            let account = accounts.account(of: name)
             account.adjust(.totalPersistentSessions, by: changes.storedSessions)
             account.adjust(.totalPersistentSessionSpaceBytes, by: changes.storedBytes)
             account.adjust(.totalPersistentSubscriptions, by: changes.subscriptions)
@@ -261,6 +267,13 @@ struct TenantRegistry: ~Copyable {
                 _ = register(name)
             }
         }
+    }
+
+    private mutating func addUsage(_ key: [UInt8]) -> WorkerUsage? {
+        guard let name = key.withRawSpan({ TenantName(bytes: $0) }) else { return nil }
+        let usage = WorkerUsage(name, accounts.account(of: name))
+        usages[key] = usage
+        return usage
     }
 
     func findLeftovers(_ findings: inout Findings) {
