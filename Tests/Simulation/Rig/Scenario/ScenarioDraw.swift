@@ -105,6 +105,7 @@ package struct ScenarioDraw {
         guard scenario[.version] < ClusterVersion.retention.rawValue else { return }
         if scenario.has(.dropsOldest), scenario.has(.queueLength) { scenario[.readersGetNews] = 0 }
         if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
+        scenario.faults.removeAll { $0.kind == .addSinkStream || $0.kind == .removeSinkStream }
     }
 
     private mutating func drawInMemory() {
