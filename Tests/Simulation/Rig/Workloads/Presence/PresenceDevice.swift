@@ -36,6 +36,7 @@ final class PresenceDevice {
     private var superseded: [(link: Rig.Link, restarts: Int, will: String)] = []
     private var isConfirmed = false
     private var announcement = ""
+    private var announcedAt = Instant.zero
     private var due = Instant.zero
     private var breaksAt = Instant.distantFuture
 
@@ -86,7 +87,7 @@ final class PresenceDevice {
             if isTakeover, let accepted {
                 superseded.append((accepted.link, accepted.restarts, will))
             }
-            recordEnd(isSentAway: isSentAway, &random)
+            recordEnd(isSentAway: isSentAway || isBeingRefused, &random)
             if isTakeover { connect(&random) }
         } else if client.link == nil {
             if isConfirmed { recordEnd(isSentAway: isSentAway, &random) }
@@ -110,6 +111,14 @@ final class PresenceDevice {
             }
         }
         superseded.removeAll { !rig.isOpen($0.link) || !rig.isAlive($0.link, in: $0.restarts) }
+    }
+
+    /// A full disk refuses a publish of MQTT 3.x by closing the connection. That can come just
+    /// before the broker sees the break.
+    private var isBeingRefused: Bool {
+        guard client.version != .v5, !client.sending.isEmpty, let accepted else { return false }
+        let node = accepted.link.worker / rig.options.workers
+        return rig.monitor?.hasLackedSpace(node, since: announcedAt) == true
     }
 
     private var will: String { "\(connection) offline" }
@@ -148,6 +157,7 @@ final class PresenceDevice {
     }
 
     private func announce(_ qos: QoS) {
+        announcedAt = rig.now
         let serial = ranks.count
         announcement = "\(connection) online \(serial)"
         ranks[announcement] = (connection, serial)
