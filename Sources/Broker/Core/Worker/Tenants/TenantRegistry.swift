@@ -18,7 +18,7 @@ struct TenantRegistry: ~Copyable {
     private let load: NodeLoad
     /// The usage that this worker's range replicas have counted since `publishUsage`.
     private let ledger: UsageLedger
-    /// By name, for the tenants that have any.
+    /// By name. Like an account, an entry is never removed.
     private var usages: [[UInt8]: WorkerUsage] = [:]
     var replicaMemory = ReplicaMemory()
     private var settingChangesSeen: UInt64 = 0
@@ -246,7 +246,6 @@ struct TenantRegistry: ~Copyable {
             }
             let (name, account) = (usage.name, usage.account)
             let changes = usage.add(drained)
-            if usage.isEmpty { usages[key] = nil }
             nodeLoad.addQueuedBytes(changes.storedBytes)
             account.adjust(.totalPersistentSessions, by: changes.storedSessions)
             account.adjust(.totalPersistentSessionSpaceBytes, by: changes.storedBytes)

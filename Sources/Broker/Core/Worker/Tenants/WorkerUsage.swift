@@ -16,8 +16,6 @@ final class WorkerUsage {
         self.account = account
     }
 
-    var isEmpty: Bool { total == .zero }
-
     /// Returns the changes for the account.
     func add(_ changes: UsageLedger.Amounts) -> UsageLedger.Amounts {
         let before = counted
