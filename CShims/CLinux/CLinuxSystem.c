@@ -35,6 +35,8 @@ int apus_epoll_remove(int epoll, int descriptor) {
     return checked(epoll_ctl(epoll, EPOLL_CTL_DEL, descriptor, NULL));
 }
 
+#define APUS_SHORT_WAIT_NANOSECONDS 5000000
+
 int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nanoseconds) {
     struct epoll_event events[512];
     if (limit > 512) limit = 512;
@@ -42,8 +44,14 @@ int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nano
         .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
     int count = epoll_pwait2(epoll, events, limit, nanoseconds < 0 ? NULL : &time, NULL);
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
-        // Kernels before 5.11 and some seccomp filters lack epoll_pwait2. Fall back to whole
-        // milliseconds, rounded up.
+        // Kernels before 5.11 and some seccomp filters lack epoll_pwait2. epoll_wait rounds up to
+        // whole milliseconds, which would distort a short wait, so ppoll does that waiting.
+        if (nanoseconds > 0 && nanoseconds < APUS_SHORT_WAIT_NANOSECONDS) {
+            struct pollfd entry = {.fd = epoll, .events = POLLIN};
+            int polled = ppoll(&entry, 1, &time, NULL);
+            if (polled == 0) return 0;
+            if (polled > 0) nanoseconds = 0;
+        }
         int64_t milliseconds = nanoseconds < 0 ? -1 : (nanoseconds + 999999) / 1000000;
         if (milliseconds > INT32_MAX) milliseconds = INT32_MAX;
         count = epoll_wait(epoll, events, limit, (int)milliseconds);
