@@ -131,7 +131,7 @@ int apus_uring_wait_for(struct apus_uring *uring, uint32_t count, int64_t nanose
         struct io_uring_cqe *entry;
         result = io_uring_submit_and_wait_timeout(&uring->ring, &entry, count, &time, NULL);
     }
-    collect_deferred(uring, ready_before);
+    if (uring->buffers) collect_deferred(uring, ready_before);
     return result < 0 ? result : 0;
 }
 

@@ -41,6 +41,12 @@ struct EpollPoller {
         add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, Poller.token(.wake, 0))
     }
 
+    func tryWatchWake(_ descriptor: Int32) -> Bool {
+        apus_epoll_add(
+            state.pointee.descriptor, descriptor, UInt32(APUS_EPOLL_READ) | Self.edge,
+            Poller.token(.wake, 0)) == 0
+    }
+
     /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.
     func watchListener(_ descriptor: Int32, number: Int) -> Int32 {
         let result = apus_epoll_add(
@@ -108,7 +114,7 @@ struct EpollPoller {
         case .listener: return .acceptable(listener: Int(payload))
         case .wake: return .woken
         case .datagrams: return .datagrams(socket: Int(payload), isLast: false)
-        case .send, .cancel, .connecting, .write, .ignored: return .nothing
+        case .send, .cancel, .connecting, .write, .pausePoller, .ignored: return .nothing
         }
     }
 }

@@ -188,11 +188,13 @@ extension EventLoop {
         while table.count > 0 || shared.pointee.writing != nil {
             poller.wait(10_000_000)
             while let event = poller.next() { finish(event) }
+            takePausedWrite()
         }
         endSharedWork()
         handler = nil
         closeDatagrams()
         poller.close()
+        state.pointee.pausePoller.take()?.close()
     }
 
     /// Handles an event during shutdown, when the only concern is releasing records and
@@ -206,7 +208,8 @@ extension EventLoop {
             .connecting(let id), .receivable(let id):
             if table.find(id) != nil { operationEnded(id.index) }
         case .written(let result): completeWrite(result)
-        case .ready, .acceptable, .listenerPolled, .datagrams, .woken, .nothing: break
+        case .ready, .acceptable, .listenerPolled, .datagrams, .pausePollerReady, .woken, .nothing:
+            break
         }
     }
 }

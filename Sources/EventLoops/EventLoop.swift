@@ -139,10 +139,6 @@ package final class EventLoop {
         state.pointee.turnDeadline = min(state.pointee.turnDeadline, deadline)
     }
 
-    /// Sets the least time between two wake-ups: see `WakeUpLimit`. Timers and `requestTurn(by:)`
-    /// may then be late by that much. Zero ends the limit.
-    package func limitWakeUps(to interval: Duration) { state.pointee.wakeUps.interval = interval }
-
     /// Stops the loop after this turn. Every connection is then closed and reported.
     package func stop() { isStopping = true }
 
@@ -162,11 +158,21 @@ package final class EventLoop {
 
     /// Runs one turn. Waits for work for at most `limit`, or indefinitely if `limit` is nil.
     package func turn(waitingAtMost limit: Duration?) {
-        let isIdle = !hasWork
-        if isIdle { wait(limit) } else { poller.wait(0) }
+        var hasWaited = false
+        state.pointee.hasPolled = true
+        if hasWork {
+            poller.wait(0)
+        } else if state.pointee.wakeUps.isActive, !mailbox.isBlocked, pause() {
+            // This turn finishes a commit, and leaves new input in the sockets.
+            state.pointee.hasPolled = false
+            markMailUrgent()
+        } else {
+            wait(limit)
+            hasWaited = true
+        }
         readClocks()
         state.pointee.wakeUps.beginTurn(
-            at: now, hasWaited: isIdle, reads: state.pointee.counters.reads)
+            at: now, hasWaited: hasWaited, reads: state.pointee.counters.reads)
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
@@ -184,6 +190,7 @@ package final class EventLoop {
         if timers.hasDue { fireTimers() }
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
+        if hasPausedWrite { takePausedWrite() }
         if shared.pointee.hasWrittenForLender { reportWriteToLender() }
         state.pointee.handler?.turnEnding()
         if !state.pointee.pausing.isEmpty { cancelReceives() }
@@ -210,8 +217,7 @@ package final class EventLoop {
     }
 
     private func wait(_ limit: Duration?) {
-        // Comparing two durations would be a library call in every turn.
-        if state.pointee.wakeUps.interval.attoseconds > 0, !mailbox.isBlocked { pause() }
+        if hasPausedWrite { state.pointee.pausePoller?.beginWatch(on: poller) }
         handle.prepareToSleep()
         if handle.hasPendingSignals || mailbox.hasArrivals {
             poller.wait(0)
@@ -227,17 +233,6 @@ package final class EventLoop {
             poller.wait(sleepTime(limit))
         }
         handle.endSleep()
-    }
-
-    /// Waits for the rest of the wake-up interval. The loop is not marked as asleep meanwhile, so
-    /// other threads do not pay to wake it.
-    private func pause() {
-        // The output of the last turn must leave first. Sending it may take much of the interval.
-        if case .uring(let poller) = poller { poller.submit() }
-        let time = state.pointee.wakeUps.pause(at: System.now, reads: state.pointee.counters.reads)
-        guard time > 0 else { return }
-        counters.pauses += 1
-        apus_pause(time)
     }
 
     /// Returns the nanoseconds until the next deadline, or -1 to sleep indefinitely.
@@ -300,6 +295,7 @@ package final class EventLoop {
             readDatagrams(socket)
             if isLast { rearmDatagramWatch(socket) }
         case .written(let result): completeWrite(result)
+        case .pausePollerReady: state.pointee.pausePoller?.endWatch()
         case .woken: counters.wakes += 1
         case .nothing: break
         }
@@ -372,6 +368,8 @@ package final class EventLoop {
     package func mailInTransit(to worker: WorkerIndex) -> Int { mailbox.inTransit(to: worker) }
 
     func drainMail() {
+        let pauses = state.pointee.wakeUps.isActive
+        if pauses { handle.expectUrgentMail() }
         for sender in 0..<mailbox.workers {
             // Limit blocks and bytes, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
@@ -386,19 +384,22 @@ package final class EventLoop {
                 mailbox.recordHandled(block, from: sender)
                 pool.give(block.base, capacity: block.capacity)
             }
+            // A loop without pauses may finish a commit in any turn.
+            if bytes > 0, !pauses, sender == options.workers { markMailUrgent() }
         }
     }
 
     func pushMail() {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
+        let isUrgent = exchange(&state.pointee.isMailUrgent, with: false)
         var woken: UInt64 = 0
         mailbox.push(ringBytesMax: options.mailRingBytes, &counters) { target in
             if target == own { return }
             if target == options.workers, fabric.loan.isOffered {
                 shared.pointee.hasMailedLender = true
                 shared.pointee.isDue = true
-            } else if handles[target].wake() {
+            } else if handles[target].wake(isUrgent: isUrgent) {
                 woken += 1
             }
         }

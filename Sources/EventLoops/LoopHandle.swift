@@ -12,6 +12,16 @@ package final class LoopHandle: @unchecked Sendable {
         var count = 0
     }
 
+    /// What the sender of urgent mail must do for a loop that is not asleep.
+    private enum PauseState: UInt32 {
+        /// Nothing: the loop has been told already, or has no interval.
+        case notified
+        /// Store `notified`, which the loop sees before it pauses.
+        case running
+        /// Also signal `pauseDescriptor`.
+        case pausing
+    }
+
     private let inbox = Guarded<ExternalMail>(ExternalMail())
     /// Bounded by the connections that the other loops accept.
     private let arrivals = Guarded<[MovingConnection]>([])
@@ -20,7 +30,11 @@ package final class LoopHandle: @unchecked Sendable {
     private let pendingSignals: UnsafeMutablePointer<UInt32>
     /// 1 while the loop sleeps or is about to.
     private let sleeping: UnsafeMutablePointer<UInt32>
+    /// A `PauseState`, on the cache line of `sleeping`.
+    private let pauseState: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
+    /// Negative until the loop opens it, which it does before it first stores `pausing`.
+    private var pauseDescriptor: Int32 = -1
     package let worker: WorkerIndex
 
     /// The maximum number of bytes of mail from non-loop threads that may be queued for the loop.
@@ -42,6 +56,7 @@ package final class LoopHandle: @unchecked Sendable {
         pendingSignals = .allocate(capacity: 64)
         pendingSignals.initialize(repeating: 0, count: 64)
         sleeping = pendingSignals + 32
+        pauseState = sleeping + 1
         descriptor = apus_eventfd()
         if descriptor < 0 {
             throw .cannotStart(reason: "eventfd: " + System.describe(-descriptor))
@@ -50,6 +65,7 @@ package final class LoopHandle: @unchecked Sendable {
 
     deinit {
         if descriptor >= 0 { System.close(descriptor) }
+        if pauseDescriptor >= 0 { System.close(pauseDescriptor) }
         pendingSignals.deallocate()
     }
 
@@ -92,17 +108,27 @@ package final class LoopHandle: @unchecked Sendable {
 
     private func signal(_ signal: PendingSignals) {
         _ = apus_atomic_or_u32(pendingSignals, signal.rawValue)
-        _ = wake()
+        _ = wake(isUrgent: true)
     }
 
-    /// Wakes the loop if it is asleep. Returns true if that required a system call.
+    /// Wakes the loop if it is asleep, or if it pauses and the cause is urgent. Returns true if
+    /// that required a system call.
     @discardableResult
-    func wake() -> Bool {
+    func wake(isUrgent: Bool) -> Bool {
         // The caller's earlier writes must be visible before the `sleeping` flag is read.
         apus_atomic_fence()
         guard apus_atomic_load_u32(sleeping) == 1, apus_atomic_exchange_u32(sleeping, 0) == 1
-        else { return false }
+        else { return isUrgent && endPause() }
         System.signal(descriptor)
+        return true
+    }
+
+    private func endPause() -> Bool {
+        let notified = PauseState.notified.rawValue
+        guard apus_atomic_load_u32(pauseState) != notified,
+            apus_atomic_exchange_u32(pauseState, notified) == PauseState.pausing.rawValue
+        else { return false }
+        System.signal(pauseDescriptor)
         return true
     }
 
@@ -119,6 +145,25 @@ package final class LoopHandle: @unchecked Sendable {
     }
 
     func endSleep() { apus_atomic_store_u32(sleeping, 0) }
+
+    /// Returns nil if the process has no descriptor left.
+    func openPauseDescriptor() -> Int32? {
+        if pauseDescriptor < 0 { pauseDescriptor = apus_eventfd() }
+        return pauseDescriptor < 0 ? nil : pauseDescriptor
+    }
+
+    /// Forgets earlier urgent mail. The loop must look at its mail rings next.
+    func expectUrgentMail() {
+        _ = apus_atomic_exchange_u32(pauseState, PauseState.running.rawValue)
+        apus_atomic_fence()
+    }
+
+    /// Lets urgent mail signal the pause descriptor. Returns whether some may have arrived already.
+    func prepareToPause() -> Bool {
+        let before = apus_atomic_exchange_u32(pauseState, PauseState.pausing.rawValue)
+        apus_atomic_fence()
+        return before == PauseState.notified.rawValue
+    }
 
     var hasPendingSignals: Bool { apus_atomic_load_u32(pendingSignals) != 0 }
 

@@ -38,6 +38,11 @@ struct LoopState: ~Copyable {
     /// See `EventLoop.requestTurn(by:)`.
     var turnDeadline = Instant.distantFuture
     var wakeUps = WakeUpLimit()
+    /// Nil until the loop has an interval. If it cannot be opened, nothing interrupts a pause.
+    var pausePoller: PausePoller?
+    /// See `EventLoop.markMailUrgent`.
+    var isMailUrgent = false
+    var hasPolled = true
     var isDraining = false
     var isStopping = false
 

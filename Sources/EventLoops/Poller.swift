@@ -26,6 +26,8 @@ enum PollEvent {
     case cancelEnded(ConnectionID)
     /// io_uring: the write of a `WriteRing` has completed.
     case written(result: Int32)
+    /// io_uring: the poll request for the ring of the `PausePoller` has completed.
+    case pausePollerReady
     /// `woken`: another thread woke the loop. `nothing`: an event that needs no handling.
     case woken
     case nothing
@@ -54,6 +56,7 @@ enum Poller {
         case connecting = 6
         case datagrams = 7
         case write = 8
+        case pausePoller = 9
     }
 
     static func token(_ subject: Subject, _ payload: UInt64) -> UInt64 {
@@ -106,6 +109,13 @@ enum Poller {
         case .epoll(let poller): poller.watchWake(descriptor)
         case .uring(let poller): poller.watchWake(descriptor)
         }
+    }
+
+    /// Like `watchWake`, but returns false if the kernel lacks the resources.
+    func tryWatchWake(_ descriptor: Int32) -> Bool {
+        if case .epoll(let poller) = self { return poller.tryWatchWake(descriptor) }
+        watchWake(descriptor)
+        return true
     }
 
     /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.

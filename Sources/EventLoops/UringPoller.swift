@@ -69,6 +69,20 @@ struct UringPoller {
         parts = .allocate(capacity: Self.partsMax)
     }
 
+    /// Opens a ring for one write and one wake descriptor. It does not defer its completions,
+    /// because another ring could not watch those. Returns nil if the kernel refuses.
+    static func withoutSockets() -> UringPoller? {
+        var uring = apus_uring()
+        return io_uring_queue_init(4, &uring.ring, 0) == 0 ? UringPoller(opened: uring) : nil
+    }
+
+    private init(opened uring: apus_uring) {
+        state = .allocate(capacity: 1)
+        state.initialize(to: State(uring: uring, messageCount: 0, partCount: 0, wake: -1))
+        messages = .allocate(capacity: 1)
+        parts = .allocate(capacity: 1)
+    }
+
     func close() {
         apus_uring_close(&state.pointee.uring)
         state.deallocate()
@@ -82,6 +96,13 @@ struct UringPoller {
         state.pointee.wake = descriptor
         makeRoom()
         apus_uring_poll(&state.pointee.uring, descriptor, Poller.token(.wake, 0))
+    }
+
+    /// Reports `pausePollerReady` once, when `other` has a completion.
+    func watchCompletions(of other: UringPoller) {
+        makeRoom()
+        let descriptor = other.state.pointee.uring.ring.ring_fd
+        apus_uring_poll_readable(&state.pointee.uring, descriptor, Poller.token(.pausePoller, 0))
     }
 
     func watchListener(_ descriptor: Int32, number: Int) {
@@ -223,6 +244,7 @@ struct UringPoller {
         case .connecting: return .connecting(ConnectionID(rawValue: payload))
         case .cancel: return .cancelEnded(ConnectionID(rawValue: payload))
         case .write: return .written(result: completion.result)
+        case .pausePoller: return .pausePollerReady
         case .ignored: return .nothing
         }
     }

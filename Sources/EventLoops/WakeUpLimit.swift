@@ -1,13 +1,16 @@
 import Base
 
-/// Lets a loop wake at most once per `interval`, and then handle everything that has arrived.
+/// Lets an idle loop poll its sockets at most once per `interval`.
 ///
 /// Waking a thread costs more than handling a small message, and so does a disk sync. With an
-/// interval, all events in it share one of each. Mail, timers and completed writes wait too.
+/// interval, all input in it shares one of each. Timers and other workers' requests wait too.
+///
+/// A commit does not wait. Its completed write interrupts the pause, and so does urgent mail: the
+/// results of a commit, and mail from threads that are not loops. That turn polls no socket.
 ///
 /// ```
-///   without   event, turn   event, turn   event, turn            silence   event, turn
-///   with      event, turn, pause . . . . . . . turn, pause . .   silence   event, turn
+///   |<------------------------ interval ------------------------>|
+///   read, start a write, pause . . written: send, pause . . . . . read, start a write
 /// ```
 /// Owned by one loop. The handler chooses the interval: see `EventLoop.limitWakeUps`.
 package struct WakeUpLimit {
@@ -16,9 +19,18 @@ package struct WakeUpLimit {
     /// After a turn with this many reads, more input may be waiting for a free receive buffer. A
     /// pause would then limit the throughput, and save little.
     package static var fullTurnReads: UInt64 { 128 }
+    /// How often mail may interrupt the pauses of one interval. Without a limit, each loop would
+    /// wake for the commits of all others. A write is exempt, because the whole log waits for it.
+    package static var mailTurnsMax: Int { 2 }
 
-    package var interval = Duration.zero
-    /// The start of the first turn after the last sleep or pause.
+    package var interval = Duration.zero {
+        didSet { isActive = interval > .zero }
+    }
+    /// Whether there is an interval. Comparing durations would be a library call in every turn.
+    private(set) var isActive = false
+    /// The pauses that mail has interrupted since `wokeAt`.
+    private var mailTurns = 0
+    /// The start of the first turn after the last sleep or complete pause.
     private var wokeAt = Instant.zero
     /// `LoopCounters.reads` at the start of the last turn.
     private var readsBefore: UInt64 = 0
@@ -27,9 +39,16 @@ package struct WakeUpLimit {
 
     /// `reads` is the loop's count of reads so far.
     package mutating func beginTurn(at now: Instant, hasWaited: Bool, reads: UInt64) {
-        if hasWaited { wokeAt = now }
+        if hasWaited {
+            wokeAt = now
+            mailTurns = 0
+        }
         readsBefore = reads
     }
+
+    package var allowsMailTurn: Bool { mailTurns < Self.mailTurnsMax }
+
+    package mutating func recordMailTurn() { mailTurns += 1 }
 
     /// The nanoseconds for which an idle loop pauses before it waits for events, or 0.
     package func pause(at now: Instant, reads: UInt64) -> Int64 {

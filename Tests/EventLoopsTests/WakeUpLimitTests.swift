@@ -37,6 +37,43 @@ struct WakeUpLimitTests {
         #expect(limit(.milliseconds(2)).pause(at: start, reads: reads) == 0)
     }
 
+    @Test("mail interrupts only a few pauses in each interval")
+    func mailTurns() {
+        var limit = limit(.milliseconds(2))
+        for _ in 0..<WakeUpLimit.mailTurnsMax {
+            #expect(limit.allowsMailTurn)
+            limit.recordMailTurn()
+            limit.beginTurn(at: start, hasWaited: false, reads: 1_000)
+        }
+        #expect(!limit.allowsMailTurn)
+        limit.beginTurn(at: start + .milliseconds(2), hasWaited: true, reads: 1_000)
+        #expect(limit.allowsMailTurn)
+    }
+
+    @Test(
+        "mail from another thread interrupts a pause, and that turn reads no input",
+        arguments: PollerKind.backends)
+    func interruption(poller: PollerKind) throws {
+        let rig = try LoopRig(poller)
+        let client = rig.connect().client
+        rig.turn(3)
+        rig.loop.limitWakeUps(to: .seconds(60))
+        client.send([1])
+        let handle = rig.loop.handle
+        let thread = BlockingPool(threadCount: 1, queueLimit: 1)
+        defer { thread.stop() }
+        _ = thread.submit {
+            // The result is the same if the mail arrives before the pause.
+            BlockingPool.pause(.milliseconds(5))
+            _ = handle.post([7])
+        }
+        rig.turn()
+        #expect(rig.handler.receivedMail.map(\.bytes) == [[7]])
+        #expect(rig.loop.counters.bytesIn == 0 && !rig.loop.hasPolled)
+        rig.loop.limitWakeUps(to: .zero)
+        #expect(rig.run { rig.loop.counters.bytesIn == 1 })
+    }
+
     @Test("a loop that pauses still echoes every byte", arguments: PollerKind.backends)
     func echo(poller: PollerKind) throws {
         let rig = try LoopRig(poller)

@@ -229,6 +229,33 @@ struct DirectWriteTests {
         #expect(try files.inspect().ranges.first?.entries.map(\.bytes) == files.values)
     }
 
+    @Test(
+        "a completed write wakes a loop with an interval, during its pause or after it",
+        needsDirectWrites, needsRing, arguments: [Duration.seconds(60), .microseconds(1)])
+    func writeWithInterval(interval: Duration) throws {
+        let files = try LogOnFiles.direct()
+        let loop = try Self.loop()
+        let ring = try #require(WriteRing(loop))
+        let writer = Self.idleWriter(files, loop, ring, CompletionCount())
+        loop.limitWakeUps(to: interval)
+        let deadline = EventLoop.clock + .seconds(50)
+        for _ in 0..<5 {
+            #expect(writer.enqueue(files.next(10)))
+            writer.startWrite(on: ring)
+            loop.requestTurn()
+            while writer.takeWritten().isEmpty, EventLoop.clock < deadline {
+                loop.turn(waitingAtMost: .seconds(60))
+            }
+        }
+        #expect(EventLoop.clock < deadline)
+        // A shutdown waits for such a write too.
+        #expect(writer.enqueue(files.next(10)))
+        writer.startWrite(on: ring)
+        loop.shutDown()
+        #expect(writer.takeWritten().count == 1)
+        writer.stop()
+    }
+
     /// A writer that has synced once and whose thread is idle, so that the ring gets the next
     /// group.
     private static func idleWriter(

@@ -64,6 +64,11 @@ extension EventLoop {
         guard let write = shared.pointee.unsubmitted.take(), case .uring(let poller) = poller
         else { return }
         // A file system may wait for its journal while it accepts a write. A worker must not.
-        poller.submit(write, onKernelThread: shared.pointee.writing?.owner != worker)
+        let isBorrowed = shared.pointee.writing?.owner != worker
+        if state.pointee.wakeUps.isActive, state.pointee.pausePoller != nil {
+            state.pointee.pausePoller?.submit(write, onKernelThread: isBorrowed)
+        } else {
+            poller.submit(write, onKernelThread: isBorrowed)
+        }
     }
 }

@@ -13,7 +13,7 @@ struct SharedWork {
     var hasMailedLender = false
     var hasWrittenForLender = false
 
-    /// Set from `WriteRing.start` until the write completes on this loop's poller.
+    /// Set from `WriteRing.start` until the write completes on one of this loop's pollers.
     var writing: WriteRing?
     var unsubmitted: DirectWrite?
     /// See `WriteRing.shareWakeUp`.

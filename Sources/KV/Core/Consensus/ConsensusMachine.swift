@@ -476,6 +476,7 @@ package final class ConsensusMachine {
     /// Sends committed entries to the home worker. Local mail is never lost, so they count as
     /// applied immediately.
     private func apply(_ message: RaftMessage, of group: RangeGroup) {
+        if group.node.role == .leader { metrics.leaderCommits &+= 1 }
         for entry in message.entries {
             metrics.entries += 1
             group.appliedTerm = entry.term
@@ -542,6 +543,8 @@ package struct ConsensusMetrics: Equatable, Sendable {
     package var refusals: UInt64 = 0
     /// Committed entries sent to their home workers.
     package var entries: UInt64 = 0
+    /// The times that a leader has sent committed entries to its home worker.
+    package var leaderCommits: UInt64 = 0
     package var refusedChanges: UInt64 = 0
     package var damagedFrames: UInt64 = 0
     /// Snapshots started for other nodes, and those that were delivered.

@@ -27,6 +27,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// The newest addresses that arrived while gossip could not listen.
     private var earlyAddresses: [MemberAddress] = []
     private var nextMetrics = Instant.zero
+    /// `ConsensusMetrics.leaderCommits` at the end of the last turn.
+    private var leaderCommits: UInt64 = 0
     private let meter: ThreadMeter
 
     package init(
@@ -184,6 +186,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         loop.requestTurn(by: machine.nextDeadline)
         logPort.endTurn()
         logPort.shareWakeUp(machine.awaitsWriteAndResponse)
+        // No client waits for a follower to apply its entries, so its worker may go on pausing.
+        let commitsBefore = exchange(&leaderCommits, with: machine.metrics.leaderCommits)
+        if links == nil || leaderCommits != commitsBefore { loop.markMailUrgent() }
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if block.address.node == node {
                 loop.appendMail(block.bytes.bytes, to: block.address.worker)

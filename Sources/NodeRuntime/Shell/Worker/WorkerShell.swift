@@ -380,7 +380,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         wasReady = isReady
         storePort?.deliver(to: worker.host)
         takeSelfMail(worker)
-        var hasMore = worker.endTurn()
+        var hasMore = worker.endTurn(hasRead: withLoop { $0.hasPolled })
         moveMail(worker)
         // Handle self-addressed mail now, so that a query to a range homed here gets its response
         // before the loop sleeps.
