@@ -29,10 +29,10 @@ struct WakeUpPolicyTests {
                 for _ in 0..<due {
                     next = (next + 1) % devices
                     policy.recordRead(from: next)
-                    policy.recordPublishes(from: next, isDirect: false, at: now)
+                    policy.recordPublishes(1, from: next, open: 1, isDirect: false, at: now)
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
-                if millisecond % 250 == 0 { policy.review(at: now, load) }
+                if policy.isReviewDue(at: now) { policy.review(at: now, load) }
             }
             return policy.interval
         }
@@ -46,7 +46,7 @@ struct WakeUpPolicyTests {
 
     private let automatic = WakeUpPolicy.automaticInterval
 
-    @Test("the automatic interval needs a fleet with one publish per interval")
+    @Test("the automatic interval needs a fleet with 1,000 publishes a second")
     func rate() {
         var fleet = Fleet()
         #expect(fleet.run(perSecond: 900) == .zero)
@@ -54,14 +54,55 @@ struct WakeUpPolicyTests {
         #expect(fleet.idle(for: .seconds(1)) == .zero)
     }
 
-    @Test("a client that awaits each PUBACK within a fleet ends the automatic interval")
-    func quickPublisher() {
+    @Test(
+        "a client that awaits its PUBACKs within a fleet ends the automatic interval",
+        arguments: [1, 5, 20], [3_000, 15_000])
+    func limitedPublisher(window: Int, rate: Int) {
         var fleet = Fleet()
-        #expect(fleet.run() == automatic)
-        let interval = fleet.run { policy, _, now in
-            policy.recordPublishes(from: 5_000, isDirect: false, at: now)
+        #expect(fleet.run(perSecond: rate) == automatic)
+        let interval = fleet.run(perSecond: rate) { policy, millisecond, now in
+            guard millisecond % 2 == 0 else { return }
+            for open in 1...window {
+                policy.recordPublishes(1, from: 5_000, open: open, isDirect: false, at: now)
+            }
         }
         #expect(interval == .zero)
+    }
+
+    @Test("a backend that sends commands without waiting starts and keeps the automatic interval")
+    func commands() {
+        var fleet = Fleet()
+        for _ in 0..<3 {
+            let interval = fleet.run(perSecond: 0) { policy, millisecond, now in
+                policy.recordRead(from: Int32(millisecond))
+                guard policy.interval == .zero || millisecond % 2 == 0 else { return }
+                let count = policy.interval == .zero ? 1 : millisecond % 20 == 0 ? 3 : 2
+                policy.recordPublishes(count, from: 5_000, open: count, isDirect: false, at: now)
+            }
+            #expect(interval == automatic)
+        }
+    }
+
+    @Test("a backend that does not wait hides no client that does", arguments: [5_001, 5_064])
+    func backendBesideLimitedPublisher(index: Int) {
+        var fleet = Fleet()
+        let interval = fleet.run { policy, millisecond, now in
+            let count = 2 + millisecond % 3
+            policy.recordPublishes(count, from: 5_000, open: count, isDirect: false, at: now)
+            policy.recordPublishes(1, from: Int32(index), open: 1, isDirect: false, at: now)
+        }
+        #expect(interval == .zero)
+    }
+
+    @Test("a client that awaits each PUBACK on a quiet worker ends the interval of the others")
+    func limitedPublisherElsewhere() {
+        var busy = Fleet()
+        var quiet = Fleet(load: busy.load)
+        #expect(busy.run() == automatic)
+        _ = quiet.run(perSecond: 0) { policy, _, now in
+            policy.recordPublishes(1, from: 7, open: 1, isDirect: false, at: now)
+        }
+        #expect(busy.run() == .zero)
     }
 
     @Test("a subscriber ends the automatic interval only if its Receive Maximum limits it")
@@ -91,7 +132,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         let interval = fleet.run { policy, millisecond, now in
             guard millisecond % 100 < 10 else { return }
-            policy.recordPublishes(from: 5_000, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 5_000, open: 1, isDirect: false, at: now)
         }
         #expect(interval == automatic)
     }
@@ -101,7 +142,9 @@ struct WakeUpPolicyTests {
         var first = Fleet()
         var second = Fleet(load: first.load)
         let interval = first.run { policy, millisecond, now in
-            if millisecond == 10 { policy.recordPublishes(from: 7, isDirect: true, at: now) }
+            if millisecond == 10 {
+                policy.recordPublishes(1, from: 7, open: 1, isDirect: true, at: now)
+            }
         }
         #expect(interval == .zero)
         #expect(second.run() == .zero)
@@ -114,7 +157,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet(WakeUpOptions(interval: .milliseconds(2)))
         #expect(fleet.run(devices: 20) == .zero)
         let interval = fleet.run(perSecond: 200) { policy, _, now in
-            policy.recordPublishes(from: 5_000, isDirect: true, at: now)
+            policy.recordPublishes(1, from: 5_000, open: 1, isDirect: true, at: now)
         }
         #expect(interval == .milliseconds(2))
     }

@@ -18,45 +18,68 @@ package struct WakeUpOptions: Sendable {
 /// input in the last `window`.
 ///
 /// A few clients gain nothing from an interval, so there is none without a crowd. The automatic
-/// interval also needs one publish per interval, and ends on all workers of the node for `holdTime`
-/// at any sign that a client needs low latency:
+/// interval also needs one publish per `publishGapMax`, and ends on all workers of the node for
+/// `holdTime` at any sign that a client needs low latency:
 /// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
-/// - One client publishes in quick succession, as one that awaits each PUBACK does.
+/// - The interval limits a publisher: turn after turn, it has the same number of publishes open.
+///   That is one if it awaits each PUBACK. The number varies for a client that does not wait.
 /// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, or the
 ///   HTTP API publishes in quick succession.
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
-    /// The one client that is timed. After a long gap the next client replaces it, so each is
-    /// sampled in proportion to its rate, and a quick one stays.
+    /// The turns in quick succession in which one client had the same number of messages open.
+    /// When the series ends, the next client starts its own, so a client that is limited stays.
     private struct Series {
-        private var watched = (index: Int32(-1), at: Instant.zero, count: 0)
+        private var index: Int32 = -1
+        private var lastTurn = Instant.zero
+        private var length = 0
+        /// The messages open after the last read. Further reads in that turn may add to them.
+        private var lastOpen = 0
+        /// The messages open at the end of each earlier turn.
+        private var steadyOpen = 0
 
-        /// Returns whether this client is the watched one, and has proved to be quick.
-        @inline(__always)
-        mutating func add(_ index: Int32, at now: Instant) -> Bool {
-            if now.nanoseconds(since: watched.at) > WakeUpPolicy.quickGapMax {
-                watched = (index, now, 1)
-            } else if index == watched.index, now > watched.at {
-                watched = (index, now, watched.count &+ 1)
-                return watched.count >= WakeUpPolicy.quickPublishesMin
+        /// Returns the length of this client's series.
+        mutating func add(_ client: Int32, open: Int, at now: Instant) -> Int {
+            if now.nanoseconds(since: lastTurn) > WakeUpPolicy.quickGapMax {
+                index = client
+                length = 0
             }
-            return false
+            guard client == index else { return 0 }
+            if now > lastTurn {
+                guard length < 2 || lastOpen == steadyOpen else {
+                    self = Series()
+                    return 0
+                }
+                steadyOpen = lastOpen
+                lastTurn = now
+                length &+= 1
+            }
+            lastOpen = open
+            return length
         }
     }
 
-    /// A longer interval would slow a subscriber with a small Receive Maximum.
-    package static var automaticInterval: Duration { .milliseconds(1) }
+    /// A message waits half of this on average, and then for its write.
+    package static var automaticInterval: Duration { .milliseconds(2) }
+    /// At a lower rate, too few publishes share an interval.
+    private static var publishGapMax: Duration { .milliseconds(1) }
     package static var window: Duration { .milliseconds(250) }
     package static var holdTime: Duration { .seconds(10) }
     /// The bits of `senders` that make a crowd. That takes at least as many clients.
     package static var crowdMin: Int { 32 }
     /// A client with longer gaps between its publishes loses less than a fifth of its rate, even if
-    /// a message waits four times: for its own worker and that of its range, in both directions.
-    /// In nanoseconds.
+    /// a message waits twice: for its own worker and that of its range. In nanoseconds.
     package static var quickGapMax: UInt64 { 20_000_000 }
     /// A device that sends a few messages and falls silent stays below this.
-    package static var quickPublishesMin: Int { 16 }
+    private static var roundTripsMin: Int { 16 }
+    /// A publisher that does not wait rarely has so long a series by chance.
+    private static var steadyTurnsMin: Int { 32 }
+    /// Higher numbers of open publishes count as this one, because a large window is not refilled
+    /// exactly. Such a publisher shares its syncs without an interval.
+    private static var openMax: Int { 16 }
+    /// The publishers that are watched at a time. A power of two.
+    private static var seriesCount: Int { 64 }
     /// Stands for all clients of the HTTP API.
     static var apiIndex: Int32 { -2 }
 
@@ -66,31 +89,59 @@ package struct WakeUpPolicy {
     private var windowEnd = Instant.zero
     /// One bit for each session index modulo 64 that has sent in this window.
     private var senders: UInt64 = 0
-    /// The reads with a publish in this window.
-    private var publishingReads: Int64 = 0
+    /// The reads with a publish in this window. An interval merges a client's reads, so each
+    /// publish counts while `isNodeGathering`.
+    private var arrivals: Int64 = 0
+    /// Whether any worker used the automatic interval at the last review. Only then does a series
+    /// of publishes mean anything: a quick node leaves every client with one publish open.
+    private var isNodeGathering = false
     /// Whether this window had a sign that a client needs low latency.
     private var hasUrgentClient = false
-    private var publishes = Series()
+    /// By session index modulo `seriesCount`.
+    private var publishes = [Series](repeating: Series(), count: seriesCount)
     /// Apart from `publishes`, in which a large fleet would hide them.
     private var roundTrips = Series()
 
     package init(_ options: WakeUpOptions) { self.options = options }
+
+    var isAutomatic: Bool { options.isAutomatic }
 
     @inline(__always)
     package mutating func recordRead(from index: Int32) {
         senders |= 1 &<< UInt64(truncatingIfNeeded: index)
     }
 
-    /// Records a read with publishes. `isDirect` tells whether one went to a clean session.
+    /// Records a read with `count` publishes, after which `open` await their acknowledgement.
+    /// `isDirect` tells whether one went to a clean session.
     @inline(__always)
-    package mutating func recordPublishes(from index: Int32, isDirect: Bool, at now: Instant) {
-        guard options.isAutomatic else { return }
-        publishingReads &+= 1
+    package mutating func recordPublishes(
+        _ count: Int, from index: Int32, open: Int, isDirect: Bool, at now: Instant
+    ) {
         if isDirect {
-            hasUrgentClient = true
-        } else if publishes.add(index, at: now) {
-            hasUrgentClient = true
+            recordUrgentClient()
+        } else if isNodeGathering {
+            recordGathered(count, from: index, open: open, at: now)
+        } else {
+            arrivals &+= 1
         }
+    }
+
+    @inline(never)
+    private mutating func recordGathered(
+        _ count: Int, from index: Int32, open: Int, at now: Instant
+    ) {
+        arrivals &+= Int64(count)
+        // A publish with QoS 0 is never open, but its sender may await a reply.
+        let open = min(max(open, count), Self.openMax)
+        let length = publishes[Int(index) & (Self.seriesCount - 1)].add(index, open: open, at: now)
+        if length >= Self.steadyTurnsMin { recordUrgentClient() }
+    }
+
+    /// Also ends the window if an interval is delaying the client.
+    @inline(__always)
+    private mutating func recordUrgentClient() {
+        hasUrgentClient = true
+        if isNodeGathering { windowEnd = .zero }
     }
 
     /// Records a subscriber's acknowledgements, before they are handled. A message waits up to four
@@ -103,10 +154,11 @@ package struct WakeUpPolicy {
     /// Records input from a client whose rate depends on how soon the node responds.
     @inline(never)
     mutating func recordRoundTrip(of index: Int32, at now: Instant) {
-        if options.isAutomatic, roundTrips.add(index, at: now) { hasUrgentClient = true }
+        guard options.isAutomatic else { return }
+        if roundTrips.add(index, open: 1, at: now) >= Self.roundTripsMin { recordUrgentClient() }
     }
 
-    func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
+    package func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
 
     /// The interval until the next review.
     package var interval: Duration { current }
@@ -117,14 +169,15 @@ package struct WakeUpPolicy {
         let passed = now - windowStart
         // An idle worker has no turn in which a window could end.
         let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && passed < Self.window * 2
-        let isFleet =
-            publishingReads >= passed.nanoseconds / Self.automaticInterval.nanoseconds
-            && now >= load.lowLatencyEnd
+        let mayGather = options.isAutomatic && now >= load.lowLatencyEnd
+        let isFleet = mayGather && arrivals >= passed.nanoseconds / Self.publishGapMax.nanoseconds
+        if isCrowd, isFleet { load.recordGathering(until: now + Self.window * 2) }
+        isNodeGathering = mayGather && now < load.gatheringEnd
         current = isCrowd ? max(options.interval, isFleet ? Self.automaticInterval : .zero) : .zero
         windowStart = now
         windowEnd = now + Self.window
         senders = 0
-        publishingReads = 0
+        arrivals = 0
         hasUrgentClient = false
     }
 }

@@ -28,10 +28,10 @@ package enum OptionTable {
         ),
         .gathering(
             "gatherEvents", \.gatherEvents, .restart,
-            "Let a loop with many active clients wake at most once in this time, which saves CPU "
-                + "and disk syncs, and adds latency. `2ms` suits a fleet. `auto` uses 1 ms on a "
-                + "single node, unless a publish goes to a clean session or a client publishes in "
-                + "quick succession. `true` is like `auto`, but uses 250 us in those cases and in "
+            "Let a loop with many active clients read at most once in this time, which saves CPU "
+                + "and disk syncs, and adds latency. `2ms` suits a fleet. `auto` uses 2 ms on a "
+                + "single node, unless a publish goes to a clean session or the interval limits a "
+                + "client's rate. `true` is like `auto`, but uses 250 us in those cases and in "
                 + "a cluster."),
         .choice(
             "poller", \.poller, .restart,

@@ -62,7 +62,7 @@ package final class NodeLoad: Sendable {
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
         case lentDescriptors
-        case lowLatencyEnd
+        case lowLatencyEnd, gatheringEnd
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -119,6 +119,13 @@ package final class NodeLoad: Sendable {
 
     func requireLowLatency(until end: Instant) {
         cells.publish(Cell.lowLatencyEnd.rawValue, end.nanoseconds)
+    }
+
+    /// Some worker may be using the automatic interval until this instant.
+    var gatheringEnd: Instant { Instant(nanoseconds: cells.load(Cell.gatheringEnd.rawValue)) }
+
+    func recordGathering(until end: Instant) {
+        cells.publish(Cell.gatheringEnd.rawValue, end.nanoseconds)
     }
 
     // MARK: Disk

@@ -20,9 +20,11 @@ extension Worker {
         let directBefore = metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
         input.wakeUps.recordRead(from: index)
-        if metrics.publishesIn != publishesBefore {
-            let isDirect = metrics.directDeliveries != directBefore
-            input.wakeUps.recordPublishes(from: index, isDirect: isDirect, at: now)
+        if metrics.publishesIn != publishesBefore, input.wakeUps.isAutomatic {
+            input.wakeUps.recordPublishes(
+                Int(truncatingIfNeeded: metrics.publishesIn &- publishesBefore), from: index,
+                open: session.pointee.windows.inbound.waitingCount,
+                isDirect: metrics.directDeliveries != directBefore, at: now)
         }
         if isTraced { output.tracer?.consumed(consumed, session) }
         input.endReading()
