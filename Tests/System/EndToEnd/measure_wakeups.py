@@ -5,6 +5,8 @@ again. Timers, preemption and slow syncs disturb single messages, so a result is
 
 A row passes with its first round within the ceiling. Slow messages rightly cost more: they meet timers, and a leader
 sends them to all followers. Run it on an idle machine: a row that has measured too few quick messages fails.
+
+The last rows count what `gatherEvents` saves and costs: syncs per command, and intervals per commit.
 """
 
 import contextlib
@@ -12,12 +14,14 @@ import ctypes
 import os
 import pathlib
 import signal
+import statistics
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
 
 import harness
+from mqtt_client import PINGREQ, PUBACK, PUBLISH, Client, prefixed
 
 MESSAGES = 100
 # A row above its ceiling is judged when it has this many quick messages, or this many messages of any speed.
@@ -31,6 +35,15 @@ COUNT_SECONDS_MAX = 0.015
 IO_URING_SETUP = 425
 # By poller and number of nodes: wake-ups and system calls. The usual results are (3, 6), (10, 22) and (4, 14).
 CEILINGS = {("io_uring", 1): (4, 8), ("io_uring", 3): (12, 28), ("epoll", 1): (4, 15)}
+# Enough clients to make a crowd on one loop.
+CROWD = 64
+ROUNDS_MAX = 20
+COMMANDS_PER_SECOND = 2700
+# An interval of 2 ms gives 0.19.
+SYNCS_PER_COMMAND_MAX = 0.3
+# Long enough for a commit to fit. One that waits for the next interval takes 2.
+INTERVAL_MILLISECONDS = 10
+INTERVALS_PER_COMMIT_MAX = 1.5
 
 
 class Unavailable(Exception):
@@ -143,6 +156,72 @@ def check(poller: str, count: int) -> Iterator[bool]:
             yield is_within(f"system calls {title}", calls_max, deliver, calls)
 
 
+def has_round_within(title: str, ceiling: float, measure: Callable[[], float]) -> bool:
+    for _ in range(ROUNDS_MAX):
+        if (result := measure()) <= ceiling:
+            break
+    print(f"{title}: {result:.2f}, ceiling {ceiling}" + ("" if result <= ceiling else "  FAILED"), flush=True)
+    return result <= ceiling
+
+
+def connect_crowd(node: harness.Node, loops: int = 1) -> list[Client]:
+    """Also leaves an offline session that stores the topic `fleet`."""
+    with node.connect("store", version=4, clean=False) as subscriber:
+        subscriber.subscribe("fleet")
+    return [node.connect(f"device-{number}") for number in range(CROWD * loops)]
+
+
+def check_commands(poller: str) -> bool:
+    """A backend publishes evenly, and awaits no PUBACK."""
+    with harness.Cluster() as cluster:
+        require_features(poller, cluster)
+        node, = cluster.start(1, {"poller": poller})
+        crowd, backend = connect_crowd(node), node.connect("backend", version=4)
+
+        def syncs() -> float:
+            return node.metrics()["apus_fsync_duration_seconds_count"]
+
+        def measure() -> float:
+            before, start = syncs(), time.monotonic()
+            for number in range(COMMANDS_PER_SECOND):
+                time.sleep(max(0, start + number / COMMANDS_PER_SECOND - time.monotonic()))
+                backend.send(PUBLISH, prefixed("fleet") + (number + 1).to_bytes(2, "big"), 2)
+                crowd[number % CROWD].send(PINGREQ)
+            for _ in range(COMMANDS_PER_SECOND):
+                backend.expect(PUBACK)
+            return (syncs() - before) / COMMANDS_PER_SECOND
+
+        return has_round_within(f"syncs per command ({poller})", SYNCS_PER_COMMAND_MAX, measure)
+
+
+def check_commits(poller: str, count: int, loops: int) -> bool:
+    """A client awaits each PUBACK on the leader's node, whose loops have a fixed interval."""
+    with harness.Cluster() as cluster:
+        require_features(poller, cluster)
+        nodes = cluster.start(count, {"poller": poller, "loops": loops, "gatherEvents": f"{INTERVAL_MILLISECONDS}ms",
+                                      "cluster.ranges.inbox": 1, "cluster.balancer.enabled": False})
+        node = harness.wait_until(lambda: next((one for one in nodes if leads_inbox(one)), None))
+        crowd = connect_crowd(node, loops)
+        publishers = iter([node.connect(f"publisher-{number}") for number in range(ROUNDS_MAX)])
+
+        def measure() -> float:
+            publisher, times = next(publishers), []
+            # The interval starts within two reviews, which take half a second.
+            warm = time.monotonic() + 0.5
+            while len(times) < 20:
+                start = time.monotonic()
+                for device in crowd[:CROWD // 4 * loops]:
+                    device.send(PINGREQ)
+                    crowd.append(crowd.pop(0))
+                assert publisher.publish("fleet") == 0
+                if start > warm:
+                    times.append(time.monotonic() - start)
+            return statistics.median(times) * 1000 / INTERVAL_MILLISECONDS
+
+        title = f"intervals per commit ({poller}, {count} node(s), {loops} loop(s))"
+        return has_round_within(title, INTERVALS_PER_COMMIT_MAX, measure)
+
+
 def leads_inbox(node: harness.Node) -> bool:
     return any("apus_range_leader{" in key and "inbox" in key and value for key, value in node.metrics().items())
 
@@ -154,6 +233,12 @@ def main() -> int:
             results.extend(check(poller, count))
         except Unavailable as reason:
             print(f"skipped: counts with {poller} on {count} node(s), because {reason}")
+    for poller in ("io_uring", "epoll"):
+        try:
+            results.append(check_commands(poller))
+            results.extend(check_commits(poller, count, loops) for count, loops in ((1, 1), (1, 2), (3, 1)))
+        except Unavailable as reason:
+            print(f"skipped: gatherEvents with {poller}, because {reason}")
     return 0 if results and all(results) else 1
 
 
