@@ -103,13 +103,20 @@ static bool has_room_for_batch(struct apus_uring *uring) {
 
 // Recent kernels run only some 20 deferred receives per call. A loop with long turns would read
 // that many sockets a turn, however many are ready. This collects further batches.
+//
+// A receive yields no completion if the loop has read its socket early (see EarlyReads). After a
+// call that had to leave receives behind, a small batch therefore does not show that all have run.
 static void collect_deferred(struct apus_uring *uring, uint32_t ready_before) {
+    // Each loop has its own thread.
+    static _Thread_local bool is_behind;
+    uint32_t batch_min = is_behind ? 1 : APUS_DEFERRED_BATCH_MIN;
     uint32_t ready = io_uring_cq_ready(&uring->ring);
-    while (ready - ready_before >= APUS_DEFERRED_BATCH_MIN && has_room_for_batch(uring)) {
+    while (ready - ready_before >= batch_min && has_room_for_batch(uring)) {
         if (io_uring_get_events(&uring->ring) < 0) return;
         ready_before = ready;
         ready = io_uring_cq_ready(&uring->ring);
     }
+    is_behind = ready - ready_before >= batch_min;
 }
 
 int apus_uring_wait(struct apus_uring *uring, int64_t nanoseconds) {

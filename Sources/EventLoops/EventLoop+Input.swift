@@ -170,7 +170,7 @@ extension EventLoop {
     // MARK: Busy connections
 
     /// Whether the connection is exempt from the rotation; see `ListenerOptions.isAlwaysOpen`.
-    private func isReadEveryTurn(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
+    func isReadEveryTurn(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
         record.pointee.flags.contains(.outgoing)
             || listeners[Int(record.pointee.listener)].isAlwaysOpen
     }
@@ -256,7 +256,7 @@ extension EventLoop {
 
     /// Returns where the next read goes: into the read buffer, leaving space for a small tail, or
     /// directly behind a large tail. Only the rest of a large packet may exceed `share`.
-    private func roomForRead(
+    func roomForRead(
         _ record: UnsafeMutablePointer<ConnectionRecord>, share: Int
     ) -> UnsafeMutableRawBufferPointer {
         let kept = Int(record.pointee.pendingCount)
@@ -274,7 +274,7 @@ extension EventLoop {
     }
 
     /// Delivers `count` bytes that were read into `roomForRead`.
-    private func deliverRead(_ index: Int32, _ count: Int) {
+    func deliverRead(_ index: Int32, _ count: Int) {
         let record = table[index]
         let kept = Int(record.pointee.pendingCount)
         counters.reads += 1

@@ -338,6 +338,7 @@ extension EventLoop {
 
     /// Sends the output of every connection on the dirty list.
     func flushDirty() {
+        if state.pointee.early.isOutputReviewDue { expectResponses() }
         let count = dirty.count
         for position in 0..<count {
             let id = dirty[position]

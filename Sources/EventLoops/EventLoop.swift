@@ -270,15 +270,19 @@ package final class EventLoop {
 
     private func handleEvents() {
         var budget = options.eventsPerTurn
+        let readsBefore = state.pointee.counters.reads
         while budget > 0, let event = poller.next() {
             handle(event)
             budget -= 1
         }
         // The kernel has already reported the remaining events, so the loop must not sleep.
         if budget == 0 { wantsTurn = true }
+        let reads = state.pointee.counters.reads &- readsBefore
+        if budget == 0 || reads >= options.collectedReadsMax { readEarly() }
     }
 
-    private func handle(_ event: PollEvent) {
+    @inline(__always)
+    func handle(_ event: PollEvent) {
         switch event {
         case .ready(let id, let read, let write, let ended):
             handleReadiness(id, read: read, write: write, ended: ended)

@@ -76,6 +76,9 @@ package protocol LoopHandler: AnyObject {
     func turnedAway(listener: Int, peer: PeerAddress, reason: CloseReason)
     /// Output fell to the low watermark after having been above the high one.
     func outputDrained(_ connection: ConnectionID)
+    /// Whether further work depends on how soon the peer's response to its output is read. Only a
+    /// loop that is behind asks: see `EarlyReads`. The method must not change the loop's state.
+    func awaitsResponse(from connection: ConnectionID) -> Bool
     /// A timer of this handler is due.
     func fired(_ token: UInt64)
     /// Delivers one block of mail from another loop, or from a non-loop thread
@@ -94,6 +97,9 @@ package protocol LoopHandler: AnyObject {
 extension LoopHandler {
     /// Does nothing. The default for handlers without PROXY or TLS listeners.
     package func turnedAway(listener: Int, peer: PeerAddress, reason: CloseReason) {}
+
+    /// By default, connections are read in the kernel's order.
+    package func awaitsResponse(from connection: ConnectionID) -> Bool { false }
 
     /// Admits every connection by default.
     package func arrived(

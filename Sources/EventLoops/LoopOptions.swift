@@ -76,6 +76,10 @@ package struct LoopOptions: Sendable {
         self.workers = workers
     }
 
+    /// io_uring collects no further receives for a turn once this many hold a buffer: see
+    /// `has_room_for_batch`.
+    var collectedReadsMax: Int { uringBufferCount / 4 &* 3 }
+
     /// The total number of loops, including the cluster loop.
     package var loops: Int { workers + (hasClusterLoop ? 1 : 0) }
 

@@ -24,6 +24,7 @@ struct LoopState: ~Copyable {
     var writes = WriteSchedule()
     var drained = ConnectionList()
     var reads = ReadSchedule()
+    var early = EarlyReads()
     /// Connections that were paused in this turn. Only with io_uring.
     var pausing = ConnectionList()
     /// The index of the connection whose input the handler is processing, or -1.

@@ -223,6 +223,37 @@ struct UringPoller {
     func next() -> PollEvent? {
         var completion = apus_completion()
         guard apus_uring_next(&state.pointee.uring, &completion) else { return nil }
+        return event(for: completion)
+    }
+
+    /// Whether the kernel holds completions that did not fit into the queue.
+    var hasOverflow: Bool { io_uring_cq_has_overflow(&state.pointee.uring.ring) }
+
+    /// Takes a connection's next receive or send completion out of the queue, where `next` will
+    /// find `nothing` in its place. `position` counts the completions that were searched already.
+    func takeEvent(of id: ConnectionID, from position: inout UInt32) -> PollEvent? {
+        let receive = Poller.token(.connection, id.rawValue)
+        let send = Poller.token(.send, id.rawValue)
+        let count = io_uring_cq_ready(&state.pointee.uring.ring)
+        let queue = state.pointee.uring.ring.cq
+        let head = queue.khead.pointee
+        let mask = queue.kring_mask.pointee
+        while position < count {
+            let entry = queue.cqes + Int((head &+ position) & mask)
+            position += 1
+            let token = entry.pointee.user_data
+            guard token == receive || token == send else { continue }
+            let completion = apus_completion(
+                token: token, result: entry.pointee.res, flags: entry.pointee.flags)
+            entry.pointee.user_data = Poller.token(.ignored, 0)
+            entry.pointee.flags = 0
+            return event(for: completion)
+        }
+        return nil
+    }
+
+    @inline(__always)
+    private func event(for completion: apus_completion) -> PollEvent {
         let payload = Poller.payload(of: completion.token)
         let isLast = completion.flags & UInt32(APUS_URING_MORE) == 0
         switch Poller.subject(of: completion.token) {

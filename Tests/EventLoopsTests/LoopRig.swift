@@ -24,6 +24,7 @@ final class ScriptedHandler: LoopHandler {
 
     var datagrams: [(bytes: [UInt8], from: PeerAddress, socket: Int)] = []
 
+    var awaited: [ConnectionID] = []
     var onArrived: (ConnectionID) -> Bool = { _ in true }
     var onAccepted: (ConnectionID) -> Void = { _ in }
     var onReceived: (ConnectionID, UnsafeMutableRawBufferPointer) -> Int = { $1.count }
@@ -77,6 +78,7 @@ final class ScriptedHandler: LoopHandler {
         drainedIDs.append(connection)
         onDrained(connection)
     }
+    func awaitsResponse(from connection: ConnectionID) -> Bool { awaited.contains(connection) }
     func fired(_ token: UInt64) { firedTokens.append(token) }
     func mail(_ bytes: UnsafeRawBufferPointer, from worker: WorkerIndex) {
         receivedMail.append(([UInt8](bytes), worker))

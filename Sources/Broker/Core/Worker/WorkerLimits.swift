@@ -177,6 +177,9 @@ package enum WorkerLimits {
     /// The minimum number of deliveries that a connection's input may cause in one turn, however
     /// busy the loop is.
     package static let inputDeliveriesMin = 256
+    /// An overloaded loop reads a subscriber ahead of others if it has this many messages in
+    /// flight. Devices that get a few commands stay below it, and do not crowd out the backends.
+    package static let earlyReadMessagesMin = 8
     /// How long a connection's input is paused after the throttler has rejected it.
     package static let throttledFor = Duration.milliseconds(100)
     /// When several messages with many receivers share a slice, the minimum number of receivers

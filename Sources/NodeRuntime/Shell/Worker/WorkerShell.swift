@@ -269,7 +269,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let slot = withLoop { $0.slot(of: connection) }
         // The process may have been stalled since the turn began.
         if links != nil { worker.recordRead(at: EventLoop.clock) }
-        guard slot >= 0 else { return links?.received(connection, bytes) ?? bytes.count }
+        guard slot >= 0 else {
+            // A link carries the deliveries and acknowledgements of many clients.
+            withLoop { $0.expectInput(from: connection) }
+            return links?.received(connection, bytes) ?? bytes.count
+        }
         let stage = stage(of: slot)
         if stage >= 0 { return receiveFrames(connection, slot, stages[pointer: stage], bytes) }
         let consumed = worker.receive(slot, bytes)
@@ -323,6 +327,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         } else {
             links?.outputDrained(connection)
         }
+    }
+
+    func awaitsResponse(from connection: ConnectionID) -> Bool {
+        let slot = withLoop { $0.slot(of: connection) }
+        return slot < 0 ? links != nil : worker.awaitsAcknowledgements(slot)
     }
 
     // MARK: LoopHandler: timers, mail and the turn

@@ -31,6 +31,13 @@ extension Worker {
         port.pauseInput(session.pointee.connection)
     }
 
+    /// Whether the client's deliveries depend on how soon its acknowledgements are read.
+    package func awaitsAcknowledgements(_ index: Int32) -> Bool {
+        let session = sessions[index]
+        let window = Int(session.pointee.windows.receiveMaximum)
+        return session.pointee.windows.openCount >= min(window, WorkerLimits.earlyReadMessagesMin)
+    }
+
     // MARK: Yielding
 
     /// Pauses a live connection for one of `PauseReasons.yield`. Returns false if it is not live
