@@ -325,7 +325,7 @@ extension InboxMachine {
         _ index: Int32, _ entry: SessionQueue.Entry, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
     ) -> Bool {
-        sessions[index].pointee.leases?.runs.advance(to: time)
+        sessions[index].pointee.leases?.advanceRuns(to: time)
         guard mayLease(index), let leases = sessions[index].pointee.leases, !leases.isReading,
             let queue = sessions[index].pointee.queue, queue.paged == nil, !isExpired(entry),
             queue.index(of: entry.sequence) == queue.firstIndex(atOrAfter: leases.nextUnleased),
@@ -356,7 +356,7 @@ extension InboxMachine {
         guard mayLease(index), let leases = sessions[index].pointee.leases,
             let queue = sessions[index].pointee.queue, !leases.isReading, !leases.members.isEmpty
         else { return }
-        leases.runs.advance(to: time)
+        leases.advanceRuns(to: time)
         let end = sessions[index].pointee.nextSequence
         var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: end))
         // An abandoned member must not fill the queue that the others need.

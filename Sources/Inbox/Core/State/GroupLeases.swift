@@ -46,6 +46,9 @@ final class GroupLeases {
         var window = Int32.max
         /// How often it has repeated its credit since the first of `held` became the first.
         var renewals = 0
+        /// Its leases that have ended in the current second of `runs`, and in the one before it.
+        var ended: UInt32 = 0
+        var endedBefore: UInt32 = 0
 
         var room: Int {
             heldBytes < InboxLimits.groupLeaseBytesPerMember && !isIsolating
@@ -80,7 +83,7 @@ final class GroupLeases {
     private var turn = 0
     /// The position after the member that got the latest lease.
     private var leaseTurn = 0
-    var runs = LeaseRuns()
+    private var runs = LeaseRuns()
     /// An ordered group fills one member after the other, to keep a publisher's messages together.
     private let isOrdered: Bool
     /// Whether any online member has less than full access.
@@ -155,12 +158,22 @@ final class GroupLeases {
         if !hadRoom { (nextUnleased, firstSkipped) = (min(nextUnleased, firstSkipped), .max) }
     }
 
+    func advanceRuns(to time: WallTime) {
+        guard runs.advance(to: time) else { return }
+        for at in members.indices {
+            members[at].endedBefore = members[at].ended
+            members[at].ended = 0
+        }
+    }
+
     func lease(_ entry: SessionQueue.Entry, to member: Int) {
         let byteCount = Int(entry.byteCount)
         holders[entry.sequence] = (members[member].name, byteCount, entry.member)
         if entry.member.isKey { keys.hold(entry.member, at: members[member].name) }
         if !claims.isEmpty { claims[entry.sequence] = nil }
-        runs.recordLease(isSameMember: leaseTurn == member + 1, members: members.count)
+        runs.recordLease(
+            isSameMember: leaseTurn == member + 1, members: members.count,
+            memberRate: Int(members[member].endedBefore))
         leaseTurn = member + 1
         if failures.affectsLeases { narrowWindow(of: member, for: entry) }
         change(member) {
@@ -179,6 +192,7 @@ final class GroupLeases {
             if let held = member.held.firstIndex(of: sequence) { member.held.remove(at: held) }
             if member.held.isEmpty { member.isIsolating = false }
             member.heldBytes -= holder.byteCount
+            member.ended &+= 1
         }
     }
 

@@ -1,13 +1,12 @@
 import Base
 
-/// Decides how many messages in a row go to one member of a large, busy group. The messages of a
-/// run share their socket writes and their acknowledgement.
+/// Decides how many messages in a row go to one member of a busy group. The messages of a run
+/// share their socket writes and their acknowledgement.
 ///
 /// A run is at most what an average member finished in an eighth of the last second, so a group of
-/// slow workers gets its messages one by one. Owned by `GroupLeases`.
+/// slow workers gets its messages one by one. It is also at most twice what its own member finished
+/// in that time, which protects a slow member among fast ones. Owned by `GroupLeases`.
 package struct LeaseRuns {
-    /// The members of a smaller group get several messages of each log entry anyway.
-    private static var membersMin: Int { 16 }
     /// Bounds the messages that one run gives to a member that then stalls.
     private static var runMax: Int { 32 }
 
@@ -20,13 +19,15 @@ package struct LeaseRuns {
 
     package init() {}
 
-    package mutating func advance(to time: WallTime) {
+    /// Returns whether a new second has begun.
+    package mutating func advance(to time: WallTime) -> Bool {
         let current = time.milliseconds / 1_000
-        guard current != second else { return }
+        guard current != second else { return false }
         finishedBefore = current == second + 1 ? finished : 0
         second = current
         finished = 0
         left = 0
+        return true
     }
 
     package mutating func recordFinished() { finished += 1 }
@@ -35,11 +36,11 @@ package struct LeaseRuns {
     /// behind the others of its run.
     private static var runsPerSecond: Int { 8 }
 
-    package mutating func recordLease(isSameMember: Bool, members: Int) {
+    /// `memberRate` is the number of the member's leases that ended in the last second.
+    package mutating func recordLease(isSameMember: Bool, members: Int, memberRate: Int) {
         if !isSameMember || left == 0 {
-            left =
-                members < Self.membersMin
-                ? 0 : min(finishedBefore / Self.runsPerSecond / members, Self.runMax)
+            let rate = min(finishedBefore / members, 2 * memberRate)
+            left = min(rate / Self.runsPerSecond, Self.runMax)
         }
         left = max(left - 1, 0)
     }
