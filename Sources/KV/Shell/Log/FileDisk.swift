@@ -10,19 +10,21 @@ package final class FileDisk: LogDisk {
     private let writesDirectly: Bool
     private var newest: SegmentFile?
     private let marks: MarkFile?
-    /// Deleting a large file can take the disk a tenth of a second. The log does not wait for it.
-    private let deletions = BlockingPool(threadCount: 1, queueLimit: 1_024)
+    private let deleter: SegmentDeleter
 
     /// The folder must exist. Without `writesDirectly`, the disk behaves as it does on a file
-    /// system that refuses direct writes.
-    package init(folder: String, writesDirectly: Bool = true, marks: MarkFile? = nil) {
+    /// system that refuses direct writes. `gauge` knows the node's disk reserve.
+    package init(
+        folder: String, writesDirectly: Bool = true, marks: MarkFile? = nil, gauge: DiskGauge? = nil
+    ) {
         self.marks = marks
         self.folder = folder
         self.writesDirectly = writesDirectly
-        for path in removedPaths { delete(path) }
+        deleter = SegmentDeleter(folder: folder, gauge: gauge)
+        for path in removedPaths { deleter.deleteLater(path) }
     }
 
-    deinit { deletions.stop() }
+    deinit { deleter.stop() }
 
     package var syncedMark: LogMark? {
         get { marks == nil ? .zero : marks?.mark }
@@ -38,9 +40,6 @@ package final class FileDisk: LogDisk {
     private static let ending = ".log"
     /// The suffix of a removed segment whose file is waiting to be deleted.
     private static let removed = ".removed"
-    /// A file is truncated in steps of this size, so that the disk can serve other requests in
-    /// between.
-    private static let deletionStepBytes = 1 << 20
 
     package func segments() throws(StoreError) -> [UInt64] {
         try attempt { () throws(FileError) in
@@ -112,7 +111,7 @@ package final class FileDisk: LogDisk {
             let path = path(of: segment)
             try Directory.move(file: path, to: path + Self.removed)
             try Directory.sync(folder)
-            delete(path + Self.removed)
+            deleter.deleteLater(path + Self.removed)
         }
     }
 
@@ -122,28 +121,11 @@ package final class FileDisk: LogDisk {
         return names.filter { $0.hasSuffix(Self.removed) }.map { folder + "/" + $0 }
     }
 
-    /// Deletes a file in the background. A file that remains when the process exits is deleted at
-    /// the next start.
-    private func delete(_ path: String) {
-        let isAccepted = deletions.submit { Self.delete(path, stepBytes: Self.deletionStepBytes) }
-        if !isAccepted { Self.delete(path, stepBytes: .max) }
-    }
-
-    private static func delete(_ path: String, stepBytes: Int) {
-        if let file = try? OpenFile(path, for: .writing), var size = try? file.size() {
-            while size > 0 {
-                size = max(0, size - stepBytes)
-                try? file.truncate(to: size)
-            }
-        }
-        try? Directory.remove(file: path)
-    }
-
     /// How many of the `wanted` bytes a new segment may preallocate.
     private func affordableSize(_ wanted: Int) -> Int {
         if freeBytes / 2 >= wanted { return wanted }
         // Deleting the removed segments now may free enough space.
-        for path in removedPaths { Self.delete(path, stepBytes: .max) }
+        for path in removedPaths { deleter.deleteNow(path) }
         return min(wanted, freeBytes / 2)
     }
 

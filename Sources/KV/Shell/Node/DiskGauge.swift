@@ -15,6 +15,7 @@ package final class DiskGauge: Sendable {
 
     var isFull: Bool { cells.acquire(Cell.isFull.rawValue) != 0 }
     var freeBytes: UInt64 { cells.load(Cell.freeBytes.rawValue) }
+    var reserveBytes: UInt64 { cells.load(Cell.reserveBytes.rawValue) }
 
     /// Records the worker's measurement.
     package func record(freeBytes: UInt64, reserveBytes: Int, isFull: Bool) {
@@ -29,6 +30,6 @@ package final class DiskGauge: Sendable {
         guard loggedBytes >= due, let free = (try? directory.space())?.available else { return }
         cells.publish(Cell.loggedBytes.rawValue, loggedBytes)
         cells.publish(Cell.freeBytes.rawValue, free)
-        if free < cells.load(Cell.reserveBytes.rawValue) { cells.publish(Cell.isFull.rawValue, 1) }
+        if free < reserveBytes { cells.publish(Cell.isFull.rawValue, 1) }
     }
 }

@@ -101,7 +101,7 @@ package final class NodeStore: RangeSource, Sendable {
         keepsDamagedFiles = repair.keepsDamagedFiles
         let isMarked = try AppliedState.isMarked(state)
         var found = try AppliedState.all(in: state)
-        let opened = try Self.openLog(options, found, isMarked: isMarked)
+        let opened = try Self.openLog(options, found, disk, isMarked: isMarked)
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
         exports = ExportThread(state, now: options.now)
@@ -141,11 +141,12 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// Throws if the log has lost data of which no other node has a copy, or may be the last copy.
     private static func openLog(
-        _ options: NodeStoreOptions, _ states: [AppliedState], isMarked: Bool
+        _ options: NodeStoreOptions, _ states: [AppliedState], _ gauge: DiskGauge, isMarked: Bool
     ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
         let directory = options.directory
         let owner = LogIdentity(cluster: directory.identity.cluster, node: directory.identity.node)
-        let disk = FileDisk(folder: directory.logPath, marks: MarkFile(in: directory.path, owner))
+        let disk = FileDisk(
+            folder: directory.logPath, marks: MarkFile(in: directory.path, owner), gauge: gauge)
         // The log is created before the state is marked, so a marked state always has a log.
         if isMarked, try disk.segments().isEmpty {
             throw StoreError(

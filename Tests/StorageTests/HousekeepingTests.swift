@@ -1,0 +1,29 @@
+import Base
+import KV
+import TestKit
+import Testing
+
+@Suite("Housekeeping yields to the log and the loops")
+struct HousekeepingTests {
+    @Test("segments are freed with pauses, unless they pile up or the disk is near its reserve")
+    func pauses() {
+        func mayPause(waiting: Int, freeGiB: UInt64, reserveGiB: UInt64) -> Bool {
+            SegmentDeleter.mayPause(
+                waitingFiles: waiting, freeBytes: freeGiB << 30, reserveBytes: reserveGiB << 30)
+        }
+        #expect(mayPause(waiting: 2, freeGiB: 100, reserveGiB: 1))
+        #expect(!mayPause(waiting: 4, freeGiB: 100, reserveGiB: 1))
+        #expect(!mayPause(waiting: 0, freeGiB: 1, reserveGiB: 0))
+        #expect(!mayPause(waiting: 0, freeGiB: 100, reserveGiB: 99))
+    }
+
+    @Test("a segment that takes several steps is deleted")
+    func steps() throws {
+        let directory = try TemporaryDirectory()
+        let disk = FileDisk(folder: directory.path)
+        try disk.create(1, beginningWith: [UInt8](repeating: 1, count: 3 << 20), reserve: 0)
+        try disk.remove(1)
+        #expect(try Patience.waits { try Directory.names(in: directory.path).isEmpty })
+        withExtendedLifetime(disk) {}
+    }
+}
