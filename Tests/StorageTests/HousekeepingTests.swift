@@ -26,4 +26,22 @@ struct HousekeepingTests {
         #expect(try Patience.waits { try Directory.names(in: directory.path).isEmpty })
         withExtendedLifetime(disk) {}
     }
+
+    @Test("compaction has a slightly lower priority than the thread that opens the store")
+    func priority() throws {
+        func status(_ thread: String) -> String {
+            String(decoding: (try? FileBytes.read(thread + "/stat")) ?? [], as: UTF8.self)
+        }
+        func niceness(_ status: String) -> Int? {
+            status.split(separator: ")").last.flatMap { Int($0.split(separator: " ")[16]) }
+        }
+        let own = try #require(niceness(status("/proc/thread-self")))
+        let directory = try TemporaryDirectory()
+        _ = try RocksStateStore(directory.path + "/state")
+        let found = try Directory.names(in: "/proc/self/task")
+            .map { status("/proc/self/task/" + $0) }.filter { $0.contains("(rocksdb:low") }
+        #expect(found.map(niceness) == [min(own + 5, 19)])
+        #expect(niceness(status("/proc/thread-self")) == own)
+        withExtendedLifetime(directory) {}
+    }
 }

@@ -46,4 +46,9 @@ static inline struct apus_rocks_rows apus_rocks_read_rows(
     return out;
 }
 
+// Starts the process's `count` compaction threads, with `niceness` added to the caller's. Call it
+// before a database is opened. It does nothing if the threads exist or if the system forbids the
+// change; RocksDB then starts them itself.
+void apus_rocks_start_compaction_threads(int count, int niceness);
+
 #endif

@@ -52,7 +52,14 @@ struct RocksSettings: ~Copyable {
         rocksdb_block_based_options_destroy(tables)
     }
 
+    /// Compaction gets a quarter of a core that it shares with a saturated loop. RocksDB's own low
+    /// priority would leave it 1.5 %, and nothing slows checkpoints when compaction falls behind.
+    private static let compactionNiceness: Int32 = 5
+
     private func setMerging(_ limits: RocksOptions) {
+        // RocksDB sets at least one of the jobs aside for flushes.
+        let threadCount = Int32(max(1, limits.backgroundThreads - 1))
+        apus_rocks_start_compaction_threads(threadCount, Self.compactionNiceness)
         rocksdb_options_set_max_background_jobs(options, Int32(limits.backgroundThreads))
         rocksdb_options_set_compression(options, limits.compression.rawValue)
         rocksdb_options_set_level0_file_num_compaction_trigger(
