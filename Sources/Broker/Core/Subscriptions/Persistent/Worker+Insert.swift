@@ -9,7 +9,8 @@ import Policy
 /// holds some of them, and handles the result for each session.
 extension Worker {
     func store(
-        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ message: inout Message, _ receivers: some Collection<StoredReceiver>,
+        _ source: OutboxSource?,
         _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
@@ -40,7 +41,8 @@ extension Worker {
     }
 
     private func store(
-        _ message: inout Message, _ receivers: [StoredReceiver], _ source: OutboxSource?,
+        _ message: inout Message, _ receivers: some Collection<StoredReceiver>,
+        _ source: OutboxSource?,
         _ terms: InsertTerms, _ progress: inout FanOutProgress, returning returned: GroupReturn?,
         round: GroupDiversion.Round?
     ) {

@@ -259,7 +259,9 @@ extension Worker {
         if nodeLoad.isDiskFull, isDroppedOnFullDisk(message, progress) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
-        store(&message, [receiver], source, &progress, returning: returned, round: round)
+        store(
+            &message, CollectionOfOne(receiver), source, &progress, returning: returned,
+            round: round)
     }
 
     // MARK: Members on other workers
