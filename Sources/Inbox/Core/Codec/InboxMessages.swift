@@ -454,13 +454,15 @@ package struct GroupPushMessage: Equatable, Sendable {
     /// Sends a push. `writeEntries` appends the number of entries, and the entries.
     @inline(__always)
     static func send(
-        _ group: SessionName, incarnation: UInt64, to address: WorkerAddress, token: UInt64,
-        term: UInt64?, _ sendBuffer: SendBuffer, _ writeEntries: (inout ByteWriter) -> Void
+        tenant: [UInt8], groupID: UnsafeRawBufferPointer, incarnation: UInt64,
+        to address: WorkerAddress, token: UInt64, term: UInt64?, _ sendBuffer: SendBuffer,
+        _ writeEntries: (inout ByteWriter) -> Void
     ) {
         let term = sendBuffer.versions.active >= .isolation ? term : nil
         sendBuffer.send(.groupPush, to: address) { writer in
             writer.append(InboxLimits.formatVersion)
-            group.encode(into: &writer)
+            writer.append(lengthPrefixed16: tenant)
+            writer.append(lengthPrefixed16: RawSpan(_unsafeBytes: groupID))
             writer.append(bigEndian: incarnation)
             writer.append(bigEndian: token)
             writeEntries(&writer)

@@ -242,6 +242,18 @@ extension InboxMachine {
         dispatchGroup(index, output)
     }
 
+    @inline(__always)
+    private func sendGroupPush(
+        _ index: Int32, to address: WorkerAddress, token: UInt64, _ output: MachineOutput,
+        _ writeEntries: (inout ByteWriter) -> Void
+    ) {
+        let group = sessions[index]
+        GroupPushMessage.send(
+            tenant: tenants.name(group.pointee.tenant), groupID: group.pointee.bytes.clientID,
+            incarnation: group.pointee.incarnation, to: address, token: token, term: leaderTerm,
+            output.sendBuffer, writeEntries)
+    }
+
     /// Pushes a QoS 0 message that is not stored to one online member.
     func pushUnloggedToMember(
         _ index: Int32, _ receiver: InsertReceiver, _ record: UnsafeRawBufferPointer,
@@ -254,17 +266,12 @@ extension InboxMachine {
         guard hasMailCapacity(for: member.address, output) else {
             return reportDropped(index, .mailboxFull, 1, output)
         }
-        let incarnation = sessions[index].pointee.incarnation
-        let name = name(index)
         // The member returns a message that it may not read, unless it is flagged as a redelivery.
         // If even this member is restricted, the message could otherwise circle for ever.
         let flags = PushFlags(
             qos: receiver.options.qos, retain: receiver.options.retain,
             isRedelivery: member.level != .full, owesPubrel: false)
-        GroupPushMessage.send(
-            name, incarnation: incarnation, to: member.address, token: member.token,
-            term: leaderTerm, output.sendBuffer
-        ) { writer in
+        sendGroupPush(index, to: member.address, token: member.token, output) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: UInt64(0))
             writer.append(flags.rawValue)
@@ -336,12 +343,7 @@ extension InboxMachine {
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
         let member = leases.members[best]
-        let name = name(index)
-        let incarnation = sessions[index].pointee.incarnation
-        GroupPushMessage.send(
-            name, incarnation: incarnation, to: member.address, token: member.token,
-            term: leaderTerm, output.sendBuffer
-        ) { writer in
+        sendGroupPush(index, to: member.address, token: member.token, output) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
             writer.append(entry.flags & 7)
@@ -409,8 +411,6 @@ extension InboxMachine {
         guard let leases = sessions[index].pointee.leases else { return }
         leases.isReading = false
         var isWhole = true
-        let name = name(index)
-        let incarnation = sessions[index].pointee.incarnation
         for one in entries {
             guard let member = leases.holder(of: one.sequence) else { continue }
             guard let queue = sessions[index].pointee.queue,
@@ -425,10 +425,7 @@ extension InboxMachine {
                 leases.cancelLease(one.sequence)
                 continue
             }
-            GroupPushMessage.send(
-                name, incarnation: incarnation, to: member.address, token: member.token,
-                term: leaderTerm, output.sendBuffer
-            ) { writer in
+            sendGroupPush(index, to: member.address, token: member.token, output) { writer in
                 let countAt = writer.count
                 writer.append(bigEndian: UInt16(1))
                 let bytes = writer.append(
