@@ -133,6 +133,75 @@ struct CapacityTests {
         #expect(try verdict(records).perSecond == 400)
     }
 
+    /// A warm-up, the peak and a pause, of ten seconds each.
+    private var spike: Scenario {
+        var scenario = Scenario.sample([Self.limit])
+        for (stage, rate) in [10.0, 100, 0].enumerated() {
+            scenario.stages[stage].rates = [Scenario.alarm: rate]
+            scenario.stages[stage].duration = .seconds(10)
+        }
+        return scenario
+    }
+
+    /// Searches up to 800 messages per second, while the group does at most 200 at the peak.
+    private func limited(
+        _ scenario: Scenario, _ group: String = "backend", due: String = RunStage.deliveriesDue,
+        done: String = "received", latency: LatencySummary? = nil
+    ) throws -> [RunRecord] {
+        try records(scenario, rateMax: 800) { rate, end in
+            let counts = [due: Int(rate * 10), done: Int(min(rate, 200) * 10)]
+            let peak = RunGroup(name: group, counts: counts, latency: latency)
+            end.stages = (0...3).map { stage in
+                RunStage(
+                    name: "", startSeconds: Double(stage * 10), seconds: 10, generatorLoad: 0,
+                    groups: stage == 1 ? [peak] : [])
+            }
+        }
+    }
+
+    @Test("a rate fails if a backlog grows at the peak, whatever the thresholds and later stages")
+    func backlogAtPeak() throws {
+        let queueing = try limited(spike)
+        let slowing = try limited(
+            spike, "devices.alarm", due: RunStage.publishesDue, done: "acknowledged")
+        for records in [queueing, slowing] {
+            let found = try #require(try verdict(records).perSecond)
+            #expect((200...211).contains(found))
+        }
+        #expect(queueing.first?.end?.receivedPerSecond == 100)
+    }
+
+    @Test("a backlog that the scenario asks for does not limit the capacity")
+    func intendedBacklog() throws {
+        var (stalled, away, offline, slow) = (spike, spike, spike, spike)
+        stalled.stages[0].actions = [(.stall, Scenario.backend)]
+        away.stages[0].actions = [(.drop, Scenario.backend)]
+        away.stages[0].undoAfter = .seconds(25)
+        offline.stages[2].actions = [(.connect, Scenario.backend)]
+        slow.thresholds = [
+            Threshold("", group: Scenario.backend, .count(.received, .total), .atLeast, 0)
+        ]
+        for scenario in [stalled, away, offline, slow] {
+            #expect(try verdict(limited(scenario)).limit == .maximum)
+        }
+        away.stages[0].undoAfter = .seconds(5)
+        #expect(try verdict(limited(away)).limit == .broker)
+    }
+
+    @Test("prompt deliveries just after the end of the peak are no backlog")
+    func promptDeliveries() throws {
+        let latency = LatencySummary(p50: 900, p90: 900, p99: 900, p999: 900, max: 900)
+        #expect(try verdict(limited(spike, latency: latency)).limit == .maximum)
+    }
+
+    @Test("a lower bound on the deliveries falls with the rate")
+    func lowerBound() throws {
+        let bound = Threshold("", group: nil, .count(.received, .perSecond), .above, 90)
+        let search = try CapacitySearch(.sample([bound]), rateMax: 50, attempts: 1)
+        let scaled = try #require(search.next?.scenario.thresholds.first)
+        #expect(scaled.holds(46) && !scaled.holds(44))
+    }
+
     @Test("it refuses QoS 0 messages whose drops it could not see")
     func unseenDrops() throws {
         var scenario = Scenario.sample()

@@ -84,7 +84,7 @@ package struct GroupTally: Sendable, Codable {
     }
 
     var isEmpty: Bool {
-        sent + acknowledged + received == 0 && counts.isEmpty
+        sent + acknowledged + received == 0 && counts.isEmpty && lateness.count == 0
             && Time.allCases.allSatisfy { self[$0].count == 0 }
     }
 

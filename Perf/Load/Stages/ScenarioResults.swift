@@ -135,10 +135,14 @@ package struct ScenarioResults: Sendable, Codable {
 
     private func summary(_ stage: StageResult) -> RunStage? {
         guard let start = stage.startSeconds else { return nil }
-        let groups = names.indices.compactMap { group in
+        let groups = names.indices.compactMap { group -> RunGroup? in
             let tally = tally(of: group, in: stage.groups)
             let counts = GroupTally.Count.allCases.filter(\.isByStage)
-            return tally.isEmpty ? nil : RunGroup(names[group], tally, counts: counts)
+            guard !tally.isEmpty else { return nil }
+            var result = RunGroup(names[group], tally, counts: counts)
+            result.counts[RunStage.publishesDue] = tally.lateness.count
+            result.counts[RunStage.deliveriesDue] = tally.latency.count
+            return result
         }
         return RunStage(
             name: stage.name, startSeconds: start, seconds: stage.seconds,

@@ -52,7 +52,18 @@ package struct Threshold: Sendable, Codable {
         return self.group == nil || self.group == group || self.group == owner
     }
 
-    func holds(_ value: Double) -> Bool {
+    /// Scales a lower bound on a number or a rate of messages. Other thresholds stay as they are.
+    func scalingMinimumOfMessages(by scale: Double) -> Threshold {
+        guard case .count(let count, let unit) = metric, unit != .percent, limit > 0,
+            [.sent, .acknowledged, .received].contains(count),
+            comparison == .above || comparison == .atLeast
+        else { return self }
+        return Threshold(
+            "\(text) (scaled to \(NumberText.number(limit * scale)))", group: group, stage: stage,
+            metric, comparison, limit * scale)
+    }
+
+    package func holds(_ value: Double) -> Bool {
         switch comparison {
         case .atMost: value <= limit
         case .atLeast: value >= limit

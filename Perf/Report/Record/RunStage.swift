@@ -2,6 +2,10 @@
 package struct RunStage: Sendable, Equatable, Codable {
     /// The name of the last stage, in which the run waits for outstanding messages.
     package static let drain = "drain"
+    /// Further counts of a group: the publishes that a rate scheduled in the stage, and the
+    /// deliveries, at any time, of stamped messages that were scheduled in it.
+    package static let publishesDue = "publishesDue"
+    package static let deliveriesDue = "deliveriesDue"
     /// The titles of `rows`.
     package static let columns = [
         "stage", "lasted", "group", "sent", "received", "connects", "failed", "disconnects",

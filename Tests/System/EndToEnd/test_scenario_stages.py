@@ -130,6 +130,16 @@ stages:
         for words in ("<h2>Capacity</h2>", "its limit", "devices at 40/s"):
             self.assertIn(words, page)
 
+    def test_a_rate_whose_backlog_drains_in_a_final_pause_has_not_held(self) -> None:
+        run = self.launch("lagging", """
+groups:
+  devices: {count: 4, publish: {topic: NAME/%i}}
+  backend: {subscribe: NAME/#, read: {messages: 20}}
+stages: [connect: [backend, devices], {rate: {devices: 60}, duration: 1s}, {rate: {devices: 0}, duration: 3s}]
+thresholds: [latency.p99 < 1h]
+""", "--capacity", "--maximum", "60")
+        self.assertTrue(any("FAILED the subscribers keep up" in line for line in run.stdout))
+
     def test_a_run_that_cannot_pass_ends_with_the_reason(self) -> None:
         def broker(name: str, rules: str, **options: str) -> str:
             settings = {f"authorisation.{key}": value for key, value in options.items()}
