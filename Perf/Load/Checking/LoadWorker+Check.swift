@@ -92,7 +92,7 @@ extension LoadWorker {
         case .late: if !isRetained { countViolation(\.late, client) }
         case .inOrder: break
         }
-        tallyDelivery(stamp, to: group, ledger, now)
+        tallyDelivery(stamp, to: group, isTimed: !client.pointee.isRecalled, ledger, now)
         countReceived(stamp, now)
     }
 

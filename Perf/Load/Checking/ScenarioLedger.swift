@@ -169,6 +169,14 @@ final class ScenarioLedger {
         }
     }
 
+    /// A member returns for the drain. The broker need not have kept its messages of QoS 0.
+    func recall(_ client: LoadClient) {
+        let group = Int(client.group)
+        log?.recall(seat(of: client))
+        guard let member = members[group][client.index] else { return }
+        accounts[group][0].abandon(from: member.next) { plan.promises($0, to: group) ? 0 : .max }
+    }
+
     /// The broker has `drain` to notice that a member's session has ended. Later messages are owed
     /// to the other members, if there are any.
     func removeEndedMembers(now: Instant) {

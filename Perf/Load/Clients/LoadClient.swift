@@ -31,6 +31,9 @@ struct LoadClient {
     var isVisiting = false
     /// Whether a stage ended its failing attempts to connect. It counts as absent until it returns.
     var hasGivenUp = false
+    /// Whether it returns only to empty its queue: see `Scenario.scaledDownGroups`. No stage has
+    /// asked for that, so neither its connection nor its latencies count for a threshold.
+    var isRecalled = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
     /// The index of the client's first publisher, or -1.

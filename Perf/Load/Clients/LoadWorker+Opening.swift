@@ -227,7 +227,7 @@ extension LoadWorker {
         }
         let now = clock
         state.pointee.connack.record(now &- client.pointee.since)
-        if ledger != nil {
+        if ledger != nil, !client.pointee.isRecalled {
             state.pointee.stages.recordConnack(
                 to: Int(client.pointee.group), sent: client.pointee.since, now: now)
         }
@@ -243,7 +243,7 @@ extension LoadWorker {
             // The birth message takes one place in the broker's window.
             let room = Int(packet.properties.receiveMaximum) - (group.birth == nil ? 0 : 1)
             resumePublishers(client, receiveMaximum: room, hasSession: packet.sessionPresent)
-            if let birth = group.birth { announce(birth, client) }
+            if let birth = group.birth, !client.pointee.isRecalled { announce(birth, client) }
             if !group.cleanStart, client.pointee.hasSubscribed, !packet.sessionPresent {
                 count(.lostSessions, client)
             }

@@ -19,6 +19,10 @@ enum LoadCommand: Sendable {
     case pace(group: Int, perSecond: Double, from: Instant)
     /// Acts on the clients of a group whose indices are in `clients`.
     case direct(ClientAction, group: Int, clients: Range<Int>, perSecond: Double)
+    /// Connects the members that have left a shared group.
+    case recall(group: Int)
+    /// Gives up on the recalled members that are not connected yet.
+    case endRecall
     /// A stage of a scenario begins.
     case stage(Int, at: Instant)
     /// Hands over a scenario's tallies by stage. Unlike `audit`, it changes nothing.

@@ -178,6 +178,8 @@ final class LoadWorker: LoopHandler {
             pace(group, perSecond: perSecond, from: start)
         case .direct(let action, let group, let indices, let perSecond):
             direct(action, group, indices, perSecond: perSecond)
+        case .recall(let group): recall(group)
+        case .endRecall: endRecall()
         case .stage(let stage, let start): state.pointee.stages.begin(stage, at: start.nanoseconds)
         case .tally:
             let tallies = state.pointee.stages.tallies

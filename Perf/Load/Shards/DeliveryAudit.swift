@@ -66,7 +66,9 @@ struct DeliveryAudit {
     ) -> RangeSet<UInt32> {
         var owed = RangeSet<UInt32>()
         var abandoned = RangeSet<UInt32>()
-        for (period, shard) in periods {
+        let isQueued = rules.promises(Int(account.streams.values[position]), to: account.group)
+        for (whole, shard) in periods {
+            let period = isQueued ? whole : whole.withoutRecall
             guard let stream = stream(account.streams.values[position], seenFrom: shard) else {
                 continue
             }

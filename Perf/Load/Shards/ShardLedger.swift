@@ -4,7 +4,8 @@ import PerfReport
 
 /// Everything that the merge needs from one shard. It has no addresses, topics or credentials.
 struct ShardLedger: Codable {
-    /// Increase it with every change to the encoding of this type or its parts.
+    /// Increase it with every change to the encoding of this type or its parts, except for a new
+    /// optional field.
     private static let version = 1
 
     /// See `identity(of:)`.

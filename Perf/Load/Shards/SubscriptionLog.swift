@@ -86,6 +86,8 @@ final class SubscriptionLog {
         }
     }
 
+    func recall(_ seat: Seat) { changeLatest(seat) { $0.recall() } }
+
     func noteWait(_ seat: Seat, from: Instant, until: Instant) {
         let wait = clock.time(of: from)..<clock.time(of: max(from, until))
         changeLatest(seat) { if wait.count > $0.longestWait.count { $0.longestWait = wait } }

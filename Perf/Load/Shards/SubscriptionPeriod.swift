@@ -3,6 +3,12 @@
 /// Times are nanoseconds since the start of the run. The lists are by the position of a stream in
 /// the client's account.
 package struct SubscriptionPeriod: Sendable, Codable {
+    /// What a member had received and waited for before it returned for the drain.
+    private struct Departure: Codable {
+        let next: PackedNumbers
+        let owedUntil: Int
+    }
+
     package let from: Int
     /// The client has waited long enough for the messages that were answered before this time.
     package var owedUntil = -1
@@ -19,6 +25,7 @@ package struct SubscriptionPeriod: Sendable, Codable {
     private var next: PackedNumbers
     /// The deliveries of the streams that are only counted.
     package var counted = 0
+    private var departure: Departure?
 
     package init(from: Int, first: [UInt32]) {
         self.from = from
@@ -34,6 +41,17 @@ package struct SubscriptionPeriod: Sendable, Codable {
             lowest.values[position] = sequence
         }
         if sequence >= next.values[position] { next.values[position] = sequence &+ 1 }
+    }
+
+    mutating func recall() { departure = Departure(next: next, owedUntil: owedUntil) }
+
+    /// The period as if the member had not returned, for messages that a broker need not queue.
+    var withoutRecall: SubscriptionPeriod {
+        guard let departure else { return self }
+        var period = self
+        period.next = departure.next
+        period.owedUntil = departure.owedUntil
+        return period
     }
 
     /// The messages from the first to the last that the client received.

@@ -40,6 +40,30 @@ extension LoadWorker {
         group.pointee.openStart = clock
     }
 
+    func recall(_ number: Int) {
+        let group = groups + number
+        for offset in 0..<Int(group.pointee.clientCount) {
+            let client = clients + Int(group.pointee.clientBase) + offset
+            guard client.pointee.hasSubscribed, !client.pointee.isWanted else { continue }
+            if client.pointee.phase == .silent { close(client, isAbrupt: true) }
+            client.pointee.isRecalled = true
+            client.pointee.isVisiting = false
+            ledger?.recall(client.pointee)
+            setWanted(client, true)
+        }
+        group.pointee.openNext = 0
+        group.pointee.openStep = 0
+    }
+
+    func endRecall() {
+        for position in 0..<clientCount
+        where clients[position].isRecalled && clients[position].phase != .ready {
+            close(clients + position, isAbrupt: true)
+            setWanted(clients + position, false)
+            note("a member could not return, so what it may hold is excused", clients + position)
+        }
+    }
+
     /// A final `disconnect` must not hide that the broker has stopped accepting clients.
     private func noteGivingUp(_ client: UnsafeMutablePointer<LoadClient>, on action: ClientAction) {
         let hasGivenUp: Bool
@@ -182,6 +206,7 @@ extension LoadWorker {
     }
 
     func count(_ kind: GroupTally.Count, _ client: UnsafeMutablePointer<LoadClient>) {
+        if client.pointee.isRecalled, kind.isByStage, kind != .received { return }
         count(kind, of: Int(client.pointee.group))
     }
 
@@ -194,13 +219,13 @@ extension LoadWorker {
     /// A delivery counts for its subscriber's group, and for its kind of message.
     @inline(__always)
     func tallyDelivery(
-        _ stamp: MessageStamp, to group: Int, _ ledger: ScenarioLedger, _ now: UInt64
+        _ stamp: MessageStamp, to group: Int, isTimed: Bool, _ ledger: ScenarioLedger, _ now: UInt64
     ) {
         ledger.tallies[group].received += 1
-        state.pointee.stages.recordDelivery(to: group, due: stamp.intended, now: now)
+        if isTimed { state.pointee.stages.recordDelivery(to: group, due: stamp.intended, now: now) }
         guard let kind = ledger.kind(of: stamp.stream) else { return }
         ledger.tallies[kind].received += 1
-        state.pointee.stages.recordDelivery(to: kind, due: stamp.intended, now: now)
+        if isTimed { state.pointee.stages.recordDelivery(to: kind, due: stamp.intended, now: now) }
     }
 
     /// The broker has given its last response to a publish.

@@ -17,6 +17,19 @@ extension Scenario {
     /// Rates change linearly within a stage, so the peak is at the start or the end of one.
     package var peakRate: Double { offeredRates.reduce(0) { max($0, $1.start, $1.end) } }
 
+    /// The shared groups with persistent sessions that go on with fewer members. Some brokers keep
+    /// queueing for an offline member, so only its return shows whether messages were lost.
+    var scaledDownGroups: [Int] {
+        groups.indices.filter { group in
+            guard groups[group].subscriptions.first?.isShared == true, !groups[group].cleanStart
+            else { return false }
+            let shares = stages.indices.map { connectedShare(of: group, in: $0) }
+            return shares.enumerated().contains { stage, share in
+                share > 0 && shares[..<stage].contains { $0 > share }
+            }
+        }
+    }
+
     /// The share of a group's clients that a stage means to be connected. The others send nothing.
     func connectedShare(of group: Int, in stage: Int) -> Double {
         let own = stages.flatMap(\.actions).filter { $0.group == group }

@@ -260,10 +260,23 @@ package final class ScenarioRun {
         }
     }
 
+    /// Sessions that are to be kept keep their queues too, and an expired session has none.
+    private func recallMembers() {
+        let deadline = run.now + min(max(scenario.drain, Self.firstPatience), Self.patience)
+        let groups = scenario.scaledDownGroups.filter {
+            zero + .seconds(scenario.groups[$0].sessionExpiry) > deadline
+        }
+        guard !groups.isEmpty, !scenario.keepsSessions, !isStopping else { return }
+        for group in groups { run.perform(.recall(group: group)) }
+        pass(isCleanup: true) { groups.allSatisfy { run.pending($0) == 0 } || run.now >= deadline }
+        run.perform(.endRecall)
+    }
+
     private func drain() -> LoadOutcome {
         observer.began("drain")
         for group in rates.keys { setRate(0, of: group) }
         directAll(.resume, Array(scenario.groups.indices))
+        recallMembers()
         var last = (progress: [Int](), at: run.now)
         let began = run.now
         while true {

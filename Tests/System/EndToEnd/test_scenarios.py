@@ -44,6 +44,8 @@ def fleet(stages: str = f"{TRAFFIC}, {PAUSE}, disconnect: backend", publish: str
     return FLEET.format(stages=stages, publish=publish, subscribe=subscribe, backend=backend, drain=drain)
 
 
+SCALE_DOWN = fleet(f"{{disconnect: backend, percent: 50}}, {TRAFFIC}", subscribe=SHARED,
+                   backend="count: 2, session: persistent") + "thresholds: [backend.connects == 2]\n"
 # Scenarios, and how each fails if only the birth messages are delivered.
 DEPARTURES = {
     "persistent": (fleet(backend="session: persistent"), LOST),
@@ -52,6 +54,7 @@ DEPARTURES = {
     "shared": (fleet(subscribe=SHARED), LOST),
     "shared-persistent": (fleet(subscribe=SHARED, backend="count: 2, session: persistent"), LOST),
     "shared-survivor": (fleet(f"{{drop: backend, percent: 50}}, {PAUSE}, {TRAFFIC}", subscribe=SHARED), LOST),
+    "scale-down": (SCALE_DOWN, LOST),
     "unstamped": (fleet(TRAFFIC, UNSTAMPED), LOST),
     "unstamped-shared": (fleet(publish=UNSTAMPED, subscribe=SHARED), LOST),
     "varying": (fleet(publish="topic: NAME/%rand_9"), LOST),
@@ -143,6 +146,12 @@ class ScenarioTests(harness.ClusterTest):
     def test_the_smoke_test_passes_against_mosquitto(self):
         broker = destinations.running(self, destinations.Mosquitto())
         self.expect(self.launch(EXAMPLES / "smoke.yaml", address=broker.address), 0, "passed")
+
+    @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+    def test_a_broker_may_queue_for_a_member_that_has_left(self):
+        broker = destinations.running(self, destinations.Mosquitto())
+        text = SCALE_DOWN.replace("== 2]", "== 2, excused == 0]")
+        self.expect(self.launch_fleet("queueing", text, broker.address, 1), 0, "passed")
 
     def test_every_example_is_valid(self):
         users = self.cluster.write("users.csv", "user,password\na,b\n")
