@@ -220,6 +220,7 @@ struct TerminalLines {
             "received      \(end.received) of \(end.expected), \(end.lost) lost, "
                 + "\(end.duplicates) duplicates, \(end.orderViolations) out of order, "
                 + "\(end.misrouted ?? 0) misrouted, \(end.corrupt ?? 0) corrupt")
+        for message in end.firstLost ?? [] { line("first lost    " + message.text) }
         if let allowed = end.allowedDuplicates, let open = end.unacknowledged, allowed + open > 0 {
             line(
                 "not lost      \(open) never acknowledged; \(allowed) of the duplicates are allowed"

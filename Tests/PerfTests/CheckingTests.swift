@@ -63,6 +63,20 @@ struct CheckingTests {
         if fault == .none { #expect(end.received == end.sent) }
     }
 
+    @Test("the results and the report name the first lost message")
+    func firstLost() throws {
+        let broker = try FaultyBroker(.loss)
+        var options = LoadOptions.brief(broker.address)
+        options.publishers = 1
+        options.subscribers = 1
+        options.drain = .seconds(2)
+        var record = RunRecord(head: RunHead())
+        record.end = try Throughput(.pair, options).run(RunMemory())
+        #expect(record.end?.firstLost?.map(\.sequence) == [9])
+        let read = try RunRecordReader.read(record.text(), file: "runs")
+        #expect(ReportPage(runs: read).html().contains("First lost: message 9 of "))
+    }
+
     @Test("QoS 1 waits for its acknowledgements, and a full window sends no more")
     func window() throws {
         let broker = try FaultyBroker(.none)

@@ -6,12 +6,28 @@ protocol LossRules {
     var isDisturbed: Bool { get }
     /// The connected groups that get an unknown share of some streams.
     var partialReceivers: [Int] { get }
+    /// By group. Nil in a ledger of release 0.7.0.
+    var labels: [GroupLabel]? { get }
     func publisher(of stream: Int) -> Int?
     func promises(_ stream: Int, to group: Int) -> Bool
     func mayRepeat(_ stream: Int, to group: Int) -> Bool
 }
 
+/// What a report needs to name a group and its publishers.
+struct GroupLabel: Codable {
+    let name: String
+    /// Added to the number of a stream, it gives the `%i` of its publisher.
+    let numberOffset: Int
+}
+
 extension LoadPlan: LossRules {
+    var labels: [GroupLabel]? {
+        groups.map {
+            GroupLabel(
+                name: $0.name, numberOffset: $0.firstNumber - ($0.publishing?.firstStream ?? 0))
+        }
+    }
+
     var talliedGroups: Int { routes == nil ? 0 : groups.count }
 
     /// The groups with filters.
@@ -35,6 +51,7 @@ struct RecordedRules: LossRules, Codable {
 
     let talliedGroups: Int
     let isDisturbed: Bool
+    let labels: [GroupLabel]?
     /// A shard knows those among its own clients.
     var partialReceivers: [Int]
     /// The groups with filters.
@@ -44,6 +61,7 @@ struct RecordedRules: LossRules, Codable {
     init(_ plan: LoadPlan) {
         talliedGroups = plan.talliedGroups
         isDisturbed = plan.isDisturbed
+        labels = plan.labels
         partialReceivers = plan.partialReceivers
         let subscribers = plan.subscribers
         self.subscribers = subscribers

@@ -45,6 +45,7 @@ final class ScenarioLedger {
     private var answered: CountHistory
     private var accepted = CountHistory(age: ScenarioLedger.firstMessageWait, steps: 1)
     private let log: SubscriptionLog?
+    private var sendingTimes: SendingTimes?
 
     init(_ plan: LoadPlan, _ routes: StreamRoutes, _ exchange: LoadExchange, loop: Int) {
         self.plan = plan
@@ -71,9 +72,12 @@ final class ScenarioLedger {
 
     deinit { for account in accounts.joined() { account.free() } }
 
+    func begin(at start: Instant) { if log == nil { sendingTimes = SendingTimes(start: start) } }
+
     /// Adds the results so far. The caller must free the trackers.
     func report(to result: inout LoopResult) {
         result.tallies = tallies
+        if let history = sendingTimes?.history { result.histories = [history] }
         if let log {
             result.ledger = log.ledger(accounts, result)
             return
@@ -125,6 +129,7 @@ final class ScenarioLedger {
         of publishers: UnsafeBufferPointer<Publisher>, refused: [Int: [UInt32]], now: Instant
     ) {
         log?.record(publishers, now: now)
+        sendingTimes?.record(publishers, now: now)
         let overdue = answered.advance(to: now) { publishers.map(\.answeredCount) }
         for (publisher, count) in zip(publishers, overdue ?? []) {
             exchange.overdue.publish(Int(publisher.stream), UInt64(count))

@@ -85,6 +85,13 @@ package struct StreamTracker {
         return (0..<Int(wordCount)).reduce(0) { $0 + missing[$1].nonzeroBitCount }
     }
 
+    /// The lowest sequence number that has not been seen.
+    var firstUnseen: UInt32 {
+        guard let missing, let word = (0..<wordCount).first(where: { missing[Int($0)] != 0 })
+        else { return next }
+        return (firstWord + word) << 6 + UInt32(missing[Int(word)].trailingZeroBitCount)
+    }
+
     package func hasSeen(_ sequence: UInt32) -> Bool { sequence < next && !isMissing(sequence) }
 
     /// It must be freed too.

@@ -113,6 +113,8 @@ struct LoopResult: @unchecked Sendable {
     var suback = LatencyHistogram(.two)
     /// The number of messages that this loop's publishers sent, by stream.
     var sent: [(stream: Int, count: UInt32)] = []
+    /// When they were sent, in a scenario.
+    var histories: [PublishHistory] = []
     var trackers: [TrackedStream] = []
     var counted: [CountedStreams] = []
     /// By stream, the messages that are in flight or were refused.
@@ -136,6 +138,8 @@ struct TrackedStream {
     var abandoned: [Range<UInt32>] = []
     /// The repeated deliveries to a shared group that a merge has found.
     var extraCopies = 0
+    /// Whether a merge knows only how many messages are missing, and not which.
+    var isEstimated = false
 
     func excuses(_ sequence: UInt32) -> Bool { excused.contains { $0.contains(sequence) } }
 }

@@ -14,6 +14,8 @@ package struct LoadOutcome: Sendable {
     package var lost = 0
     /// Messages that were lost although both publisher and subscriber used QoS 1 or 2.
     package var lostPromised = 0
+    private(set) var firstLost: [LostMessage] = []
+    private var losses = FirstLosses()
     package var duplicates = 0
     package var allowedDuplicates = 0
     /// Publishes of QoS 1 or 2 that were refused, or had no response by the end. They are not lost.
@@ -41,6 +43,7 @@ package struct LoadOutcome: Sendable {
         duplicates = Int(counters.duplicates)
         orderViolations = Int(counters.late)
         countLoss(results, of: plan)
+        firstLost = losses.messages(plan)
         demandPartialDeliveries(plan)
         guard counters.lost == 0, !plan.isDisturbed else { return }
         // Nothing has failed, so there was no reason to repeat a message.
@@ -55,6 +58,7 @@ package struct LoadOutcome: Sendable {
         counters = counters.adding(result.counters)
         for (group, tally) in result.tallies.enumerated() { tallies[group].add(tally) }
         if let ledger = result.ledger { ledgers.append(ledger) }
+        losses.add(result.histories)
         latency.add(result.latency)
         acknowledgement.add(result.acknowledgement)
         sendDelay.add(result.sendDelay)
@@ -116,19 +120,20 @@ package struct LoadOutcome: Sendable {
         _ members: [TrackedStream], _ sender: Sender
     ) -> (excused: Int, unconfirmed: Int) {
         let abandoned = members.flatMap(\.abandoned)
-        func isMissing(_ sequence: UInt32) -> Bool {
-            !members.contains { $0.tracker.hasSeen(sequence) }
-        }
-        func isExcused(_ sequence: UInt32) -> Bool {
-            members.allSatisfy { $0.excuses(sequence) }
-                || abandoned.contains { $0.contains(sequence) }
-        }
         let sent = 0..<UInt32(sender.count)
         var excused = 0
         for range in abandoned.isEmpty ? members[0].excused : [sent] {
-            excused += range.clamped(to: sent).count { isMissing($0) && isExcused($0) }
+            excused += range.clamped(to: sent).count { members.lack($0) && members.excuse($0) }
         }
-        return (excused, sender.unconfirmed.count { isMissing($0) && !isExcused($0) })
+        return (excused, sender.unconfirmed.count { members.lack($0) && !members.excuse($0) })
+    }
+
+    private static func firstLoss(_ members: [TrackedStream], _ sender: Sender) -> UInt32? {
+        guard !members[0].isEstimated else { return nil }
+        let unconfirmed = Set(sender.unconfirmed)
+        return stride(from: members[0].tracker.firstUnseen, to: UInt32(sender.count), by: 1).first {
+            members.lack($0) && !members.excuse($0) && !unconfirmed.contains($0)
+        }
     }
 
     /// One subscriber or shared group must have at least as many deliveries as it is owed.
@@ -189,7 +194,11 @@ package struct LoadOutcome: Sendable {
         expected += owed
         guard distinct < owed else { return }
         lost += owed - distinct
-        guard plan.promises(stream, to: group) else {
+        let isPromised = plan.promises(stream, to: group)
+        if let sequence = Self.firstLoss(members, sender) {
+            losses.note(sequence, of: stream, for: group, isPromised: isPromised)
+        }
+        guard isPromised else {
             if !tallies.isEmpty { tallies[group][.dropped] += owed - distinct }
             return
         }
@@ -211,6 +220,16 @@ package struct LoadOutcome: Sendable {
         end.duplicates > allowedDuplicates || end.orderViolations > 0 || (end.misrouted ?? 0) > 0
             || (end.corrupt ?? 0) > 0 || lostPromised > 0 || counters.abandoned > 0
             || counters.unacknowledged > 0 || lacksUnconfirmed
+    }
+}
+
+/// The trackers of one stream for one subscriber or shared group.
+extension [TrackedStream] {
+    fileprivate func lack(_ sequence: UInt32) -> Bool { !contains { $0.tracker.hasSeen(sequence) } }
+
+    fileprivate func excuse(_ sequence: UInt32) -> Bool {
+        allSatisfy { $0.excuses(sequence) }
+            || contains { member in member.abandoned.contains { $0.contains(sequence) } }
     }
 }
 

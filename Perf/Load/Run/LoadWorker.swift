@@ -161,6 +161,7 @@ final class LoadWorker: LoopHandler {
         case .publish(let group, let round): begin(round, group)
         case .pause(let group): endRound(group)
         case .measure(let from, let until):
+            ledger?.begin(at: from)
             state.pointee.measureFrom = from.nanoseconds
             state.pointee.measureUntil = until.nanoseconds
         case .sample:

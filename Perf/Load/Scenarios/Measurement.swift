@@ -258,6 +258,7 @@ extension RunEnd {
         received = Int(outcome.counters.received)
         expected = outcome.expected
         lost = outcome.lost
+        firstLost = outcome.firstLost.isEmpty ? nil : outcome.firstLost
         duplicates = outcome.duplicates
         (allowedDuplicates, unacknowledged) = (outcome.allowedDuplicates, outcome.unconfirmed)
         orderViolations = outcome.orderViolations

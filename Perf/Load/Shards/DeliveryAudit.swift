@@ -157,7 +157,8 @@ struct DeliveryAudit {
             receipts.expect(
                 RangeSet(periods.map { $0.0.span(at: position).clamped(to: sent) }), at: position)
         }
-        if !receipts.reconcile() { estimatedGroups.append(account.group) }
+        let isEstimated = !receipts.reconcile()
+        if isEstimated { estimatedGroups.append(account.group) }
         for position in positions {
             let owed = owed(periods, at: position, of: account)
             let open = streams[account.streams.values[position]]?.stream.unconfirmed ?? []
@@ -165,6 +166,7 @@ struct DeliveryAudit {
             let (seen, extraCopies) = receipts.received(at: position, owed: confirmed)
             result.trackers.append(tracked(account, at: position, seen: seen, owed: owed))
             result.trackers[result.trackers.count - 1].extraCopies = extraCopies
+            result.trackers[result.trackers.count - 1].isEstimated = isEstimated
             countUnchecked(periods, at: position, of: account, besides: seen, owed)
         }
         addCountedStreams(of: account, periods)

@@ -57,6 +57,12 @@ package struct PublishHistory: Sendable, Codable {
         return snapshots[index].sent.values[publisher]
     }
 
+    /// The interval in which a message was sent. Nil if that was after the last snapshot.
+    func sendingTime(of sequence: UInt32, by publisher: Int) -> ClosedRange<Int>? {
+        zip(snapshots, snapshots.dropFirst()).first { $1.sent.values[publisher] > sequence }
+            .map { min($0.until, $1.from)...$1.from }
+    }
+
     package func sentAtLeast(_ publisher: Int, at time: Int) -> UInt32 {
         snapshots.last { $0.from <= time }?.sent.values[publisher] ?? 0
     }

@@ -57,6 +57,7 @@ struct ShardLedger: Codable {
     var result: LoopResult {
         var result = LoopResult()
         result.counters = counters
+        result.histories = loops.map(\.history)
         for (field, histogram) in zip(Self.timeFields, histograms) {
             result[keyPath: field.part] = histogram
         }

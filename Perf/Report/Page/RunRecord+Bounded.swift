@@ -59,6 +59,9 @@ extension RunRecord {
             stage.groups = stage.groups.map(bounded)
             return stage
         }
+        end.firstLost = end.firstLost?.prefix(LostMessage.listedMax).filter {
+            isTime($0.sentAfter ?? 0) && isTime($0.sentBefore ?? 0)
+        }
         end.capacity = end.capacity.map(bounded)
         end.bytesByOwner = end.bytesByOwner?.map {
             OwnerBytes(owner: $0.owner, bytes: count($0.bytes), count: $0.count.map(count))

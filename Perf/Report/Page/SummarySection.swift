@@ -24,6 +24,10 @@ enum SummarySection {
                 <li>\(mark)<span class="who">\(HTMLTable.name(entry.title, entry.style))</span>\
                 <span\(isGood == false ? " class=\"bad\"" : "")>\(words)</span>
                 """
+            for message in entry.record.end?.firstLost ?? [] {
+                let text = NumberText.short(message.text, 300)
+                result += "<span class=\"warning\">First lost: \(text)</span>"
+            }
             for warning in warnings(entry.record) {
                 result += "<span class=\"warning\">⚠ \(NumberText.short(warning, 300))</span>"
             }

@@ -6,6 +6,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var expected = 0
     package var received = 0
     package var lost = 0
+    package var firstLost: [LostMessage]?
     package var duplicates = 0
     /// Those of the duplicates that MQTT allows after a failure.
     package var allowedDuplicates: Int?
@@ -63,6 +64,7 @@ package struct RunEnd: Sendable, Equatable, Codable {
         case orderViolations = "order_violations"
         case misrouted, corrupt, unacknowledged, tls, groups, checks
         case stages, capacity
+        case firstLost = "first_lost"
         case endedEarly = "ended_early"
         case allowedDuplicates = "allowed_duplicates"
         case receivedPerSecond = "received_per_second"

@@ -168,7 +168,8 @@ class ScenarioTests(harness.ClusterTest):
         text = ECHO.replace("subscribe: t/%i", "subscribe: $share/g/t/#").replace("count: 4", "count: 1")
         proxy = destinations.running(self, Proxy(self.node.listeners["tcp"], lambda _: b""))
         path = self.file(text=text.replace("drain:", "  - duration: 3s\n  - reconnect: devices\ndrain:"))
-        self.expect(self.launch(path, address=proxy.address), 1, "1 acknowledged and lost")
+        self.expect(self.launch(path, address=proxy.address), 1,
+                    r"(?s)message 9 of devices 1, for devices, sent [\d.]+ to .*1 acknowledged and lost")
 
     def launch_fleet(self, name: str, text: str, address: str, loops: int) -> subprocess.Popen[str]:
         """Its topics and client IDs are its own, so that several can run at once."""

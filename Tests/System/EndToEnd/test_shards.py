@@ -69,6 +69,9 @@ class ShardTests(harness.ClusterTest):
         for run in [self.launch(*kind, proxy.address) for kind, proxy in zip(KINDS, proxies, strict=True)]:
             self.expect(run.wait().report(), 1, "FAILED backend.lost == 0: 1 acknowledged and lost")
             self.assertEqual(run.end["lost"], 1)
+            [lost] = run.end["first_lost"]
+            self.assertRegex(lost["publisher"], "^devices [1-7]$")
+            self.assertGreater(lost["sent_before_seconds"], 2)
 
     def test_a_mistake_in_the_options_is_named(self):
         text = "groups: {a: {subscribe: t}}\nstages: [connect: a]\n"
