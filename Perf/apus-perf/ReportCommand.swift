@@ -11,7 +11,7 @@ struct ReportCommand: ParsableCommand {
             Reads files written by --json; each may contain several runs. The report is \
             self-contained: it needs no network access and no scripts. The shards of a run \
             are merged into one run. The exit status is then 1 if its verdict is a failure, and 64 \
-            if the shards cannot be merged.
+            if a file cannot be read or the shards cannot be merged.
             """)
 
     @Argument(help: "Run files written by --json.", completion: .file())
@@ -30,11 +30,12 @@ struct ReportCommand: ParsableCommand {
     var json: String?
 
     func run() throws {
-        let records = try files.flatMap { file in
-            try RunRecordReader.read(path: file).map { (file: file, record: $0) }
-        }
+        let records: [(file: String, record: RunRecord)]
         let merges: [ShardMerge]
         do {
+            records = try files.flatMap { file in
+                try RunRecordReader.read(path: file).map { (file: file, record: $0) }
+            }
             merges = try ShardSet.all(in: records).map(ShardMerge.init)
         } catch {
             TextOutput.standardError.write("Error: \(error)\n")

@@ -280,7 +280,10 @@ final class ScenarioLedger {
         }
         if let log, routes.isShared[group] {
             log.noteShared(stamp, seat(of: client), at: position)
-            return .inOrder
+            guard plan.groups[group].isOrdered else { return .inOrder }
+            // The merge counts the duplicates.
+            return accounts[group][row].note(stamp.sequence, at: position) == .late
+                ? .late : .inOrder
         }
         let arrival = accounts[group][row].note(stamp.sequence, at: position)
         if let log, !isRetained {

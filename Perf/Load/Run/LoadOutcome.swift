@@ -184,6 +184,9 @@ package struct LoadOutcome: Sendable {
             if isAllowed { allowedDuplicates += copies - distinct }
             if !tallies.isEmpty {
                 tallies[group][isAllowed ? .duplicates : .violations] += copies - distinct
+                // Each loop or shard took its copy for the first.
+                tallies[group][.received] -= copies - distinct
+                counters.received -= min(counters.received, UInt64(copies - distinct))
             }
         }
         let sender = sender ?? (count: Self.minimumSentCount(members), unconfirmed: [])

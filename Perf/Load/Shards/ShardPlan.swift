@@ -19,10 +19,6 @@ package struct ShardPlan: Sendable {
 
     /// Refuses what generators cannot do without talking to each other.
     package static func check(_ scenario: Scenario) throws(ScenarioError) {
-        let shared = scenario.groups.filter { $0.subscriptions.first?.isShared == true }
-        if let group = shared.first(where: \.isOrdered) {
-            throw ScenarioError("the order of \(group.name) cannot be checked with --shard")
-        }
         if let stage = scenario.stages.first(where: { $0.command != nil && $0.duration == nil }) {
             throw ScenarioError(
                 "with --shard, the stage '\(stage.name)' needs a duration: only shard 1 runs its "

@@ -325,6 +325,12 @@ package final class ScenarioRun {
             "the messages of \($0.name) are only counted: their topic varies, or they lack %stamp"
         }
         if options.shard == nil { warnings += results.silentGroups(among: run.plan.subscribers) }
+        for group in scenario.groups
+        where run.plan.shard.count > 1 && group.isOrdered
+            && group.subscriptions.first?.isShared == true
+        {
+            warnings.append("the order of \(group.name) is checked only within each shard")
+        }
         if outcome.counters.foreign > 0 {
             warnings.append(
                 "\(outcome.counters.foreign) messages without a stamp of this run were not checked")

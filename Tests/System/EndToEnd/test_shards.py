@@ -61,6 +61,8 @@ class ShardTests(harness.ClusterTest):
         text, ledger = second.read_text(), ledger_line(second)
         second.write_text(text[:text.index(ledger)])
         self.expect(run.report(), 64, "has no results")
+        second.write_text(text[:text.index(ledger) + 100])
+        self.expect(run.report(), 64, "invalid run record")
         second.write_text(text.replace(ledger, ledger.replace("sent", "tens", 1)))
         self.expect(run.report(), 64, "is damaged")
 
@@ -72,6 +74,23 @@ class ShardTests(harness.ClusterTest):
             [lost] = run.end["first_lost"]
             self.assertRegex(lost["publisher"], "^devices [1-7]$")
             self.assertGreater(lost["sent_before_seconds"], 2)
+
+    def test_the_order_of_a_shared_group_is_checked_within_each_shard(self):
+        text = """drain: 3s
+groups:
+  devices: {count: 4, publish: {topic: STRATEGY/%i}}
+  backend: {count: 4, ordered: true, subscribe: $share/STRATEGY/STRATEGY/#}
+stages:
+  - {connect: [backend, devices], duration: 2s}
+  - {stall: backend, percent: 25, rate: {devices: 200}, duration: 2s}
+"""
+        runs, hosts = [], [self.node.listeners["tcp"]] * 2
+        for strategy in ("topic", "balanced"):
+            self.node.api("PUT", f"/groups/{strategy}", {"filter": f"{strategy}/#", "strategy": strategy})
+            scenario = text.replace("STRATEGY", strategy)
+            runs.append(self.enterContext(ShardedRun(self.cluster.directory, scenario, hosts)))
+        self.expect(runs[0].wait().report(), 0, "checked only within each shard")
+        self.expect(runs[1].wait().report(), 1, "FAILED backend.violations")
 
     def test_a_mistake_in_the_options_is_named(self):
         text = "groups: {a: {subscribe: t}}\nstages: [connect: a]\n"
