@@ -1,12 +1,14 @@
 #!/usr/bin/env -S python3 -B
 """Measures the rows of Docs/Internals/PERFORMANCE.md with `apus-perf compare`, and writes its tables and charts.
 
-The output folder gets the runs, the log and the HTML report of each row, and a copy of the page. Its
-results accumulate, so --only repeats some rows and keeps the others. The exit status is 1 if a run
-failed or found a delivery fault. The targets are printed at the end; a missed one is not a failure.
+The output folder gets the runs, the log and the HTML report of each row, and a copy of the page.
+--only repeats some rows and keeps the others, but refuses to mix machines, commits, programs or
+timings. The exit status is 1 if a run failed or found a delivery fault. The targets are printed at
+the end; a missed one is not a failure.
 """
 
 import argparse
+import dataclasses
 import datetime
 import os
 import pathlib
@@ -19,13 +21,16 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 
-from Suite import capacity, charts, rows, tables
+from Suite import capacity, charts, origin, rows, tables
 from Suite.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE = ROOT / "Docs/Internals/PERFORMANCE.md"
 PUBLISHED = ROOT / "Perf/Baselines/results.json"
+SCRIPTS = ROOT / "Tests/System/EndToEnd"
 ROW_SECONDS_MAX = 300
+SCRIPT_SECONDS_MAX = 900
+FULL_TIMING = "full"
 
 
 def program(text: str) -> str:
@@ -50,13 +55,17 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, help="rounds of every row (default: 3, or 1 for long rows)")
     parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 10)")
     parser.add_argument("--commit", help="the commit that apus was built from (default: HEAD)")
-    parser.add_argument("--out", type=pathlib.Path, default=ROOT / ".build/bench", help="output folder")
+    parser.add_argument("--out", type=pathlib.Path, help="output folder (default: .build/bench or .build/bench-quick)")
+    parser.add_argument("--quick", action="store_true",
+                        help="try every row briefly and with less load; the figures mean nothing")
     parser.add_argument("--list", action="store_true", help="print the command of each row and exit")
     parser.add_argument("--no-run", action="store_true", help="use the results in the output folder")
-    parser.add_argument("--publish", action="store_true", help="also update the manual and README.md")
+    parser.add_argument("--publish", action="store_true", help="replace all results in the manual and README.md")
     options = parser.parse_args()
+    options.out = options.out or ROOT / (".build/bench-quick" if options.quick else ".build/bench")
     try:
-        options.rows = [row for row in rows.ROWS if any(re.search(options.only, x) for x in (row.name, row.table))]
+        options.rows = [timed(row, options) for row in rows.ROWS
+                        if any(re.search(options.only, x) for x in (row.name, row.table))]
     except re.error as error:
         parser.error(f"--only {options.only}: {error}")
     if not options.rows:
@@ -67,12 +76,35 @@ def parse_arguments() -> argparse.Namespace:
     return options
 
 
+def timed(row: rows.Row, options: argparse.Namespace) -> rows.Row:
+    row = row.quick() if options.quick else row
+    seconds = row.seconds if row.name == rows.LASTING else options.seconds or row.seconds
+    return dataclasses.replace(row, rounds=options.rounds or row.rounds, seconds=seconds)
+
+
+def current_origin(options: argparse.Namespace) -> dict[str, str]:
+    programs = {name: options.build / name for name in ("apus", "apus-perf")}
+    programs |= {name: getattr(options, name) for name in ("baseline", "mosquitto", "flashmq", "rabbitmq", "nats")}
+    timing = ["--quick"] * options.quick
+    timing += [f"--{name} {value}" for name in ("rounds", "seconds") if (value := getattr(options, name))]
+    return {
+        "Commit": options.commit or origin.commit(ROOT, options.build), "Timing": " ".join(timing) or FULL_TIMING,
+        **origin.machine(), **{name: origin.digest(path) for name, path in programs.items() if path}}
+
+
+def refuse_to_mix(results: Results, options: argparse.Namespace) -> None:
+    if found := origin.differences(results.origin, current_origin(options)):
+        sys.exit(f"cannot add to the results in {options.out}: {'; '.join(found)}. "
+                 "Measure all rows again, or choose another --out.")
+
+
 def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     """The --broker argument of each broker of the row that is installed."""
     apus = f"apus={options.build.absolute() / 'apus'}{row.options}"
     known = {
         rows.APUS: f"apus:{apus}",
         rows.TWO_LOOPS: f"apus-2-loops:{apus},loops=2",
+        rows.COMPACT: f"apus-compact:{apus},listeners.tls.compact=true",
         rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{row.options}",
         rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
         rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}",
@@ -83,18 +115,34 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     return {name: known[name] for name in (rows.APUS, *row.others) if known[name]}
 
 
+def comparison(row: rows.Row, options: argparse.Namespace, specifications: Sequence[str]) -> list[str]:
+    """The start of the command that compares these brokers. Pinned programs get a script in the output folder."""
+    def placed(name: str, path: str, processor: int) -> str:
+        script = options.out.absolute() / f"pinned-{name}"
+        return str(capacity.pinned(path, processor, script)) if row.is_pinned else path
+
+    words = [placed("generator", str(options.build.absolute() / "apus-perf"), 1), "compare", *["--tls"] * row.uses_tls]
+    for specification in specifications:
+        kind, equals, rest = specification.partition("=")
+        path, comma, settings = rest.partition(",")
+        words += ["--broker", kind + equals + placed(kind.split(":")[0], path, 0) + comma + settings]
+    return words
+
+
 def command(row: rows.Row, options: argparse.Namespace, *more: str) -> list[str]:
-    words = [str(options.build.absolute() / "apus-perf"), "compare", "--rounds", str(options.rounds or row.rounds)]
-    for broker in brokers(row, options).values():
-        words += ["--broker", broker]
-    seconds = row.seconds if row.name == rows.LASTING else options.seconds or row.seconds
-    timing = ["--warmup", str(row.warmup), "--duration", str(seconds)]
-    group = ["--tls-group", rows.TLS_GROUP] * row.uses_tls
-    return [*words, *["--tls"] * row.uses_tls, *more, "--", *row.scenario.split(), *group, *timing]
+    if row.script:
+        return ["env", f"APUS_BINARY={options.build.absolute() / 'apus'}", sys.executable, "-B",
+                str(SCRIPTS / row.script), str(row.messages)]
+    words = [*comparison(row, options, list(brokers(row, options).values())), "--rounds", str(row.rounds), *more,
+             "--", *shlex.split(row.scenario), *["--tls-group", rows.TLS_GROUP] * row.uses_tls]
+    if row.devices:
+        return ["env", *(f"{name}={value}" for name, value in row.variables.items()), *words]
+    return [*words, "--warmup", str(row.warmup), "--duration", str(row.seconds)]
 
 
-def execute(words: Sequence[str], log: pathlib.Path, seconds: float, variables: Mapping[str, str]) -> bool:
-    """Runs apus-perf, appends its output to `log`, and returns whether it passed."""
+def execute(words: Sequence[str], log: pathlib.Path, seconds: float, variables: Mapping[str, str],
+            stop: signal.Signals = signal.SIGTERM) -> bool:
+    """Runs a program, appends its output to `log`, and returns whether it passed."""
     with log.open("a") as output, subprocess.Popen(
             words, stdout=output, stderr=output, env={**os.environ, **variables}) as process:
         try:
@@ -102,8 +150,8 @@ def execute(words: Sequence[str], log: pathlib.Path, seconds: float, variables: 
         except subprocess.TimeoutExpired:
             print(f"{log.stem}: timed out", file=sys.stderr)
         finally:
-            # On SIGTERM, apus-perf stops its brokers.
-            process.terminate()
+            # On this signal, the program stops its brokers.
+            process.send_signal(stop)
     return process.returncode == 0
 
 
@@ -120,26 +168,30 @@ def measure_rounds(row: rows.Row, options: argparse.Namespace, results: Results,
 
 def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
     runs, known = log.with_suffix(".jsonl"), brokers(row, options)
-    generator = capacity.pinned(str(options.build.absolute() / "apus-perf"), 1, log.with_name("pinned-generator"))
 
     def compare(name: str, scenario: Sequence[str], variables: Mapping[str, str]) -> str:
-        kind, _, program = known[name].partition("=")
-        broker = capacity.pinned(program, 0, log.with_name("pinned-broker").absolute())
         runs.write_text("")
-        words = [str(generator.absolute()), "compare", "--rounds", "1", "--tls", "--broker", f"{kind}={broker}",
+        words = [*comparison(row, options, [known[name]]), "--rounds", "1",
                  "--json", str(runs), "--", *scenario, "--tls-group", rows.TLS_GROUP]
         execute(words, log, ROW_SECONDS_MAX + row.seconds, variables)
         return runs.read_text()
 
-    results.runs[row.name] = capacity.measure(compare, list(known), options.seconds or row.seconds)
+    results.runs[row.name] = capacity.measure(compare, list(known), row, options.quick)
     return all(results.runs[row.name].values())
+
+
+def measure_script(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
+    has_passed = execute(command(row, options), log, SCRIPT_SECONDS_MAX, {}, signal.SIGINT)
+    results.outputs[row.name] = log.read_text().splitlines() if has_passed else []
+    return has_passed
 
 
 def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
     """Runs one row and returns whether all went well. The runs that finished are kept in any case."""
     start, log = time.monotonic(), options.out / f"{row.name}.log"
     log.write_text("")
-    has_passed = (measure_capacity if row.name == rows.CAPACITY else measure_rounds)(row, options, results, log)
+    method = measure_script if row.script else measure_capacity if row.name == rows.CAPACITY else measure_rounds
+    has_passed = method(row, options, results, log)
     outcome = "done" if has_passed else f"a run failed or found a fault; see {log}"
     print(f"{row.name}: {time.monotonic() - start:.0f} s, {outcome}", file=sys.stderr)
     return has_passed
@@ -156,38 +208,60 @@ def write_page(results: Results, page: pathlib.Path) -> None:
     page.write_text(tables.fill(PAGE.read_text(), blocks))
 
 
+def check_publishable(source: Mapping[str, str], measured: Sequence[str]) -> None:
+    commit = source.get("Commit", origin.UNKNOWN)
+    if missing := [row.name for row in rows.ROWS if row.name not in measured]:
+        sys.exit(f"not published: Apus has no results for {', '.join(missing)}; add them with --only")
+    if source["Timing"] != FULL_TIMING:
+        sys.exit(f"not published: measure without {source['Timing']}")
+    if commit == origin.UNKNOWN or commit.endswith("-dirty"):
+        sys.exit(f"not published: the commit is '{commit}'; commit your changes, or give --commit for another --build")
+
+
 def publish(results: Results) -> None:
-    """Rows that were not measured keep their published results, and are marked if those are older."""
-    commit = results.conditions.get("Commit", "unknown")
-    if commit == "unknown" or commit.endswith("-dirty"):
-        sys.exit(f"not published: the results are of '{commit}'; commit your changes and measure again")
-    published = Results.read(PUBLISHED)
-    published.update(results.without_baseline())
+    """Nothing remains of the results that were published before."""
+    check_publishable(results.origin, [row.name for row in rows.ROWS if results.has(row.name)])
+    published = results.without_baseline()
     published.write(PUBLISHED)
     write_page(published, PAGE)
     for page in (ROOT / "README.md", ROOT / "Docs/Compare/RESULTS.md"):
         page.write_text(tables.fill(page.read_text(), tables.render(published)))
 
 
-def main() -> int:
-    options = parse_arguments()
-    if options.list:
-        print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in options.rows if row.scenario))
-        return 0
-    # Unwind, so that a running comparison is stopped and waited for.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    options.out.mkdir(parents=True, exist_ok=True)
-    results, status = Results.read(options.out / "results.json"), 0
-    for row in [] if options.no_run else options.rows:
-        if absent := [name for name in row.others if name not in brokers(row, options)]:
-            print(f"{row.name}: skipping {', '.join(absent)}; see --help for the paths", file=sys.stderr)
-        results.conditions["Date"] = datetime.date.today().isoformat()
-        results.conditions["Commit"] = options.commit or subprocess.getoutput(
-            f"git -C {shlex.quote(str(ROOT))} describe --always --dirty 2>/dev/null || echo unknown")
-        status |= not measure(row, options, results)
+def measure_all(options: argparse.Namespace, results: Results) -> bool:
+    start, has_passed = time.monotonic(), True
+    results.origin = results.origin or current_origin(options)
+    refuse_to_mix(results, options)
+    if options.publish:
+        check_publishable(results.origin, [*results.runs, *results.outputs, *(row.name for row in options.rows)])
+    results.conditions["Date"] = datetime.date.today().isoformat()
+    results.conditions |= {name: results.origin[name] for name in origin.SHOWN}
+    absent = {name for row in options.rows for name in row.others if name not in brokers(row, options)}
+    if absent:
+        print(f"skipping {', '.join(sorted(absent))}; see --help for the paths", file=sys.stderr)
+    # Work in the checkout may go on. A new build shows in the digests of the programs.
+    options.commit = results.origin["Commit"]
+    for row in options.rows:
+        has_passed &= measure(row, options, results)
+        refuse_to_mix(results, options)
         if options.baseline_commit and rows.BASELINE in brokers(row, options):
             results.conditions[rows.BASELINE] = f"commit {options.baseline_commit}"
         results.write(options.out / "results.json")
+    print(f"measured in {(time.monotonic() - start) / 60:.1f} minutes", file=sys.stderr)
+    return has_passed
+
+
+def main() -> int:
+    options = parse_arguments()
+    options.out.mkdir(parents=True, exist_ok=True)
+    if options.list:
+        listed = [row for row in options.rows if row.name != rows.CAPACITY]
+        print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in listed))
+        return 0
+    # Unwind, so that a running comparison is stopped and waited for.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    results = Results.read(options.out / "results.json") if options.only or options.no_run else Results()
+    status = 0 if options.no_run or measure_all(options, results) else 1
     write_page(results, options.out / PAGE.name)
     if options.publish:
         publish(results)

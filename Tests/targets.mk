@@ -249,7 +249,7 @@ bench-baselines: ## write the measured costs as the new ceilings
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench baselines
 
-bench-targets: ## measure the tables of Docs/Internals/PERFORMANCE.md [ARGS="--only burst"]
+bench-targets: ## measure the tables of Docs/Internals/PERFORMANCE.md [ARGS="--quick" or "--only burst"]
 	Packaging/install-deps.sh --clients
 	$(call build,apus)
 	$(call build,apus-perf)

@@ -5,6 +5,7 @@
 # The devices have TLS, persistent sessions, wills and a subscription to commands. Nobody sends a
 # command, so each run warns that the devices received nothing.
 name: capacity
+keepSessions: ${KEEP_SESSIONS:-false}
 groups:
   devices:
     count: ${DEVICES:-3000}

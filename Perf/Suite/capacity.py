@@ -4,18 +4,17 @@ Short runs of `apus-perf run --capacity` find the limit. Runs of a minute then c
 checkpoints and compaction. A broker has the first processor to itself, and the generator the second.
 """
 
-import json
+import dataclasses
 import os
 import pathlib
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from .results import Run, metrics
+from .results import Line, Run, finished_runs, metrics
+from .rows import SCENARIOS, Row
 
-SCENARIO = pathlib.Path(__file__).resolve().parents[1] / "Scenarios/capacity.yaml"
-DEVICES = 6000
-FIRST_RATE = 16_000
+SCENARIO = SCENARIOS / "capacity.yaml"
 SEARCH_SECONDS = 3
 # After a failed minute, the rate falls by this factor. A broker gets this many minutes.
 STEP = 0.9
@@ -33,20 +32,21 @@ def pinned(program: str, processor: int, path: pathlib.Path) -> pathlib.Path:
     return path
 
 
-def run(compare: Compare, broker: str, rate: float, seconds: float, *flags: str) -> dict[str, Any]:
-    """The `end` line of the last run, which is empty if there was none."""
-    variables = {"DEVICES": str(DEVICES), "RATE": str(round(rate)), "HOLD": f"{round(seconds * 1000)}ms"}
-    lines = map(json.loads, compare(broker, ["run", str(SCENARIO), *flags], variables).splitlines())
-    return next((line for line in lines if "lost" in line), {})
+def run(compare: Compare, broker: str, row: Row, *flags: str) -> tuple[Line, list[Line]]:
+    """The `end` line and the seconds of the last run, which are empty if there was none."""
+    runs = finished_runs(compare(broker, ["run", str(SCENARIO), *flags], row.variables))
+    return (runs[-1][2], runs[-1][1]) if runs else ({}, [])
 
 
 def has_held(result: Mapping[str, Any]) -> bool:
     return bool(result.get("checks")) and all(check["passed"] for check in result["checks"])
 
 
-def measure(compare: Compare, brokers: Sequence[str], seconds: float) -> dict[str, list[Run]]:
+def measure(compare: Compare, brokers: Sequence[str], row: Row, is_quick: bool) -> dict[str, list[Run]]:
     """The brokers take turns. A broker that held no rate has no run."""
-    searches = {one: run(compare, one, FIRST_RATE, SEARCH_SECONDS, "--capacity").get("capacity", {}) for one in brokers}
+    short = dataclasses.replace(row, seconds=min(row.seconds, SEARCH_SECONDS))
+    flags = ["--capacity", *["--maximum", str(row.rate)] * is_quick]
+    searches = {one: run(compare, one, short, *flags)[0].get("capacity", {}) for one in brokers}
     rates = {one: max((trial["per_second"] for trial in search.get("trials", []) if has_held(trial)), default=0)
              for one, search in searches.items()}
     runs: dict[str, list[Run]] = {one: [] for one in brokers}
@@ -54,9 +54,9 @@ def measure(compare: Compare, brokers: Sequence[str], seconds: float) -> dict[st
     is_lower_bound = {one: search.get("limit") == "generator" for one, search in searches.items()}
     for _ in range(MINUTES_MAX):
         for one in [one for one in brokers if rates[one] and not runs[one]]:
-            end = run(compare, one, rates[one], seconds)
-            if has_held(end) and not (found := metrics(end))["faults"]:
-                runs[one] = [found | {"rate": round(rates[one]), "generator_bound": int(is_lower_bound[one])}]
+            end, seconds = run(compare, one, dataclasses.replace(row, rate=round(rates[one])))
+            if has_held(end) and not (found := metrics(end, seconds))["faults"]:
+                runs[one] = [found | {"generator_bound": int(is_lower_bound[one])}]
             is_lower_bound[one] = bool(end.get("generator_bound"))
             rates[one] *= STEP
     return runs

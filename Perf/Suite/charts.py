@@ -70,7 +70,7 @@ def draw_timeline(title: str, timeline: list[Run]) -> str:
             text(left - 6, bottom - height + 6, quantity(metric, peak), ' text-anchor="end"'),
             text(left - 6, bottom, "0", ' text-anchor="end"'),
             *(text(left + at / seconds * width, bottom + 15, f"{at // 60} min", ' text-anchor="middle"')
-              for at in range(0, int(seconds) + 1, 120)),
+              for at in range(0, int(seconds) + 1, 60)),
             f'<path d="M{left} {bottom - height}v{height}h{width}" fill="none" stroke="{PEER_COLOUR}"/>\n',
             f'<polyline points="{points}" fill="none" stroke="{COLOURS[rows.APUS]}" stroke-width="2"/>\n',
         ]
@@ -107,7 +107,7 @@ def render(results: Results) -> dict[str, tuple[str, str]]:
         "bifromq-latency": ("BifroMQ's scenarios on Apus: latency", [
             by_row(results, "bifromq", metric, metric) for metric in ("p50", "p99")]),
     }
-    title = "Ten minutes with a backlog"
+    title = "A long run with a backlog"
     drawn = {"timeline": (title, draw_timeline(title, results.timeline) if results.timeline else "")}
     for name, (title, panels) in charts.items():
         filled = [panel for panel in panels if panel.bars]

@@ -6,10 +6,12 @@ import pathlib
 import statistics
 from typing import Any
 
-from .rows import BASELINE, LASTING, TWO_LOOPS
+from .rows import APUS, BASELINE, COMMANDS, COMPACT, LASTING, TWO_LOOPS
 
 # The metrics of one run, by name. Times are in microseconds.
 Run = dict[str, float]
+# One JSON line of apus-perf.
+Line = dict[str, Any]
 INTERVAL_SECONDS = 10
 
 
@@ -17,18 +19,21 @@ INTERVAL_SECONDS = 10
 class Results:
     """`runs` maps a row and a broker to the broker's runs, in the order of the rounds.
 
-    `timeline` has the intervals of the long run. `earlier` maps each row that was not measured at the commit of
-    `conditions` to its own commit.
+    `timeline` has the intervals of the long run, and `outputs` the lines that the script of a row printed.
+    All rows have the one `origin`.
     """
 
     conditions: dict[str, str] = dataclasses.field(default_factory=dict)
     runs: dict[str, dict[str, list[Run]]] = dataclasses.field(default_factory=dict)
     timeline: list[Run] = dataclasses.field(default_factory=list)
-    earlier: dict[str, str] = dataclasses.field(default_factory=dict)
+    outputs: dict[str, list[str]] = dataclasses.field(default_factory=dict)
+    origin: dict[str, str] = dataclasses.field(default_factory=dict)
 
     @staticmethod
     def read(path: pathlib.Path) -> "Results":
-        return Results(**json.loads(path.read_text())) if path.exists() else Results()
+        """Results of an unknown origin are ignored."""
+        fields = json.loads(path.read_text()) if path.exists() else {}
+        return Results(**fields) if "origin" in fields else Results()
 
     def write(self, path: pathlib.Path) -> None:
         path.write_text(json.dumps(dataclasses.asdict(self), indent=1, ensure_ascii=False) + "\n")
@@ -38,16 +43,10 @@ class Results:
         return Results(
             {name: value for name, value in self.conditions.items() if name != BASELINE},
             {row: {name: one for name, one in runs.items() if name != BASELINE} for row, runs in self.runs.items()},
-            self.timeline, self.earlier)
+            self.timeline, self.outputs, self.origin)
 
-    def update(self, newer: "Results") -> None:
-        """Replaces the rows that `newer` has, and remembers the commit of the others."""
-        commits = {row: self.earlier.get(row, self.conditions.get("Commit", "unknown")) for row in self.runs}
-        self.earlier = {row: commit for row, commit in commits.items()
-                        if row not in newer.runs and commit != newer.conditions["Commit"]}
-        self.conditions |= newer.conditions
-        self.runs |= newer.runs
-        self.timeline = newer.timeline or self.timeline
+    def has(self, row: str) -> bool:
+        return bool(self.outputs.get(row) or self.runs.get(row, {}).get(APUS))
 
     def values(self, row: str, broker: str, metric: str) -> list[float]:
         return [run[metric] for run in self.runs.get(row, {}).get(broker, []) if metric in run]
@@ -59,27 +58,36 @@ class Results:
     def take(self, row: str, lines: str, brokers: dict[str, str]) -> None:
         """Replaces a row with the runs that apus-perf wrote. `brokers` maps their names to ours."""
         runs: dict[str, list[Run]] = {broker: [] for broker in brokers.values()}
-        broker = ""
-        for line in map(json.loads, lines.splitlines()):
-            if "machine" in line:
-                broker = brokers[line["broker"]["name"]]
-                self._describe(broker, line)
-            elif "lost" in line:
-                runs[broker].append(metrics(line))
+        for head, seconds, end in finished_runs(lines):
+            broker = brokers[head["broker"]["name"]]
+            if broker not in (TWO_LOOPS, COMPACT) and (version := head["broker"].get("version")):
+                self.conditions[broker] = version
+            found = metrics(end, seconds)
+            if row == COMMANDS:
+                # apus-perf cannot know that each command is for exactly one device.
+                found["faults"] += abs(end["sent"] - end["received"])
+            runs[broker].append(found)
+            if row == LASTING:
+                self.timeline = timeline([second for second in seconds if "broker_written_bytes" in second])
         self.runs[row] = runs
-        if row == LASTING:
-            seconds = [line for line in map(json.loads, lines.splitlines()) if "broker_written_bytes" in line]
-            self.timeline = timeline(seconds)
-
-    def _describe(self, broker: str, head: dict[str, Any]) -> None:
-        machine = head["machine"]
-        self.conditions["Processor"] = f"{machine['cpu_model']}, {machine['cpu_count']} cores"
-        self.conditions["Kernel"] = ".".join(machine["kernel"].split("-")[0].split(".")[:2])
-        if broker != TWO_LOOPS and (version := head["broker"].get("version")):
-            self.conditions[broker] = version
 
 
-def timeline(seconds: list[dict[str, Any]]) -> list[Run]:
+def finished_runs(lines: str) -> list[tuple[Line, list[Line], Line]]:
+    """The `run` line, the `second` lines and the `end` line of each run."""
+    runs = []
+    head: Line = {}
+    seconds: list[Line] = []
+    for line in map(json.loads, lines.splitlines()):
+        if line["line"] == "run":
+            head, seconds = line, []
+        elif line["line"] == "second":
+            seconds.append(line)
+        elif line["line"] == "end":
+            runs.append((head, seconds, line))
+    return runs
+
+
+def timeline(seconds: list[Line]) -> list[Run]:
     """Merges the seconds of a run into intervals. An interval has the p99 of its worst second."""
     intervals: list[Run] = []
     sent = received = 0
@@ -99,8 +107,21 @@ def timeline(seconds: list[dict[str, Any]]) -> list[Run]:
     return intervals
 
 
-def metrics(end: dict[str, Any]) -> Run:
-    """Extracts the metrics from the `end` line of a run."""
+def stage_metrics(stage: Line, seconds: list[Line]) -> dict[str, float | None]:
+    """The metrics of a stage with one receiving group. The CPU is that of the whole seconds within it."""
+    inside = [one for one in seconds
+              if 1 <= one["at_seconds"] - stage["start_seconds"] <= stage["seconds"] and "broker_cpu_cores" in one]
+    received = sum(one["received_per_second"] for one in inside)
+    latency: Line = next((group["latency_us"] for group in stage["groups"] if "latency_us" in group), {})
+    return {
+        "rate": sum(group["counts"]["received"] for group in stage["groups"]) / stage["seconds"],
+        "cpu": 1e6 * sum(one["broker_cpu_cores"] for one in inside) / received if received else None,
+        "p50": latency.get("p50"), "p99": latency.get("p99"),
+    }
+
+
+def metrics(end: Line, seconds: list[Line]) -> Run:
+    """Extracts the metrics of a run. Those of a scenario file are from its stage `steady`."""
     def percentile(wanted: float) -> float | None:
         points = end.get("latency_us", {}).get("points", [])
         return next((point["value_us"] for point in points if point["percentile"] >= wanted), None)
@@ -119,4 +140,7 @@ def metrics(end: dict[str, Any]) -> Run:
         "faults": sum(end.get(key, 0) for key in ("lost", "duplicates", "order_violations", "misrouted", "corrupt")),
         "generator_bound": int(end.get("generator_bound", False)),
     }
+    for stage in end.get("stages", []):
+        if stage["name"] == "steady":
+            found |= stage_metrics(stage, seconds)
     return {name: float(f"{value:.4g}") for name, value in found.items() if value is not None}

@@ -1,9 +1,14 @@
 """The workloads that are measured, and their targets."""
 
 import dataclasses
+import pathlib
+import re
+import shlex
 
+SCENARIOS = pathlib.Path(__file__).resolve().parents[1] / "Scenarios"
 APUS = "Apus"
 TWO_LOOPS = "Apus, 2 loops"
+COMPACT = "Apus, `compact: true`"
 BASELINE = "earlier Apus"
 MOSQUITTO = "mosquitto"
 FLASHMQ = "FlashMQ"
@@ -14,10 +19,12 @@ PEERS = (MOSQUITTO, FLASHMQ)
 # With one source address, the kernel searches long for a free port once half of them are in use.
 SOURCES = "--ifaddr 127.0.0.2,127.0.0.3,127.0.0.4,127.0.0.5"
 STORED = "pair -q 1 -s 256 --publishers 20 -F 50 --persistent --cross-nodes"
-REAL = "shared -q 1 -s 256 --publishers 3000 --subscribers 6 --persistent --devices"
+REAL = "shared -q 1 -s 256 --subscribers 6 --persistent --devices"
 # The rows that README.md repeats are measured for this long.
 HEADLINE_SECONDS = 10
 TLS_GROUP = "X25519"
+# --quick divides the large numbers of clients and messages by this.
+QUICK_DIVISOR = 20
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,6 +52,31 @@ class Row:
     warmup: float = 1.2
     seconds: float = 2
     uses_tls: bool = False
+    # Whether the broker has one core for all its threads, and the generator another.
+    is_pinned: bool = False
+    # For a scenario file.
+    devices: int = 0
+    rate: int = 0
+    # Instead of a scenario: a script in Tests/System/EndToEnd that prints its results, and its argument.
+    script: str = ""
+    messages: int = 0
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The environment of a scenario file. Each broker is discarded, so its sessions need not be deleted."""
+        return {"DEVICES": str(self.devices), "RATE": str(self.rate), "HOLD": f"{round(self.seconds * 1000)}ms",
+                "TRANSPORT": "tls", "KEEP_SESSIONS": "true"}
+
+    def quick(self) -> "Row":
+        """A small version, which only shows that the row can be measured."""
+        scenario = re.sub(r"(-c|--publishers) (\d{4,})", lambda found: f"{found[1]} {int(found[2]) // QUICK_DIVISOR}",
+                          self.scenario)
+        # These rows are computed from whole seconds.
+        seconds = 2.2 if self.devices or self.name == LASTING else min(self.seconds, 0.3)
+        return dataclasses.replace(
+            self, scenario=re.sub(r"--offline \d+", "--offline 1", scenario), rounds=1, warmup=0.1, seconds=seconds,
+            devices=self.devices // QUICK_DIVISOR, rate=self.rate // QUICK_DIVISOR,
+            messages=self.messages // QUICK_DIVISOR)
 
 
 NO_COSTLIER = Target("cpu", 1.1, (BASELINE,))
@@ -70,17 +102,25 @@ def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target, gathe
     title = f"{'One node' if nodes == 1 else 'Three nodes'}, {rate:,}/s" + f", `gatherEvents: {gather}`" * bool(gather)
     options = f",nodes={nodes}" * (nodes > 1) + f",gatherEvents={gather}" * bool(gather)
     return Row(
-        f"real-{nodes}n-{rate}" + f"-{gather}" * bool(gather), "real", title, f"{REAL} --rate {rate}", others, targets,
-        options, rounds=2, warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
+        f"real-{nodes}n-{rate}" + f"-{gather}" * bool(gather), "real", title, f"{REAL} --publishers 3000 --rate {rate}",
+        others, targets, options, rounds=2, warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
 
 
 PROMPT = Target("p99", 10_000)
 CAPACITY = "capacity"
 LASTING = "lasting"
+COMMANDS = "commands"
 
 ROWS = [
-    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (BASELINE, *PEERS), seconds=60, uses_tls=True),
+    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (COMPACT, BASELINE, *PEERS), seconds=60, uses_tls=True,
+        is_pinned=True, devices=6000, rate=16_000),
+    Row("saturated-core", CAPACITY, "One core, saturated: each device awaits its PUBACK",
+        f"{REAL} --publishers 6000 -F 1", (COMPACT, BASELINE, *PEERS), (NO_COSTLIER,), rounds=1,
+        seconds=HEADLINE_SECONDS, uses_tls=True, is_pinned=True),
     real(1, 3000, (BASELINE, *PEERS), NO_COSTLIER),
+    Row(COMMANDS, "real", "One node, 3,000 commands/s from six backends to random devices",
+        shlex.join(["run", str(SCENARIOS / "commands.yaml")]), (BASELINE, *PEERS), (NO_COSTLIER,), rounds=2,
+        seconds=HEADLINE_SECONDS, uses_tls=True, devices=3000, rate=3000),
     real(1, 3000, (MOSQUITTO,), Target("cpu", 1, (MOSQUITTO,)), PROMPT, gather="2ms"),
     real(3, 500, (BASELINE,), NO_COSTLIER),
     real(3, 3000, (BASELINE,), NO_COSTLIER),
@@ -124,7 +164,9 @@ ROWS = [
         options=",nodes=12", rounds=2, seconds=0.1),
     *(Row(f"filters-{count}", "connect", f"Persistent session, {count:,} filters",
           f"idle -c 1 --persistent --subscriptions {count}", (BASELINE,), seconds=0.1) for count in (1000, 10_000)),
-    Row(LASTING, LASTING, "C, for ten minutes", "preset fleet-8k-persistent --offline 240", rounds=1, seconds=600),
+    Row(LASTING, LASTING, "C, for five minutes", "preset fleet-8k-persistent --offline 120", rounds=1, seconds=300),
+    Row("streams", "streams", "A stream", "", script="measure_streams.py", messages=10_000_000),
+    Row("delayed", "delayed", "Delayed messages", "", script="measure_delayed.py", messages=1_000_000),
     Row("offline", "offline", "1,000 offline sessions", "offline -q 1 -s 256 --subscribers 1000 --messages 100 -F 20",
         rounds=1),
     bifromq("true_2k_2k_q0_p32_100mps", 1, 1),

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import Results
-from .rows import APUS, CAPACITY, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
+from .rows import APUS, CAPACITY, COMMANDS, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -31,11 +31,11 @@ HEADLINE = [
     ("G", "bytes", "**Memory:** bytes for an idle connection"),
     ("idle-tls", "bytes", "The same with TLS, clean session"),
     ("idle-compact", "bytes", "The same with TLS and `compact: true`"),
-    ("real-1n-3000", "cpu", "**CPU** per message at a low rate: 3,000 TLS devices, 3,000/s"),
-    ("real-1n-3000-2ms", "cpu", "The same with `gatherEvents: 2ms`"),
-    ("real-3n-3000-2ms", "cpu", "The same, replicated on three nodes"),
+    ("saturated-core", "cpu", "**CPU** per message on a saturated core: 6,000 TLS devices"),
+    ("real-1n-3000", "cpu", "At a low rate: 3,000 TLS devices, 3,000/s"),
+    ("real-3n-3000", "cpu", "The same, replicated on three nodes"),
+    (COMMANDS, "cpu", "Commands to those devices on one node, 3,000/s"),
     ("real-1n-3000", "p50", "**Latency,** median, at 3,000/s"),
-    ("real-1n-3000-2ms", "p50", "The same with `gatherEvents: 2ms`"),
     ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers"),
     ("stored-3n", "rate", "The same, replicated on three nodes"),
 ]
@@ -80,15 +80,12 @@ def cell(results: Results, row: Row, broker: str, metric: str) -> str:
     return text + (spread(values) if metric == "cpu" else "")
 
 
-def marked(results: Results, row: str, title: str) -> str:
-    return title + " ‡" * (row in results.earlier)
-
-
 def conditions(results: Results) -> str:
-    lines = [[name, value] for name, value in results.conditions.items()]
-    if results.earlier:
-        lines.append(["Commit of the rows marked ‡", ", ".join(sorted(set(results.earlier.values())))])
-    return markdown(["Item", "Value"], lines)
+    return markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items()))
+
+
+def output(results: Results, row: Row) -> str:
+    return "".join(f"- {line}\n" for line in results.outputs.get(row.name, [])) or "Not measured.\n"
 
 
 def headline(results: Results, row: str, metric: str) -> list[str]:
@@ -104,7 +101,7 @@ def details(results: Results, table: str) -> str:
     has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
     return markdown(
         ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
-        ([marked(results, row.name, row.title) if index == 0 else "", *[broker] * has_peers,
+        ([row.title if index == 0 else "", *[broker] * has_peers,
           *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
          for row in rows for index, broker in enumerate(results.runs[row.name])))
 
@@ -127,8 +124,7 @@ def judge(results: Results, row: Row, target: Target) -> list[str]:
     """The cells of one target. A ratio is the median of the ratios of single rounds."""
     metric = target.metric
     values = results.values(row.name, APUS, metric)
-    title = marked(results, row.name, row.title)
-    cells = [title, TITLES[metric], quantity(metric, results.median(row.name, APUS, metric))]
+    cells = [row.title, TITLES[metric], quantity(metric, results.median(row.name, APUS, metric))]
     if target.peers:
         medians = {peer: results.median(row.name, peer, metric) or 0 for peer in target.peers}
         best = min(medians, key=lambda peer: medians[peer])
@@ -155,9 +151,10 @@ def render(results: Results) -> dict[str, str]:
         "conditions": conditions(results),
         "headline": markdown(
             ["QoS 1, 256 B, persistent sessions", *HEADLINE_BROKERS],
-            ([marked(results, name, title), *headline(results, name, metric)]
+            ([title, *headline(results, name, metric)]
              for name, metric, title in HEADLINE if name in results.runs)),
     }
+    tables |= {row.table: output(results, row) for row in ROWS if row.script}
     return tables | {table: details(results, table) for table in COLUMNS}
 
 

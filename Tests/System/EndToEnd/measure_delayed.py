@@ -1,12 +1,14 @@
-"""Measures a million delayed messages on three nodes. `make measure-delayed` calls it."""
+"""Measures delayed messages on three nodes: measure_delayed.py [MESSAGES]. `make measure-delayed` calls it."""
 
 import signal
+import sys
 import time
 
 import harness
 from measuring import memory_bytes, percentile, publish, round_trips
 
-WAITING, DUE = 1_000_000, 100_000
+WAITING = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
+DUE = WAITING // 10
 
 
 def memory_after_restart(cluster):

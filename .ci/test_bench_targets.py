@@ -1,0 +1,66 @@
+"""Perf/targets.py neither mixes nor publishes results that do not belong together. A stub stands in for apus-perf."""
+
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+PAGES = ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")
+PASSED = {"checks": [{"passed": True}]}
+END = {"line": "end", "sent": 1, "received": 1, "received_per_second": 777, **PASSED,
+       "capacity": {"trials": [{"per_second": 800, **PASSED}]}}
+STUB = f"""#!/bin/sh
+while [ "$1" != --json ]; do shift; done
+echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
+{json.dumps(END)}' > "$2"
+"""
+
+
+class BenchTargetsTests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "Perf/Suite", self.root / "Perf/Suite")
+        for name in (*PAGES, "Perf/targets.py", "Perf/Baselines/results.json"):
+            self.write(name, (ROOT / name).read_text())
+        for name in ("apus", "apus-perf"):
+            self.write(f".build/release/{name}", STUB)
+        for name in ("streams", "delayed"):
+            self.write(f"Tests/System/EndToEnd/measure_{name}.py", "print('A figure: 1')")
+
+    def write(self, name: str, text: str) -> None:
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+
+    def expect(self, arguments: str, status: int, words: str = "") -> None:
+        done = subprocess.run(
+            [sys.executable, "-B", str(self.root / "Perf/targets.py"), "--commit", "abc", *arguments.split()],
+            capture_output=True, text=True, timeout=300)
+        self.assertEqual(done.returncode, status, done.stderr)
+        self.assertIn(words, done.stderr)
+
+    def test_publishing_replaces_the_results_on_every_page(self) -> None:
+        self.expect("--publish", 0)
+        for name in PAGES:
+            self.assertIn("| 777 |", (self.root / name).read_text())
+            self.assertNotIn("‡", (self.root / name).read_text())
+
+    def test_partial_quick_or_uncommitted_results_are_not_published(self) -> None:
+        for arguments in ("--only burst", "--no-run", "--quick", "--rounds 1", "--commit abc-dirty"):
+            self.expect(f"--publish {arguments}", 1, "not published")
+
+    def test_rows_of_another_commit_program_or_machine_are_not_added(self) -> None:
+        self.expect("--only ^A$", 0)
+        self.expect("--only ^B$", 0)
+        self.expect("--only ^B$ --commit def", 1, "Commit was abc and is def")
+        self.write(".build/release/apus", STUB + "\n")
+        self.expect("--only ^B$", 1, "apus was")
+        results = json.loads((self.root / ".build/bench/results.json").read_text())
+        results["origin"]["Processor"] = "another"
+        self.write(".build/bench/results.json", json.dumps(results))
+        self.expect("--only ^B$", 1, "Processor was another")
