@@ -134,7 +134,7 @@ stages:
         run = self.launch("lagging", """
 groups:
   devices: {count: 4, publish: {topic: NAME/%i}}
-  backend: {subscribe: NAME/#, read: {messages: 20}}
+  backend: {subscribe: NAME/#, read: {messages: 0.5}}
 stages: [connect: [backend, devices], {rate: {devices: 60}, duration: 1s}, {rate: {devices: 0}, duration: 3s}]
 thresholds: [latency.p99 < 1h]
 """, "--capacity", "--maximum", "60")
