@@ -10,6 +10,8 @@ package final class ScenarioRun {
     /// A stage stops waiting for its clients if none has become ready for this long.
     private static let patience = Duration.seconds(45)
     private static let firstPatience = Duration.seconds(3)
+    /// A member that returns for the drain has time to try several hosts.
+    private static let recallPatience = Duration.seconds(15)
 
     private let scenario: Scenario
     private let options: LoadOptions
@@ -262,7 +264,7 @@ package final class ScenarioRun {
 
     /// Sessions that are to be kept keep their queues too, and an expired session has none.
     private func recallMembers() {
-        let deadline = run.now + min(max(scenario.drain, Self.firstPatience), Self.patience)
+        let deadline = run.now + Self.recallPatience
         let groups = scenario.scaledDownGroups.filter {
             zero + .seconds(scenario.groups[$0].sessionExpiry) > deadline
         }
