@@ -11,7 +11,7 @@ struct ReportCommand: ParsableCommand {
             Reads files written by --json; each may contain several runs. The report is \
             self-contained: it needs no network access and no scripts. The shards of a run \
             are merged into one run. The exit status is then 1 if its verdict is a failure, and 64 \
-            if a file cannot be read or the shards cannot be merged.
+            if the shards cannot be read or merged.
             """)
 
     @Argument(help: "Run files written by --json.", completion: .file())
@@ -31,21 +31,39 @@ struct ReportCommand: ParsableCommand {
 
     func run() throws {
         let records: [(file: String, record: RunRecord)]
-        let merges: [ShardMerge]
         do {
             records = try files.flatMap { file in
                 try RunRecordReader.read(path: file).map { (file: file, record: $0) }
             }
+
+        } catch {
+            // With shards, status 1 would mean a failed verdict.
+            guard files.contains(where: Self.holdsShard) else { throw error }
+            throw Self.reportUnmergeable(error)
+        }
+        let merges: [ShardMerge]
+        do {
             merges = try ShardSet.all(in: records).map(ShardMerge.init)
         } catch {
-            TextOutput.standardError.write("Error: \(error)\n")
-            throw ExitCode.validationFailure
+            throw Self.reportUnmergeable(error)
         }
+
         let whole = records.map(\.record).filter { $0.head.shard == nil }
         try PageFile.write(whole + merges.map(\.record), title: title, to: output)
         for merge in merges { try announce(merge) }
         let checks = merges.flatMap { $0.record.end?.checks ?? [] }
         if !checks.allSatisfy(\.passed) { throw ExitCode(1) }
+    }
+
+    private static func reportUnmergeable(_ error: any Error) -> ExitCode {
+        TextOutput.standardError.write("Error: \(error)\n")
+        return .validationFailure
+    }
+
+    /// Searches the text, because a truncated file cannot be decoded.
+    private static func holdsShard(_ file: String) -> Bool {
+        let bytes = try? Data(contentsOf: URL(fileURLWithPath: file))
+        return bytes?.firstRange(of: Data(#""shard":"#.utf8)) != nil
     }
 
     private func announce(_ merge: ShardMerge) throws {
