@@ -17,7 +17,7 @@ struct PausePoller {
     init?(_ kind: PollerKind, _ handle: LoopHandle) {
         let opened =
             kind == .uring
-            ? UringPoller.withoutSockets().map(Poller.uring)
+            ? UringPoller(entries: 4).map(Poller.uring)
             : (try? EpollPoller(eventsPerTurn: 1)).map(Poller.epoll)
         guard let opened else { return nil }
         guard let descriptor = handle.openPauseDescriptor(), opened.tryWatchWake(descriptor) else {

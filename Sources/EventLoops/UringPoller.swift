@@ -12,7 +12,9 @@ import CLinux
 /// thus becomes contiguous without copying the new bytes. The struct is a handle to manually
 /// managed memory. It is owned by one loop.
 struct UringPoller {
-    private struct State {
+        /// No signature of the poller may name `apus_uring`. Modules that also import swift-system
+    /// would then load liburing's types, which conflict with those of the kernel's header.
+private struct State {
         var uring: apus_uring
         /// The number of message headers and iovecs in use by sends that are prepared but not yet
         /// submitted.
@@ -71,12 +73,10 @@ struct UringPoller {
 
     /// Opens a ring for one write and one wake descriptor. It does not defer its completions,
     /// because another ring could not watch those. Returns nil if the kernel refuses.
-    static func withoutSockets() -> UringPoller? {
+        init?(entries: UInt32) {
         var uring = apus_uring()
-        return io_uring_queue_init(4, &uring.ring, 0) == 0 ? UringPoller(opened: uring) : nil
-    }
+        guard io_uring_queue_init(entries, &uring.ring, 0) == 0 else { return nil }
 
-    private init(opened uring: apus_uring) {
         state = .allocate(capacity: 1)
         state.initialize(to: State(uring: uring, messageCount: 0, partCount: 0, wake: -1))
         messages = .allocate(capacity: 1)
