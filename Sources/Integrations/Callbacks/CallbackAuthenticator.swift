@@ -9,11 +9,10 @@ struct CallbackAuthenticator: Authenticator {
     /// The `LoginGrant.source` of its clients. They stay connected when the URL changes.
     static let source: UInt64 = 0
 
-    private let callback: Callback
+    private let callback: Callback<HTTPCallbackService>
     private let template: RequestTemplate?
     private let rule: TenantRule
-    /// How long a login may wait in the queue, by listener. It leaves time for the response within
-    /// `connectTimeout`; otherwise a long queue would get answers only for closed connections.
+    /// See `CallbackLimits.loginWaits`.
     private let waitMax: [String: Duration]
     private let wallTime: @Sendable () -> WallTime
 
@@ -21,13 +20,11 @@ struct CallbackAuthenticator: Authenticator {
         _ configuration: Configuration, _ environment: ExternalAccessLoader.Environment
     ) throws(PolicyFileError) {
         let options = configuration.authentication.http
-        callback = try Callback("authentication.http", options, .login, environment)
+        callback = try HTTPCallbackService.callback(
+            "authentication.http", options, .login, environment)
         template = try RequestTemplate(options, .login, group: "authentication.http")
         rule = configuration.tenancy.rule
-        let timeout = options.timeout
-        waitMax = configuration.listeners.reduce(into: [:]) {
-            $0[$1.name] = max($1.connectTimeout - timeout, $1.connectTimeout / 2)
-        }
+        waitMax = CallbackLimits.loginWaits(configuration, timeout: options.timeout)
         wallTime = environment.wallTime
     }
 
@@ -41,7 +38,7 @@ struct CallbackAuthenticator: Authenticator {
                 .badUserOrPassword("the password is not UTF-8, so JSON cannot hold it")
                     .naming(option: "authentication.http.encoding"))
         }
-        let query = Callback.Query(
+        let query = Callback<HTTPCallbackService>.Query(
             body: body,
             client: CallbackClient(
                 tenant: claimed.tenant, address: request.peerAddress, clientID: request.clientID),
@@ -52,7 +49,7 @@ struct CallbackAuthenticator: Authenticator {
     }
 
     private func result(
-        _ outcome: Callback.Outcome, _ request: AuthenticationRequest
+        _ outcome: Callback<HTTPCallbackService>.Outcome, _ request: AuthenticationRequest
     ) -> AuthenticationResult {
         do throws(AuthenticationRefusal) {
             let decision = try outcome.mapError(Self.refusal).get()

@@ -3,13 +3,14 @@ import Policy
 
 /// Asks `authorisation.http.url` about each connect, publish and subscribe.
 struct CallbackAuthoriser: Authoriser {
-    private let callback: Callback
+    private let callback: Callback<HTTPCallbackService>
     private let template: RequestTemplate?
 
     init(
         _ options: CallbackConfiguration, _ environment: ExternalAccessLoader.Environment
     ) throws(PolicyFileError) {
-        callback = try Callback("authorisation.http", options, .action, environment)
+        callback = try HTTPCallbackService.callback(
+            "authorisation.http", options, .action, environment)
         template = try RequestTemplate(options, .action, group: "authorisation.http")
     }
 
@@ -32,12 +33,12 @@ struct CallbackAuthoriser: Authoriser {
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
         guard let body = bodies.first else { return .allowed(needsDeliveryCheck: false) }
-        let next: @Sendable (Callback.Outcome) -> AccessVerdict? = { outcome in
+        let next: @Sendable (Callback<HTTPCallbackService>.Outcome) -> AccessVerdict? = { outcome in
             let verdict = Self.verdict(outcome)
             guard case .allowed = verdict else { return verdict }
             return ask(bodies.dropFirst(), waitMax: waitMax, client, completion)
         }
-        let query = Callback.Query(
+        let query = Callback<HTTPCallbackService>.Query(
             body: body,
             client: CallbackClient(
                 tenant: client.tenant, address: client.peerAddress, clientID: client.clientID),
@@ -96,7 +97,7 @@ struct CallbackAuthoriser: Authoriser {
         return [body.bytes]
     }
 
-    private static func verdict(_ outcome: Callback.Outcome) -> AccessVerdict {
+    private static func verdict(_ outcome: Callback<HTTPCallbackService>.Outcome) -> AccessVerdict {
         switch outcome {
         case .failure(.busy): .failed(reason: AccessVerdict.overloadReason)
         case .failure(let failure): .failed(reason: "the authorisation callback failed: \(failure)")

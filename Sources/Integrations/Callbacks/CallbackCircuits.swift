@@ -9,11 +9,13 @@ package struct CallbackCircuits: Sendable {
     /// The most tenants whose failures are remembered. Beyond it, all are forgotten.
     private static let tenantsMax = 4_096
 
+    private let subject: String
     private var common = CircuitBreaker()
     /// Only the tenants whose last request has failed.
     private var tenants: [TenantName: CircuitBreaker] = [:]
 
-    package init() {}
+    /// `subject` names the server in the lines for the log.
+    package init(subject: String = "the callback") { self.subject = subject }
 
     /// Returns the last failure if no request of the tenant may be sent now.
     package func refusal(for tenant: TenantName, now: Instant) -> String? {
@@ -32,8 +34,8 @@ package struct CallbackCircuits: Sendable {
     package mutating func recordResponse(for tenant: TenantName) -> String? {
         defer { common = CircuitBreaker() }
         let wasOpen = tenants.removeValue(forKey: tenant)?.isOpen == true
-        if common.isOpen { return "the callback responds again" }
-        return wasOpen ? "the callback responds again for tenant '\(tenant.text)'" : nil
+        if common.isOpen { return "\(subject) responds again" }
+        return wasOpen ? "\(subject) responds again for tenant '\(tenant.text)'" : nil
     }
 
     /// Returns a line for the log if a circuit has opened.
@@ -49,6 +51,6 @@ package struct CallbackCircuits: Sendable {
         tenants[tenant] = own
         guard !wasCommonOpen, common.isOpen || (own.isOpen && !wasOpen) else { return nil }
         let scope = common.isOpen ? "" : " of tenant '\(tenant.text)'"
-        return "suspending requests\(scope) until the callback responds again: \(outage.reason)"
+        return "suspending requests\(scope) until \(subject) responds again: \(outage.reason)"
     }
 }
