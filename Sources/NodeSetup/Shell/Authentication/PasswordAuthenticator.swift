@@ -33,6 +33,24 @@ package final class PasswordAuthenticator: Authenticator {
         var option: String
     }
 
+    /// The result of looking a user up.
+    package struct Lookup: Sendable {
+        let found: (entry: any VerifiableHash, principal: Principal)?
+        /// The option that the log names for a refusal.
+        let option: String
+        /// See `PasswordTable.decoy`.
+        let decoy: @Sendable (UInt64) -> (any VerifiableHash)?
+
+        package init(
+            found: (entry: any VerifiableHash, principal: Principal)?, option: String,
+            decoy: @escaping @Sendable (UInt64) -> (any VerifiableHash)?
+        ) {
+            self.found = found
+            self.option = option
+            self.decoy = decoy
+        }
+    }
+
     private struct Contents {
         var table: PasswordTable
         var rule: TenantRule
@@ -48,8 +66,7 @@ package final class PasswordAuthenticator: Authenticator {
     private struct Attempt: Sendable {
         let user: String
         let password: [UInt8]
-        let found: (entry: PasswordEntry, principal: Principal)?
-        let users: Users
+        let lookup: Lookup
         let proof: [UInt8]
         /// Covers the address too, so that nobody learns which passwords others have tried.
         let failureKey: [UInt8]
@@ -57,8 +74,8 @@ package final class PasswordAuthenticator: Authenticator {
         let tenant: TenantName?
 
         var refusal: AuthenticationResult {
-            let text = found == nil ? "unknown user" : "wrong password"
-            return .refused(.badUserOrPassword(text).naming(option: users.option))
+            let text = lookup.found == nil ? "unknown user" : "wrong password"
+            return .refused(.badUserOrPassword(text).naming(option: lookup.option))
         }
     }
 
@@ -155,15 +172,28 @@ package final class PasswordAuthenticator: Authenticator {
         if let found, case .secret = found.entry, found.entry.verify(password) {
             return .accepted(found.principal)
         }
+        let lookup = Lookup(
+            found: found.map { ($0.entry, $0.principal) }, option: users.option, decoy: users.decoy)
+        return verify(request, of: user, lookup, completion)
+    }
+
+    /// Verifies the request's password. Follows the contract of `authenticate`.
+    package func verify(
+        _ request: AuthenticationRequest, of user: String, _ lookup: Lookup,
+        _ completion: @escaping AuthenticationCompletion
+    ) -> AuthenticationResult? {
+        let (password, found) = (request.password ?? [], lookup.found)
         let proof = proof(user, password, found?.entry)
         if let found, isCached(proof, found.principal) { return .accepted(found.principal) }
         let address = Self.group(of: request.address)
+        // Only a row shows that a tenant has users in a database.
+        let granted = found?.principal.login?.grant == nil ? nil : found?.principal.tenant
         let attempt = Attempt(
-            user: user, password: password, found: found, users: users, proof: proof,
+            user: user, password: password, lookup: lookup, proof: proof,
             failureKey: Digest.sha256(proof + Array(address.utf8)),
-            tenant: tenantWithUsers(of: user, request))
+            tenant: granted ?? tenantWithUsers(of: user, request))
         if hasFailed(attempt) { return attempt.refusal }
-        // The groups do not depend on whether the user exists, so the wait does not reveal that.
+        // The groups do not depend on whether a local user exists, so the wait does not reveal it.
         let path = [attempt.tenant?.text ?? "", address, user]
         let cancellation = request.cancellation
         let isQueued = pool.submit(for: path) { [self] isDisplaced in
@@ -206,14 +236,17 @@ package final class PasswordAuthenticator: Authenticator {
             ?? false
     }
 
-    /// One login name may stand for a stored user and for a user of the file.
+    /// One login name may stand for a stored user, a user of the file and one of a database.
     private static func cacheKey(_ principal: Principal) -> ExactName {
         let name = principal.login?.name ?? principal.user
+        if principal.login?.grant != nil { return ExactName("\0" + name) }
         guard case .storedPassword? = principal.login?.method else { return ExactName(name) }
         return ExactName(":" + name)
     }
 
-    private func proof(_ user: String, _ password: [UInt8], _ entry: PasswordEntry?) -> [UInt8] {
+    private func proof(_ user: String, _ password: [UInt8], _ entry: (any VerifiableHash)?)
+        -> [UInt8]
+    {
         let text = Array((entry?.text ?? "").utf8)
         return KeyedDigest.hmacSHA256(key: key, text + [0] + Array(user.utf8) + [0] + password)
     }
@@ -221,7 +254,7 @@ package final class PasswordAuthenticator: Authenticator {
     private func verify(_ attempt: Attempt) -> AuthenticationResult {
         // An equal attempt may have been verified while this one waited.
         if hasFailed(attempt) { return attempt.refusal }
-        if let (entry, principal) = attempt.found {
+        if let (entry, principal) = attempt.lookup.found {
             if isCached(attempt.proof, principal) || entry.verify(attempt.password) {
                 let key = Self.cacheKey(principal)
                 contents.withLock {
@@ -234,7 +267,7 @@ package final class PasswordAuthenticator: Authenticator {
             // exist.
             let number = KeyedDigest.hmacSHA256(key: key, [0] + Array(attempt.user.utf8))
                 .reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-            _ = (attempt.users.decoy(number) ?? fileUsers.decoy(number))?.verify(attempt.password)
+            _ = (attempt.lookup.decoy(number) ?? fileUsers.decoy(number))?.verify(attempt.password)
         }
         let now = wallTime()
         contents.withLock { $0.failures.insert(now, for: attempt.failureKey, of: attempt.tenant) }
