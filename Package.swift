@@ -285,7 +285,7 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
                 "CLinux", "CKafka", "CPostgres",
             ]),
-        tests("IntegrationsTests", ["Base", "Policy", "Integrations"]),
+        tests("IntegrationsTests", ["Base", "Policy", "NodeSetup", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],

@@ -2,22 +2,24 @@ import Base
 import NodeSetup
 import Policy
 
-/// Builds the JWT authenticator and the HTTP callbacks from a configuration, at startup and at
-/// every reload. Loads must not run concurrently, and never on a loop.
+/// Builds the methods `jwt` and `postgres` and the HTTP callbacks from a configuration, at startup
+/// and at every reload. Loads must not run concurrently, and never on a loop.
 package final class ExternalAccessLoader: Sendable {
     /// What the authenticators need from the process.
     package struct Environment: Sendable {
         package var wallTime: @Sendable () -> WallTime
         package var now: @Sendable () -> Instant
+        package var database: LoginDatabase.Factory
         /// Logs a failure or a recovery of a server.
         package var warn: @Sendable (String) -> Void
 
         package init(
             wallTime: @escaping @Sendable () -> WallTime, now: @escaping @Sendable () -> Instant,
-            warn: @escaping @Sendable (String) -> Void
+            database: @escaping LoginDatabase.Factory, warn: @escaping @Sendable (String) -> Void
         ) {
             self.wallTime = wallTime
             self.now = now
+            self.database = database
             self.warn = warn
         }
     }
@@ -26,13 +28,26 @@ package final class ExternalAccessLoader: Sendable {
     /// The key set of the last load. Its successor starts with its keys, so that a reload while
     /// the server is down refuses nobody.
     private let lastKeySet = Guarded<RemoteKeySet?>(nil)
+    private let lastDatabase = Guarded<DatabaseService?>(nil)
+    private let metrics = Guarded<DatabaseMetrics?>(nil)
 
     package init(_ environment: Environment) { self.environment = environment }
 
+    /// The registry exists only after the first load.
+    package func registerMetrics(in registry: ServiceMetricRegistry) throws(ServiceMetricError) {
+        let registered = try DatabaseMetrics(in: registry)
+        metrics.withLock { $0 = registered }
+    }
+
     /// Reads the files and checks the URLs that `load` would, but sends no request.
-    package static func check(_ configuration: Configuration) throws(PolicyFileError) {
-        let idle = Environment(wallTime: { .zero }, now: { Instant(nanoseconds: 0) }) { _ in }
+    package static func check(
+        _ configuration: Configuration, database: @escaping LoginDatabase.Factory
+    ) throws(PolicyFileError) {
+        let idle = Environment(
+            wallTime: { .zero }, now: { Instant(nanoseconds: 0) }, database: database,
+            warn: { _ in })
         _ = try ExternalAccessLoader(idle).build(configuration)
+        if configuration.loginMethods.contains(.postgres) { _ = try database(configuration, []) }
     }
 
     /// What `load` would log about the key files. `check` reports their errors.
@@ -45,7 +60,8 @@ package final class ExternalAccessLoader: Sendable {
 
     package func load(_ configuration: Configuration) -> Result<ExternalAccess, PolicyFileError> {
         do {
-            let (access, keySet) = try build(configuration)
+            var (access, keySet) = try build(configuration)
+            try addDatabase(configuration, to: &access)
             lastKeySet.withLock { $0 = keySet }
             keySet?.startRefreshing()
             return .success(access)
@@ -79,6 +95,19 @@ package final class ExternalAccessLoader: Sendable {
                 configuration.authorisation.http, environment)
         }
         return (access, keySet)
+    }
+
+    private func addDatabase(_ configuration: Configuration, to access: inout ExternalAccess)
+        throws(PolicyFileError)
+    {
+        guard configuration.loginMethods.contains(.postgres) else {
+            return lastDatabase.withLock { $0 = nil }
+        }
+        let service = try DatabaseService.load(
+            configuration, after: lastDatabase.withLock { $0 }, metrics, environment)
+        access.postgres = try DatabaseAuthenticator.factory(configuration, service, environment)
+        access.sources.insert(PostgresConfiguration.source)
+        lastDatabase.withLock { $0 = service }
     }
 
     /// The errors do not quote the URL, because its query may hold a secret.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import Connectors
 import Ctl
 import EventLoops
 import Integrations
@@ -27,7 +28,12 @@ struct CheckCommand: ParsableCommand {
         {
             errors.append(reason)
         }
-        let warnings = outcome.warnings.map(\.description) + Self.warnings(outcome.configuration)
+        var warnings = outcome.warnings.map(\.description) + Self.warnings(outcome.configuration)
+        if errors.isEmpty {
+            let database = DatabaseCheck(outcome.configuration, PostgresPool.make)
+            errors = database.errors
+            warnings += database.warnings
+        }
         for warning in warnings { Terminal.printError("warning: \(warning)") }
         for error in errors { Terminal.printError("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
@@ -86,7 +92,7 @@ struct CheckCommand: ParsableCommand {
                 _ = try PolicyFiles.rules(authorisation.file, format: authorisation.format)
             }
         }
-        attempt { try ExternalAccessLoader.check(configuration) }
+        attempt { try ExternalAccessLoader.check(configuration, database: PostgresPool.make) }
         attempt { _ = try APIKeyTable.read(configuration.admin.apiKeyFile) }
         attempt { _ = try WebhookSettings(configuration.webhooks) }
         for listener in configuration.listeners where !listener.certificates.isEmpty {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import Connectors
 import EventLoops
 import FoundationEssentials
 import Glibc
@@ -42,12 +43,16 @@ enum Serve {
         let log = ProcessLog(configuration.log)
         defer { log.flush() }
         let descriptorLimit = DescriptorLimit.raise()
+        let loader = ExternalAccessLoader(
+            .init(
+                wallTime: { Clocks.wall }, now: { Clocks.boot }, database: PostgresPool.make,
+                warn: { log.write(.warning, $0.escapedForLog) }))
         let assembly = try attempt(log) { () throws(NodeStartError) in
-            try NodeAssembly(configuration, environment(configuration, log))
+            try NodeAssembly(configuration, environment(configuration, loader, log))
         }
         defer { assembly.stop() }
         let admin = try attempt(log) { () throws(NodeStartError) in
-            try startServices(assembly, configuration, log)
+            try startServices(assembly, configuration, loader, log)
         }
         let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: getpid())
         let startWatch = StartWatch(log, systemd) { [gateway = assembly.adminGateway] in
@@ -73,8 +78,12 @@ enum Serve {
     /// Creates and starts the services. The HTTP listeners open before the node, which may wait a
     /// long time for the rest of its cluster.
     private static func startServices(
-        _ assembly: NodeAssembly, _ configuration: Configuration, _ log: ProcessLog
+        _ assembly: NodeAssembly, _ configuration: Configuration, _ loader: ExternalAccessLoader,
+        _ log: ProcessLog
     ) throws(NodeStartError) -> AdminPorts {
+        try NodeStartError.inConfiguration {
+            try loader.registerMetrics(in: assembly.adminGateway.serviceMetrics)
+        }
         let admin = try AdminPorts(configuration, assembly, log)
         for warning in assembly.access.warnings + admin.warnings { log.write(.warning, warning) }
         let webhooks = try WebhookService(configuration, assembly)
@@ -83,16 +92,12 @@ enum Serve {
     }
 
     private static func environment(
-        _ configuration: Configuration, _ log: ProcessLog
+        _ configuration: Configuration, _ loader: ExternalAccessLoader, _ log: ProcessLog
     ) -> NodeEnvironment {
         var environment = NodeEnvironment(
             wallTime: { Clocks.wall }, log: { log.write($0, $1) },
             logEvent: { log.write($0.level, $0.text, fields: $0.record.logFields) },
             membershipChanged: { handle($0, configuration.dataDirectory, log) })
-        let loader = ExternalAccessLoader(
-            .init(
-                wallTime: { Clocks.wall }, now: { Clocks.boot },
-                warn: { log.write(.warning, $0.escapedForLog) }))
         environment.externalAccess = { loader.load($0) }
         environment.restartAfterDamage = { SelfRestart.begin(log, $0) }
         return environment

@@ -19,7 +19,8 @@
     F(errorMessage) F(setNoticeProcessor) F(setnonblocking) F(enterPipelineMode) F(pipelineSync) \
     F(sendQueryParams) F(sendPrepare) F(sendDescribePrepared) F(sendQueryPrepared) F(flush) \
     F(consumeInput) F(isBusy) F(getResult) F(resultStatus) F(resultErrorField) F(ntuples) \
-    F(getvalue) F(nparams) F(paramtype) F(clear)
+    F(getvalue) F(nparams) F(paramtype) F(clear) F(nfields) F(fname) F(getisnull) \
+    F(getlength) F(backendPID)
 
 // Each member is the function `PQ<member>`.
 typedef struct apus_postgres {

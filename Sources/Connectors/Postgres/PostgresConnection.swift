@@ -4,7 +4,7 @@ import Glibc
 import Sinks
 
 /// One connection of libpq in pipeline mode: commands are queued, and `finish` sends them and reads
-/// their results. It cannot be used after a call has thrown. Confined to the connector's thread.
+/// their results. It cannot be used after a call has thrown. Used by one thread at a time.
 final class PostgresConnection {
     /// The command that the server refused. It has skipped the later ones.
     struct Refusal {
@@ -36,6 +36,18 @@ final class PostgresConnection {
     private var values = ByteWriter()
     private var starts: [UnsafePointer<CChar>?] = []
     private var lengths: [Int32] = []
+
+    /// Loads libpq. An empty path selects the system's.
+    static func library(at path: String) throws(ConnectorFailure) -> apus_postgres {
+        var table = apus_postgres()
+        if let error = apus_postgres_load(path.isEmpty ? "libpq.so.5" : path, &table) {
+            throw ConnectorFailure(
+                .configuration,
+                "cannot load libpq 14 or newer (\(String(cString: error))); install the package "
+                    + "libpq5, or set sinks.postgresLibrary")
+        }
+        return table
+    }
 
     init(
         _ call: apus_postgres, login: String, peer: RemoteAddress, _ deadline: Deadline
@@ -82,9 +94,22 @@ final class PostgresConnection {
         throw ConnectorFailure(.temporary, "PostgreSQL at \(peer): session is read-only")
     }
 
-    /// Queues a command. It replaces the prepared statement.
+    /// Whether settings and named statements outlive a transaction. A pool such as PgBouncer
+    /// greets with a process ID of its own, because it may give each transaction another process.
+    func hasOwnSession() throws(ConnectorFailure) -> Bool {
+        queue("SELECT pg_backend_pid()")
+        var process: Int32?
+        _ = try finish { process = Int32(String(nullable: call.getvalue($0, 0, 0))) }
+        return process == call.backendPID(handle)
+    }
+
+    /// Queues a command. It replaces the unnamed prepared statement.
     func queue(_ command: String, _ parameters: [String] = []) {
-        bind([parameters.map { Array($0.utf8) }])
+        queue(command, nullable: parameters.map { Array($0.utf8) })
+    }
+
+    func queue(_ command: String, nullable parameters: [[UInt8]?]) {
+        bind([parameters])
         note(call.sendQueryParams(handle, command, Int32(starts.count), nil, starts, nil, nil, 0))
     }
 
@@ -98,6 +123,17 @@ final class PostgresConnection {
     func execute(_ rows: ArraySlice<[[UInt8]?]>, formats: [Int32]) {
         bind(rows)
         note(call.sendQueryPrepared(handle, "", Int32(starts.count), starts, lengths, formats, 0))
+    }
+
+    /// Queues the creation of a named statement; see `hasOwnSession`.
+    func prepare(_ statement: String, as name: String) {
+        note(call.sendPrepare(handle, name, statement, 0, nil))
+    }
+
+    /// Queues a named statement with parameters in text form.
+    func execute(_ name: String, _ parameters: [[UInt8]?]) {
+        bind([parameters])
+        note(call.sendQueryPrepared(handle, name, Int32(starts.count), starts, nil, nil, 0))
     }
 
     /// Passes the result of each successful command to `body`.

@@ -51,15 +51,7 @@ final class PostgresSink: SinkConnector {
     init(_ destination: PostgresDestination, name: String, _ context: ConnectorContext)
         throws(ConnectorFailure)
     {
-        var table = apus_postgres()
-        let path = context.postgresLibrary.isEmpty ? "libpq.so.5" : context.postgresLibrary
-        if let error = apus_postgres_load(path, &table) {
-            throw ConnectorFailure(
-                .configuration,
-                "cannot load libpq 14 or newer (\(String(cString: error))); install the package "
-                    + "libpq5, or set sinks.postgresLibrary")
-        }
-        call = table
+        call = try PostgresConnection.library(at: context.postgresLibrary)
         groupStatement = destination.statement.text(rows: Self.groupRows)
         self.destination = destination
         self.name = context.remoteName(name)
@@ -98,35 +90,16 @@ final class PostgresSink: SinkConnector {
     private func open() throws(ConnectorFailure) -> PostgresConnection {
         if let connection { return connection }
         let login = try PostgresLogin(destination, application: name, context.secrets, call)
-        let peers = destination.addresses
-        var failures: [ConnectorFailure] = []
-        for index in Array(primary..<peers.count) + Array(0..<primary) {
-            do {
-                let opened = try connect(to: peers[index], login)
-                connection = opened
-                primary = index
-                return opened
-            } catch {
-                failures.append(error)
-            }
-        }
-        // A refused login says more than a server that is down. No message has been sent, so the
-        // failure has no suspect.
-        let reasons = failures.map(\.reason).joined(separator: "; ")
-        throw failures.first { $0.kind == .configuration } ?? ConnectorFailure(.temporary, reasons)
-    }
-
-    private func connect(to peer: RemoteAddress, _ login: PostgresLogin) throws(ConnectorFailure)
-        -> PostgresConnection
-    {
-        let deadline = Deadline(
-            destination.timeout, for: "PostgreSQL at \(peer)", context.cancellation)
-        return try deadline.connect(to: peer.host) { address throws(ConnectorFailure) in
-            let opened = try PostgresConnection(
-                call, login: login.text(for: peer, at: address), peer: peer, deadline.renewed)
+        let (index, opened) = try login.connect(
+            to: destination.addresses, from: primary, timeout: destination.timeout,
+            context.cancellation
+        ) { opened throws(ConnectorFailure) in
             try opened.requireWritable()
             return opened
         }
+        connection = opened
+        primary = index
+        return opened
     }
 
     private func write(

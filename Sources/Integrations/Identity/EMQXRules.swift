@@ -27,6 +27,8 @@ enum EMQXRules {
         var filter = ""
         /// True for `eq` with a wildcard, which matches only a subscription with this very filter.
         var isExact = false
+        /// The same, written as `literal=yes`.
+        var isLiteral = false
         var qos = ""
         var retain = ""
 
@@ -35,7 +37,7 @@ enum EMQXRules {
                 $0 == "\"" || $0 == "\\" ? "\\\($0)" : "\($0)"
             }
             return "\(isAllowing ? "allow" : "deny") \(action) \"\(escaped.joined())\"\(qos)"
-                + (action == "publish" ? retain : "")
+                + (action == "publish" ? retain : isLiteral ? " literal=yes" : "")
         }
 
         /// Whether the rule could allow a subscription to `other` for some client.
@@ -66,6 +68,34 @@ enum EMQXRules {
     ) throws(Problem) -> [String] {
         var rules: [Rule] = []
         for item in items { try add(item, to: &rules) }
+        return try lines(rules: rules, unmatched: unmatched)
+    }
+
+    /// Translates the rows of a database, which have the same members.
+    static func lines(
+        rows: [ExactJSON], unmatched: IdentityFields.ACLDefault
+    ) throws(Problem) -> [String] {
+        var rules: [Rule] = []
+        for row in rows { try add(row, to: &rules) }
+        for (index, rule) in rules.enumerated()
+        where rule.isExact && !rule.isAllowing && !rule.filter.hasPrefix("$") {
+            rules[index].isExact = false
+            rules[index].isLiteral = true
+        }
+        // In EMQX, such a denial also covers the topics with `$`, which `default allow` would open.
+        let deniesAnyRoot = rules.contains {
+            !$0.isAllowing && !$0.isLiteral && $0.action == "subscribe"
+                && ["#", "+"].contains($0.filter.first)
+        }
+        guard unmatched == .allow, deniesAnyRoot else {
+            return try lines(rules: rules, unmatched: unmatched)
+        }
+        return rules.map(\.line) + ["allow publish,subscribe #"]
+    }
+
+    private static func lines(
+        rules: [Rule], unmatched: IdentityFields.ACLDefault
+    ) throws(Problem) -> [String] {
         guard rules.count(where: { $0.isExact && !$0.isAllowing }) <= exactDenialsMax else {
             throw Problem("denies more than \(exactDenialsMax) wildcard filters with 'eq'")
         }

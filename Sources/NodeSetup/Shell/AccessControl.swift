@@ -124,9 +124,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             inspector.listeners = parts.listeners
             inspector.listenerRenames = parts.renames
             inspector.fileBans = parts.bans
-            inspector.hasExternalLogins = parts.logins.methods.contains {
-                $0 == .jwt || $0 == .http
-            }
+            inspector.hasExternalLogins = parts.logins.methods.contains(where: \.isExternal)
             inspector.isAnonymousOnly = parts.logins.methods == [.anonymous]
             inspector.hasCallback = parts.external.authoriser != nil
         }
@@ -302,6 +300,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 case .store: PasswordMethod(passwords: passwords, stored: stored, later: later)
                 case .jwt: external.jwt ?? AuthenticatorChain([])
                 case .http: external.http ?? AuthenticatorChain([])
+                case .postgres:
+                    external.postgres?(passwords, later.isEmpty) ?? AuthenticatorChain([])
                 case .certificate:
                     CertificateAuthenticator(field: options.certificateUser, rule: rule)
                 case .anonymous:

@@ -12,7 +12,9 @@ struct MonitoringPageTests {
 
     /// The metrics that services register, by heading. This target does not depend on the modules
     /// of services, so its folder has a symbolic link to each file that declares some.
-    private static let services = ["Event delivery": WebhookMetrics.all]
+    private static let services = [
+        "Clients": DatabaseMetrics.all, "Event delivery": WebhookMetrics.all,
+    ]
 
     private static func table(_ title: String, _ head: [String], _ rows: [[String]]) -> String {
         let lines = ([head, head.map { _ in "---" }] + rows).map {

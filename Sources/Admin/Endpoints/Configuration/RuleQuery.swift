@@ -66,7 +66,8 @@ struct RuleQuery: Sendable {
         notes = request.describeBans(of: client)
         if inspector.hasCallback { notes.append("authorisation.http must also allow each action.") }
         if inspector.hasExternalLogins {
-            notes.append("A token or a login callback can give the client further rules.")
+            notes.append(
+                "A token, a login callback or a database can give the client further rules.")
         }
     }
 

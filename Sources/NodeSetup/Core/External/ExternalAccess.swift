@@ -1,13 +1,15 @@
 import Policy
 
-/// The authenticators and the authorizer that need libraries of a higher layer: JWT and the HTTP
-/// callbacks. `AccessControl` loads them together with its files, so a reload replaces all or none.
+/// The authenticators and the authorizer that need libraries of a higher layer: JWT, HTTP callbacks
+/// and PostgreSQL. `AccessControl` loads them with its files, so a reload replaces all or none.
 package struct ExternalAccess: Sendable {
     /// Builds what a configuration asks for. May read files, but must not wait for the network.
     package typealias Loader = @Sendable (Configuration) -> Result<ExternalAccess, PolicyFileError>
 
     package var jwt: (any Authenticator)?
     package var http: (any Authenticator)?
+    /// Makes the authenticator for one place in an order of methods.
+    package var postgres: (@Sendable (PasswordAuthenticator, _ isLast: Bool) -> any Authenticator)?
     /// Only its `judge` is called, for actions that the rules have already allowed.
     package var authoriser: (any Authoriser)?
     /// The values of `LoginGrant.source` whose logins are valid.
@@ -15,17 +17,16 @@ package struct ExternalAccess: Sendable {
 
     package init() {}
 
-    /// A program without a loader has no JWT and no callbacks, and refuses their options.
+    /// A program without a loader has none of these, and refuses their options.
     static func load(
         _ configuration: Configuration, with loader: Loader?
     ) throws(PolicyFileError) -> ExternalAccess {
         if let loader { return try loader(configuration).get() }
         let order = configuration.loginMethods
-        if order.contains(.jwt) || order.contains(.http)
-            || !configuration.authorisation.http.url.isEmpty
-        {
+        if order.contains(where: \.isExternal) || !configuration.authorisation.http.url.isEmpty {
             throw PolicyFileError(
-                path: "configuration", problem: "JWT and HTTP callbacks need the apus program",
+                path: "configuration",
+                problem: "PostgreSQL logins, JWT and HTTP callbacks need the apus program",
                 remedy: "remove their options, or supply an Authenticator or Authoriser")
         }
         return ExternalAccess()

@@ -28,6 +28,7 @@ enum ExternalAccessRules {
         }
         return problems + formatProblems("authentication.http", options.http)
             + formatProblems("authorisation.http", configuration.authorisation.http)
+            + PostgresRules.problems(configuration)
     }
 
     private static func formatProblems(
@@ -50,7 +51,7 @@ enum ExternalAccessRules {
         return urls.filter { isPlainAndRemote($0.1) }.map {
             "\($0.0) has no TLS, so anyone on the network path can read the requests and forge "
                 + "the responses; use https"
-        }
+        } + PostgresRules.warnings(configuration.authentication.postgres)
     }
 
     private static func isPlainAndRemote(_ url: String) -> Bool {

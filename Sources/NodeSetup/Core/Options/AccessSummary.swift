@@ -12,6 +12,7 @@ package enum AccessSummary {
             case .certificate: "certificate"
             case .jwt: "jwt"
             case .http: "http"
+            case .postgres: "postgres"
             case .anonymous: "anonymous (\(authentication.anonymous.rawValue))"
             }
         }
@@ -23,13 +24,14 @@ package enum AccessSummary {
         let bans = authentication.banFile.isEmpty ? "" : "; bans in \(authentication.banFile)"
         let rules = configuration.authorisation
         let hasCallback = !rules.http.url.isEmpty
+        let hasRows = !authentication.postgres.rulesQuery.isEmpty
         return [
             "authentication: " + methods + bans,
             rules.file.isEmpty
                 ? hasCallback
                     ? "authorisation: HTTP callback"
                     : "authorisation: none; every client may use every topic of its tenant, "
-                        + "unless stored rules apply"
+                        + "unless stored rules \(hasRows ? "or those of the database " : "")apply"
                 : "authorisation: rules in \(rules.file) (\(rules.format.rawValue) format)"
                     + (hasCallback ? " and HTTP callback" : ""),
         ]
@@ -58,7 +60,7 @@ package enum AccessSummary {
             return "anyone who reaches listener \(listener.name) may connect without a password "
                 + "(authentication.anonymous: everywhere)"
         }
-        if order.contains(.jwt) || order.contains(.http) { return nil }
+        if order.contains(where: \.isExternal) { return nil }
         if order.contains(.store) { return nil }
         let asksCertificate = listener.certificateDemand != .none
         if order.contains(.password) || (order.contains(.certificate) && asksCertificate)

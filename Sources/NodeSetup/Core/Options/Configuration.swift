@@ -18,7 +18,16 @@ package struct Configuration: Equatable, Sendable {
         case certificate
         case jwt
         case http
+        case postgres
         case anonymous
+
+        /// Whether `ExternalAccess` provides the method.
+        var isExternal: Bool {
+            switch self {
+            case .jwt, .http, .postgres: true
+            case .password, .store, .certificate, .anonymous: false
+            }
+        }
     }
 
     /// Where anonymous clients may connect from.
@@ -156,6 +165,7 @@ package struct Configuration: Equatable, Sendable {
         package var hashQueue = 1_024
         package var jwt = JWTConfiguration()
         package var http = CallbackConfiguration()
+        package var postgres = PostgresConfiguration()
 
         /// `auto` is at least two threads, so that one slow hash does not delay every login.
         package func hashThreadCount(processors: Int) -> Int {

@@ -345,6 +345,11 @@ extension ConfigurationDecoder {
         warnIfCleared("authentication.banFile", authentication.banFile, "no client is banned")
         warnIfCleared(
             "authorisation.http.url", configuration.authorisation.http.url, "no callback is asked")
+        if configuration.loginMethods.contains(.postgres) {
+            let (group, options) = (PostgresConfiguration.group, authentication.postgres)
+            warnIfCleared(group + ".rulesQuery", options.rulesQuery, "no rules are read")
+            warnIfCleared(group + ".tenant", options.tenant, "it selects no tenant")
+        }
         for (option, problem) in ExternalAccessRules.problems(configuration) {
             fail(origin(option), problem)
         }

@@ -21,7 +21,7 @@ extension OptionTable {
         ) { TenantName($0) != nil },
         .list(
             "authentication", \.authentication,
-            "password, store, certificate, jwt, http, anonymous", .reload,
+            "password, store, certificate, jwt, http, postgres, anonymous", .reload,
             "Authentication methods for this listener, in place of `authentication.order`.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
         .integer(

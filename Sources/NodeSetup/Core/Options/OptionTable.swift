@@ -146,13 +146,14 @@ package enum OptionTable {
 
     private static let accessRows: [OptionRow<Configuration>] = [
         authenticationRows, JWTConfiguration.rows, CallbackConfiguration.authenticationRows,
-        authorisationRows, CallbackConfiguration.authorisationRows, tenancyRows,
+        PostgresConfiguration.rows, authorisationRows, CallbackConfiguration.authorisationRows,
+        tenancyRows,
     ].flatMap { $0 }
 
     private static let authenticationRows: [OptionRow<Configuration>] = [
         .list(
             "authentication.order", \.authentication.order,
-            "password, store, certificate, jwt, http, anonymous", .reload,
+            "password, store, certificate, jwt, http, postgres, anonymous", .reload,
             "Authentication methods in the order in which they are tried. The first one that "
                 + "handles the client's kind of credentials decides. `store` stands for the users "
                 + "that are managed through the API.",

@@ -7,6 +7,8 @@ final class LoginValidity: Sendable {
     private let byListener: [String: Configuration.Authentication]
     /// See `ExternalAccess.sources`.
     private let sources: Set<UInt64>
+    /// See `PostgresConfiguration.onlyTenant`.
+    private let databaseTenant: TenantName?
     private let passwords: PasswordAuthenticator
     private let store: ConfigurationStore
 
@@ -17,6 +19,7 @@ final class LoginValidity: Sendable {
         methods = configuration.loginMethods
         standard = configuration.authentication
         byListener = configuration.listenerAuthentication
+        databaseTenant = standard.postgres.onlyTenant
         self.sources = sources
         self.passwords = passwords
         self.store = store
@@ -39,6 +42,9 @@ final class LoginValidity: Sendable {
         case .password(let fingerprint):
             (offers(.password, to: client) || methods.contains(.password) && isOpen(to: client))
                 && passwords.fingerprint(of: client.loginName) == fingerprint
+        case .external(let grant) where grant.source == PostgresConfiguration.source:
+            sources.contains(grant.source) && offers(.postgres, to: client)
+                && (databaseTenant ?? client.tenant) == client.tenant
         case .external(let grant):
             sources.contains(grant.source)
                 && (offers(.jwt, to: client) || offers(.http, to: client))

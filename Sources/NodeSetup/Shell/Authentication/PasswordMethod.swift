@@ -24,7 +24,7 @@ struct PasswordMethod: Authenticator {
             switch method {
             case .password, .store: true
             // These have no SCRAM, and their refusal would reveal that the user is unknown.
-            case .jwt, .http: request.method == nil
+            case .jwt, .http, .postgres: request.method == nil
             case .certificate, .anonymous: false
             }
         }

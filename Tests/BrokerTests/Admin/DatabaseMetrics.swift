@@ -1,0 +1,1 @@
+../../../Sources/Integrations/Database/DatabaseMetrics.swift
