@@ -26,11 +26,16 @@ struct MosquittoLimits {
     private let standard = TenantSettings()
     private var settings: [String: Int] = [:]
     private(set) var expirySecondsMax = UInt32.max
+    /// False if the operator has lifted the limits of queues, so that mosquitto dropped nothing.
+    let dropsWhenFull: Bool
 
     init(
         _ broker: MosquittoSection, _ listeners: [MosquittoListener], _ database: MosquittoDatabase,
         to output: inout MigratedFiles
     ) throws {
+        let queuedMessages = try broker["max_queued_messages"]?.number()
+        let queuedBytes = try broker["max_queued_bytes"]?.number() ?? 0
+        dropsWhenFull = queuedMessages != 0 || queuedBytes > 0
         for (option, name, range) in Self.numbers {
             guard let number = try broker[option]?.number() else { continue }
             let most = settings[name] ?? range.upperBound

@@ -44,7 +44,7 @@ package struct MosquittoMigration {
         let database = try read(choice)
         let limits = try MosquittoLimits(broker, access.listeners, database, to: &output)
         var imported = MosquittoImport(database, MosquittoRights(access), now: now)
-        let bridges = try addBridges(database, to: &imported)
+        let bridges = try addBridges(database, limits, to: &imported)
         let clients = database.clients.filter { !bridges.contains($0.id) }
         for client in clients {
             imported.addSession(of: client, owner: access.owner(of: client, in: database), limits)
@@ -138,11 +138,12 @@ package struct MosquittoMigration {
 
     /// Returns the client IDs of the bridges' local sessions.
     private mutating func addBridges(
-        _ database: MosquittoDatabase, to imported: inout MosquittoImport
+        _ database: MosquittoDatabase, _ limits: MosquittoLimits, to imported: inout MosquittoImport
     ) throws -> Set<[UInt8]> {
         guard !configuration.bridges.isEmpty else { return [] }
         let ids = configuration.bridges.map { clientIDs(of: $0, database) }
         var broker = MosquittoBridges.BrokerOptions()
+        broker.dropsWhenFull = limits.dropsWhenFull
         broker.queuesQoS0 = try configuration.broker["queue_qos0_messages"]?.flag() ?? false
         // Apus upgrades no QoS, so the option is looked up in a way that leaves it to be reported.
         let upgrade = configuration.broker.options.last { $0.name == "upgrade_outgoing_qos" }

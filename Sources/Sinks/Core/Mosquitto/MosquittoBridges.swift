@@ -16,6 +16,8 @@ package struct MosquittoBridges: Sendable {
         package var queuesQoS0 = false
         /// `upgrade_outgoing_qos`, which gives each message the QoS of its bridged topic.
         package var upgradesQoS = false
+        /// Whether a full queue drops messages, instead of stopping the local publishers.
+        package var dropsWhenFull = false
 
         package init() {}
     }

@@ -126,6 +126,7 @@ struct MosquittoConnection {
         let members: [JSONText.Member] = [
             ("topics", JSONText.array(filters.map(\.quotedForJSON))),
             ("retained", isSource ? nil : "true"),
+            ("whenFull", broker.dropsWhenFull && !isSource ? "dropOldest".quotedForJSON : nil),
             ("mqtt", JSONText.object(remote + (isSource ? [] : sending) + [mappings])),
         ]
         let json = Array(JSONText.object(members + outage).utf8)
