@@ -140,10 +140,25 @@ import Testing
         #expect(output.yaml.contains(#"authentication: ["anonymous"]"#))
     }
 
+    @Test(
+        "a difference that may stop a bridge or client is in the first section",
+        arguments: [
+            ("bridge_cafile /pem\nbridge_insecure true", 1, 0), ("bridge_insecure true", 0, 1),
+            ("bridge_psk 00", 1, 0), ("bridge_capath /own", 1, 0), ("http_dir /www", 1, 0),
+            ("bridge_capath /etc/ssl/certs/", 0, 1), ("start_type lazy", 0, 1),
+            ("log_type all\nstart_type automatic\nrestart_timeout 5\nbridge_insecure false", 0, 0),
+        ])
+    func sections(options: String, shutOut: Int, notes: Int) throws {
+        let bridge = "allow_anonymous true\nconnection c\naddress broker.example\ntopic a\n"
+        let output = try migrate(bridge + options).output
+        #expect(output.shutOut.lines.count == shutOut)
+        #expect(output.notes.count { $0.contains("is not carried over") } == notes)
+    }
+
     @Test("a repeated omission is reported once")
     func repetition() throws {
-        let notes = try migrate("log_type error\nlog_type notice").output.notes
-        #expect(notes.count { $0.contains("log_type") } == 1)
+        let notes = try migrate("log_dest stdout\nlog_dest syslog").output.notes
+        #expect(notes.count { $0.contains("log_dest") } == 1)
     }
 
     @Test("devices whose roles differ only in their names share their rules")

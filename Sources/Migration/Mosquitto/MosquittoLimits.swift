@@ -58,7 +58,7 @@ struct MosquittoLimits {
         if let least = levels.min(), least < 2 {
             settings["MaximumQoS"] = least
             if least != levels.max() {
-                output.note("max_qos \(least) now applies to all listeners")
+                output.shutOut.add("max_qos \(least) now applies to all listeners")
             }
         }
         if let option = broker["persistent_client_expiration"] { try readExpiry(option) }

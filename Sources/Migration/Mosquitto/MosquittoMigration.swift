@@ -127,13 +127,25 @@ package struct MosquittoMigration {
                 "\(path): seems incomplete, because it has retained messages without their topics; "
                     + "copy it again, or start and stop mosquitto without clients")
         }
-        let isRunning = pidFile.map { FileBytes.exists(files.locate($0.value)) } ?? false
+        let isRunning = pidFile.map { namesProcess($0) } ?? false
         if isRunning || !database.wasSavedAtShutdown {
-            output.note(
+            losses.append(
                 "\(path): mosquitto is running or has crashed, so its latest messages are missing; "
                     + "unless this is a trial, stop it and migrate again")
         }
         return database
+    }
+
+    /// A mosquitto that has dropped its privileges may be unable to remove the file when it stops.
+    private mutating func namesProcess(_ pidFile: MosquittoOption) -> Bool {
+        let path = files.locate(pidFile.value)
+        guard let bytes = try? FileBytes.read(path) else { return FileBytes.exists(path) }
+        let pid = UInt32(String(decoding: bytes, as: UTF8.self).prefix(while: \.isNumber))
+        if let pid, FileBytes.exists("/proc/\(pid)") { return true }
+        output.note(
+            "\(path): names no process of this host; if mosquitto runs on another, stop it and "
+                + "migrate again")
+        return false
     }
 
     /// Returns the client IDs of the bridges' local sessions.
@@ -151,7 +163,14 @@ package struct MosquittoMigration {
         let bridges = try MosquittoBridges(
             sections: zip(configuration.bridges, ids).map { ($0.options.map(\.line), $1.remote) },
             broker: broker)
-        for note in bridges.remarks { output.note(note) }
+        for var remark in bridges.remarks {
+            if bridges.obstacles.contains(remark) {
+                remark.problem += ", so the bridge may fail to connect"
+                output.shutOut.add(remark)
+            } else {
+                output.note(remark)
+            }
+        }
         output.set("sinks.secretsDirectory", file: "secrets")
         for secret in bridges.secrets {
             let option = try MosquittoOption(secret.line)
@@ -199,7 +218,7 @@ package struct MosquittoMigration {
         for section in [configuration.broker] + configuration.loadedPlugins
             + listeners.map(\.section)
         {
-            for omission in section.omissions { output.note(omission) }
+            section.reportOmissions(to: &output)
         }
         guard configuration.listeners.first !== configuration.defaultListener else { return }
         for option in configuration.defaultListener.options {

@@ -16,7 +16,7 @@ struct MosquittoOption {
     private static let names: KeyValuePairs<Scope, String> = [
         .broker: """
         allow_duplicate_messages check_retain_source clientid_prefixes enable_control_api \
-        global_max_clients global_max_connections global_plugin include_dir log_dest log_type \
+        global_max_clients global_max_connections global_plugin include_dir log_dest \
         max_inflight_bytes max_inflight_messages max_keepalive max_packet_size max_queued_bytes \
         max_queued_messages memory_limit message_size_limit per_listener_settings persistence \
         persistence_file persistence_location persistent_client_expiration pid_file plugin_load \
@@ -44,7 +44,7 @@ struct MosquittoOption {
         """,
         .process: """
         autosave_interval autosave_on_changes connection_messages log_facility log_timestamp \
-        log_timestamp_format packet_buffer_size retain_expiry_interval retry_interval \
+        log_timestamp_format log_type packet_buffer_size retain_expiry_interval retry_interval \
         set_tcp_nodelay store_clean_interval user websockets_log_level
         """,
     ]

@@ -4,12 +4,14 @@ import Policy
 /// others are reported.
 final class MosquittoSection {
     private static let remedies = [
-        "log_dest": "Apus logs to standard error", "log_type": "see log.level",
+        "log_dest": "Apus logs to standard error",
         "memory_limit": "see limits.memory", "max_topic_alias": "see MaxTopicAlias",
         "allow_zero_length_clientid": "a client without an ID gets a random one after its login",
         "global_max_clients": "see TotalPersistentSessions",
         "websockets_headers_size": "see the listener's headerBytes",
     ]
+    /// Without one of these options, Apus may refuse a client that mosquitto served.
+    private static let admitting: Set = ["disable_client_cert_date_checks", "http_dir", "psk_file"]
 
     private(set) var options: [MosquittoOption] = []
     private var readNames: Set<String> = []
@@ -27,9 +29,14 @@ final class MosquittoSection {
     /// Unlike the other look-ups, this leaves the option to be reported.
     func lacks(_ name: String) -> Bool { !options.contains { $0.name == name } }
 
-    var omissions: [PolicyFileError] {
-        options.filter { !readNames.contains($0.name) }.map {
-            $0.omission(Self.remedies[$0.name] ?? "Apus has no such option")
+    func reportOmissions(to output: inout MigratedFiles) {
+        for option in options where !readNames.contains(option.name) {
+            let omission = option.omission(Self.remedies[option.name] ?? "Apus has no such option")
+            if Self.admitting.contains(option.name), option.words != ["false"] {
+                output.shutOut.add(omission)
+            } else {
+                output.note(omission)
+            }
         }
     }
 }

@@ -184,8 +184,17 @@ class DataTests(MigrationTest):
             path.write_bytes(content)
             self.assert_refused(text)
         path.write_bytes(good[:39] + b"\0" + good[40:])
-        self.assertIn("is running or has crashed", self.run_command().stdout)
+        self.assert_refused("give --accept-loss")
+        self.assertIn("is running or has crashed", self.run_command("--accept-loss").stdout)
         self.assertIn("is not empty", self.run_command().stderr)
+
+    def test_a_running_mosquitto_stops_the_migration_but_a_stale_pid_file_does_not(self):
+        self.configure("allow_anonymous true", "pid_file pid", "log_dest none")
+        self.old.start(), self.old.stop(), self.old.start()
+        self.assert_refused("give --accept-loss")
+        self.old.stop()
+        self.write("pid", f"{self.old.process.pid}\n")
+        self.assertIn("names no process", self.migrate())
 
 
 class AccessTests(MigrationTest):

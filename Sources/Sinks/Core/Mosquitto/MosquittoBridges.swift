@@ -26,6 +26,8 @@ package struct MosquittoBridges: Sendable {
     package private(set) var definitions: [Definition] = []
     /// What was not carried over, and what the operator still has to do.
     package private(set) var remarks: [PolicyFileError] = []
+    /// Those of the `remarks` that may keep a bridge from connecting.
+    package private(set) var obstacles: [PolicyFileError] = []
     package var notes: [String] { remarks.map(\.description) }
 
     /// Whether a file is a mosquitto.conf, and not YAML or JSON.
@@ -103,7 +105,8 @@ package struct MosquittoBridges: Sendable {
                     "repeats the name \(definition.name)", "rename it")
             }
             definitions.append(definition)
-            remarks += connection.notes
+            remarks += connection.notes + connection.obstacles
+            obstacles += connection.obstacles
             for secret in connection.secrets {
                 guard !secrets.contains(where: { $0.file == secret.file }) else {
                     throw connection.header.error(

@@ -14,9 +14,9 @@ struct MosquittoConnection {
     private static let replacements: KeyValuePairs<[String], String> = [
         ["local_"]: "a bridge needs no local login; set its tenant instead",
         ["start_type", "idle_timeout", "threshold"]: "the bridge stays connected unless paused",
-        ["restart_timeout"]: "retries back off from 250 ms to 30 s",
         ["round_robin"]: "use a host name with several addresses",
         ["bridge_insecure"]: "the certificate is always verified; set mqtt.tls.serverName",
+        ["bridge_capath"]: "the system's CAs are trusted, unless mqtt.tls.authoritiesFile is set",
         ["bridge_tls_version"]: "the bridge uses TLS 1.2 or 1.3",
         ["bridge_psk", "bridge_identity"]: "the bridge uses TLS with certificates only",
     ]
@@ -26,6 +26,8 @@ struct MosquittoConnection {
     private var options: [String: (value: String, line: TextLine)] = [:]
     private var topics: [MosquittoTopic] = []
     private(set) var notes: [PolicyFileError] = []
+    /// The differences that may keep the bridge from connecting. They are not among the `notes`.
+    private(set) var obstacles: [PolicyFileError] = []
     private(set) var secrets: [MosquittoBridges.Secret] = []
     var defaultClientID: String?
     var broker = MosquittoBridges.BrokerOptions()
@@ -76,15 +78,44 @@ struct MosquittoConnection {
                 take("bridge_max_packet_size").flatMap { $0 == "0" ? nil : $0.quotedForJSON }
             ),
         ]
-        if options["bridge_insecure"]?.value == "false" { options["bridge_insecure"] = nil }
-        for (option, entry) in options {
-            let known = Self.replacements.first { $0.key.contains(where: option.hasPrefix) }
-            notes.append(
-                entry.line.error(
-                    "\(option) is not carried over", known?.value ?? "a bridge has no such option"))
-        }
+        reportOmissions(usesTLS: remote.contains { $0.0 == "tls" && $0.json != nil })
         return try definition(
             remote, sending: limits + [("resendRetained", "true")], outage: outage)
+    }
+
+    private mutating func reportOmissions(usesTLS: Bool) {
+        for (option, entry) in options {
+            let word = Self.split(entry.value).name
+            if Self.changesNothing(option, word) { continue }
+            let known = Self.replacements.first { $0.key.contains(where: option.hasPrefix) }
+            let omission = entry.line.error(
+                "\(option) is not carried over", known?.value ?? "a bridge has no such option")
+            if usesTLS, Self.decidesHandshake(option, word) {
+                obstacles.append(omission)
+            } else {
+                notes.append(omission)
+            }
+        }
+    }
+
+    /// Whether the option asks for what every sink does: to stay connected, and to verify names.
+    private static func changesNothing(_ option: String, _ word: String) -> Bool {
+        switch option {
+        case "restart_timeout": true
+        case "start_type": word == "automatic"
+        case "bridge_insecure": ["false", "0"].contains(word)
+        default: false
+        }
+    }
+
+    /// Whether the TLS handshake may fail without the option.
+    private static func decidesHandshake(_ option: String, _ word: String) -> Bool {
+        switch option {
+        case "bridge_insecure", "bridge_psk": true
+        case "bridge_tls_version": ["tlsv1", "tlsv1.1"].contains(word)
+        case "bridge_capath": word.split(separator: "/") != ["etc", "ssl", "certs"]
+        default: false
+        }
     }
 
     /// While the remote broker is away, mosquitto queues nothing for a clean local session, and
@@ -156,7 +187,7 @@ struct MosquittoConnection {
         }
         var (first, others) = Self.split(value)
         if !others.isEmpty, !others.hasPrefix("#") {
-            notes.append(
+            obstacles.append(
                 line.error(
                     "only the first address is carried over",
                     "use a host name with several addresses"))
@@ -179,7 +210,8 @@ struct MosquittoConnection {
         switch Self.split(value).name {
         case "mqttv50": return "5"
         case "mqttv311": break
-        case "mqttv31": notes.append(line.error("MQTT 3.1 is not carried over", "it becomes 3.1.1"))
+        case "mqttv31":
+            obstacles.append(line.error("MQTT 3.1 is not carried over", "it becomes 3.1.1"))
         default: throw line.error("has an unknown version", "write mqttv311 or mqttv50")
         }
         return "3.1.1"
@@ -187,9 +219,7 @@ struct MosquittoConnection {
 
     /// A bridge that was encrypted stays encrypted, even if its kind of TLS is not supported.
     private mutating func takeTLS() throws(PolicyFileError) -> String? {
-        let folder = take(
-            "bridge_capath", note: "is not carried over",
-            "the system's CAs are trusted, unless mqtt.tls.authoritiesFile is set")
+        let folder = options["bridge_capath"]
         let usesSystem = try takeFlag("bridge_tls_use_os_certs") == true
         let members: [JSONText.Member] = [
             ("authoritiesFile", takeFile("bridge_cafile", as: name + "-ca.pem")),
@@ -220,13 +250,6 @@ struct MosquittoConnection {
 
     private mutating func take(_ option: String) -> String? {
         options.removeValue(forKey: option)?.value
-    }
-
-    private mutating func take(_ option: String, note: String, _ remedy: String) -> String? {
-        if let line = options[option]?.line {
-            notes.append(line.error("\(option) \(note)", remedy))
-        }
-        return take(option)
     }
 
     /// A valid name that leaves room for a suffix.
