@@ -10,6 +10,9 @@ struct MosquittoUsers {
         let bytes: [UInt8]
     }
 
+    /// The kinds of hash that any release of mosquitto can verify.
+    private static let hashPrefixes = ["$6$", "$7$", "$argon2id$"]
+
     private(set) var file: [UInt8] = []
     private(set) var count = 0
     /// By the path of a source, the users of `file` that it lacks or has another password for.
@@ -17,6 +20,7 @@ struct MosquittoUsers {
 
     /// A user keeps the password of the first source that has one.
     init(_ sources: [Source], shutOut: inout Findings) throws {
+        let sources = try sources.map { try Self.withoutDeadAccounts($0, &shutOut) }
         let tables = try sources.map { try PasswordTable($0.bytes, path: $0.path).entries }
         guard sources.count > 1 else {
             file = sources.first?.bytes ?? []
@@ -47,5 +51,27 @@ struct MosquittoUsers {
                 }
             }
         }
+    }
+
+    /// Leaves out the accounts that nobody could use in mosquitto, because Apus would admit them.
+    private static func withoutDeadAccounts(_ source: Source, _ shutOut: inout Findings) throws
+        -> Source
+    {
+        let count = try PasswordTable(source.bytes, path: source.path).entries.count
+        let kept = try TextFile.entries(source.bytes, path: source.path).filter { line in
+            let entries = try PasswordTable(Array(line.text.utf8), path: source.path).entries
+            guard let (name, entry) = entries.first, let flaw = flaw(of: entry) else { return true }
+            shutOut.add(
+                "\(source.path): the user \(name.text.quotedForJSON) is left out, because "
+                    + "mosquitto accepts no \(flaw); to use it, set a password with 'apus passwd'")
+            return false
+        }
+        if kept.count == count { return source }
+        return Source(path: source.path, bytes: kept.flatMap { ($0.text + "\n").utf8 })
+    }
+
+    private static func flaw(of entry: PasswordEntry) -> String? {
+        guard hashPrefixes.contains(where: entry.text.hasPrefix) else { return "hash of its kind" }
+        return entry.verify([]) ? "empty password" : nil
     }
 }
