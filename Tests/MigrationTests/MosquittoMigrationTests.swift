@@ -11,6 +11,8 @@ import Testing
         allow_anonymous true => authentication.anonymous: everywhere
         protocol websockets => listeners.ws.kind: ws; listeners.ws.address: "10.0.0.1:1883"
         listener 1884 ::1 => listeners.tcp2.address: "[::1]:1884"
+        listener 1884 localhost => listeners.tcp2-ipv6.address: "[::1]:1884"
+        listener 1884 localhost; socket_domain ipv6 => listeners.tcp2.address: "[::1]:1884"
         listener 8091 => listeners.http: 127.0.0.1:8092
         max_connections 7 => listeners.tcp.connections: 7
         persistent_client_expiration 2h => tenantDefaults.MaxSessionExpirySeconds: 7200
@@ -76,7 +78,8 @@ import Testing
         let path = try root.write("\(header)\n\(options)\n", to: "mosquitto.conf")
         return try MosquittoMigration(
             MosquittoFiles(configuration: path, root: root.path), database: .configured,
-            version: version, to: root.file("out"), now: WallTime(milliseconds: 1_700_000_000_000))
+            version: version, hasIPv6Loopback: true, to: root.file("out"),
+            now: WallTime(milliseconds: 1_700_000_000_000))
     }
 
     @Test("an option becomes its documented equivalent", arguments: conversions)

@@ -13,7 +13,7 @@ struct MosquittoAccess {
 
     init(
         _ configuration: MosquittoConfiguration, _ files: MosquittoFiles,
-        version: MosquittoVersion?, to output: inout MigratedFiles
+        version: MosquittoVersion?, hasIPv6Loopback: Bool, to output: inout MigratedFiles
     ) throws {
         let broker = configuration.broker
         let isSeparate = configuration.hasAccessPerListener
@@ -27,12 +27,14 @@ struct MosquittoAccess {
             return try MosquittoListener(section, access: access, sources, files, version: version)
         }
         try choose(reportingTo: &output.shutOut)
+        let chosen = listeners
+        if hasIPv6Loopback { addIPv6Loopbacks() }
         for listener in listeners { try listener.write(files, to: &output) }
         writeMethods(to: &output)
         let merged = try MosquittoRules(listeners, files, version: version, to: &output)
         let refusals = try writeUsers(files, dynamic: merged.passwords, to: &output)
         rules = try merged.write(refusals: refusals, to: &output)
-        for listener in listeners { try noteDifferences(of: listener, files, to: &output) }
+        for listener in chosen { try noteDifferences(of: listener, files, to: &output) }
     }
 
     /// Set if the assumed version admits nobody at all, so that it cannot be the one in use.
@@ -91,6 +93,13 @@ struct MosquittoAccess {
             let number = counts[kind, default: 0] + 1
             counts[kind] = number
             listeners[index].name = number == 1 ? kind : "\(kind)\(number)"
+        }
+    }
+
+    private mutating func addIPv6Loopbacks() {
+        for copy in listeners.compactMap(\.onIPv6Loopback)
+        where !originals.contains(where: { $0.address == copy.address }) {
+            listeners.append(copy)
         }
     }
 
@@ -154,7 +163,7 @@ struct MosquittoAccess {
         if listener.isLocalOnlyMode {
             output.note(
                 "\(files.configuration): has no listener; as in mosquitto 2, only this host can "
-                    + "connect, at 127.0.0.1:1883")
+                    + "connect, at localhost:1883")
         }
         if listener.methods == ["store"] {
             output.shutOut.add(

@@ -17,7 +17,7 @@ struct MosquittoListener {
     /// Nil for the listener that mosquitto opens if none is configured.
     let header: MosquittoOption?
     /// Nil for a host name.
-    let address: ListenAddress?
+    private(set) var address: ListenAddress?
     /// How the database refers to the listener. 0 for a Unix socket.
     let port: UInt16
     let sources: MosquittoAccessFiles
@@ -36,6 +36,8 @@ struct MosquittoListener {
     private(set) var versionDoubt: PolicyFileError?
     /// Its name in Apus.
     var name = ""
+    /// Whether mosquitto also listens on `::1`, which takes a second listener in Apus.
+    private let hasBothLoopbacks: Bool
     private let hasTLS: Bool
     private let configuration: String
 
@@ -73,6 +75,17 @@ struct MosquittoListener {
         usesNameAsID = try section["use_username_as_clientid"]?.flag() ?? false
         hasTLS = (section["certfile"] ?? section["keyfile"]) != nil
         configuration = files.configuration
+        let host = (section["listener"] ?? section["bind_address"])?.words.last
+        hasBothLoopbacks = isLocalOnlyMode || host == "localhost" && section.lacks("socket_domain")
+    }
+
+    /// The same listener on `::1`, if mosquitto had it.
+    var onIPv6Loopback: MosquittoListener? {
+        guard hasBothLoopbacks else { return nil }
+        var copy = self
+        copy.address = .ip(.v6Loopback, port: port)
+        copy.name += "-ipv6"
+        return copy
     }
 
     /// Its login methods in Apus.
@@ -107,6 +120,7 @@ struct MosquittoListener {
         if port == 0 { return ListenAddress("unix:" + files.locate(words[1])) }
         let any: String? = try section["socket_domain"]?.choice(["ipv4": "0.0.0.0", "ipv6": "::"])
         let host = words.count == 2 ? words[1] : any ?? ""
+        if host == "localhost", any == "::" { return .ip(.v6Loopback, port: port) }
         return ListenAddress(host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)")
     }
 

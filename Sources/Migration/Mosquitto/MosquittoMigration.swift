@@ -28,9 +28,10 @@ package struct MosquittoMigration {
     /// What was carried over.
     package private(set) var counts: KeyValuePairs<String, Int> = [:]
 
+    /// `hasIPv6Loopback` says whether this host has `::1`. Otherwise a node could not bind it.
     package init(
         _ files: MosquittoFiles, database choice: Database, version: MosquittoVersion?,
-        to directory: String, now: WallTime
+        hasIPv6Loopback: Bool = false, to directory: String, now: WallTime
     ) throws {
         self.files = files
         configuration = try MosquittoConfiguration(files)
@@ -38,7 +39,8 @@ package struct MosquittoMigration {
         data = ImportedData(at: now)
         output.set("dataDirectory", file: "data")
         let broker = configuration.broker
-        let access = try MosquittoAccess(configuration, files, version: version, to: &output)
+        let access = try MosquittoAccess(
+            configuration, files, version: version, hasIPv6Loopback: hasIPv6Loopback, to: &output)
         versionError = access.versionError
         addAPI(besides: access.listeners)
         let database = try read(choice)

@@ -55,7 +55,8 @@ struct MigrateMosquittoCommand: ParsableCommand {
             let migration = try MosquittoMigration(
                 MosquittoFiles(configuration: file, root: root),
                 database: noDatabase ? .skipped : database.map { .file($0) } ?? .configured,
-                version: mosquittoVersion.flatMap { MosquittoVersion($0) }, to: output,
+                version: mosquittoVersion.flatMap { MosquittoVersion($0) },
+                hasIPv6Loopback: HostLookup.interfaceAddresses.contains(.v6Loopback), to: output,
                 now: Clocks.wall)
             guard migration.losses.isEmpty || acceptLoss else {
                 if let error = migration.versionError { throw error }
