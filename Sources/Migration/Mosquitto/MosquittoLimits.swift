@@ -6,6 +6,8 @@ import Policy
 struct MosquittoLimits {
     /// MQTT's own limit for a topic.
     private static let topicBytesMax = 65_535
+    /// mosquitto allows 200 slashes. Early releases had no limit, so a database may have more.
+    private static let topicLevelsMax = 201
     /// MQTT's own limit for a packet.
     private static let packetBytesMax = 1 << 28
     /// The default of `max_inflight_messages`. Small devices rely on it when they return.
@@ -96,31 +98,18 @@ struct MosquittoLimits {
         if count > 0 { expirySecondsMax = UInt32(clamping: UInt64(count) * unit) }
     }
 
-    /// Raises the limits that mosquitto does not have, if its clients have exceeded them.
+    /// Lifts the limits that mosquitto does not have.
     private mutating func makeRoom(for database: MosquittoDatabase) {
-        func raise(_ name: String, from standard: Int, to most: Int, for sizes: [Int]) {
-            guard let size = sizes.max(), size > standard, settings[name] == nil else { return }
-            settings[name] = min(2 * size, most)
-        }
-        let clients = database.clients
-        let messages = database.messages
-        let topics = (messages.map(\.topic) + clients.flatMap { $0.subscriptions.map(\.filter) })
-            .filter { $0.count >= standard.topicLevelsMax }
-        let depths = topics.map { $0.count { $0 == UInt8(ascii: "/") } + 1 }
-        raise("MaxTopicLevels", from: standard.topicLevelsMax, to: Self.topicBytesMax, for: depths)
-        for name in ["MaxTopicLength", "MaxTopicLevelLength"] {
-            raise(
-                name, from: standard.topicLengthMax, to: Self.topicBytesMax,
-                for: topics.map(\.count))
-        }
-        raise(
-            "MaxClientIdBytes", from: standard.clientIDBytesMax,
-            to: MosquittoImport.nameBytesMax, for: clients.map(\.id.count))
-        raise(
-            "MaxUserPayloadBytes", from: standard.packetBytesMax, to: Self.packetBytesMax,
-            for: messages.map(\.record.count))
-        raise(
-            "MaxTopicFiltersPerInbox", from: standard.topicFiltersPerSessionMax, to: Int(Int32.max),
-            for: clients.map(\.subscriptions.count))
+        settings["MaxTopicLength"] = Self.topicBytesMax
+        settings["MaxTopicLevelLength"] = Self.topicBytesMax
+        settings["MaxClientIdBytes"] = MosquittoImport.nameBytesMax
+        settings["MaxTopicFiltersPerInbox"] = Int(Int32.max)
+        let filters = database.clients.flatMap { $0.subscriptions.map(\.filter) }
+        let depths = (database.messages.map(\.topic) + filters)
+            .filter { $0.count >= Self.topicLevelsMax }
+            .map { $0.count { $0 == UInt8(ascii: "/") } + 1 }
+        settings["MaxTopicLevels"] = min(
+            depths.reduce(Self.topicLevelsMax, max), Self.topicBytesMax)
+        settings["MaxUserPayloadBytes"] = settings["MaxUserPayloadBytes"] ?? Self.packetBytesMax
     }
 }
