@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import Ctl
 import NodeSetup
 
@@ -45,6 +46,10 @@ struct ServeCommand: ParsableCommand {
 
     func run() throws {
         let outcome = options.load()
+        if options.path == nil, FileBytes.exists("apus.yaml") {
+            Terminal.printError(
+                "warning: ./apus.yaml is not read; to use it, add --config apus.yaml")
+        }
         for warning in outcome.warnings { Terminal.printError("warning: \(warning)") }
         for error in outcome.errors { Terminal.printError("error: \(error)") }
         if !outcome.errors.isEmpty { throw ExitCode.failure }

@@ -131,6 +131,7 @@ struct NetworkProcessTests {
         let second = try serve("second", ["listeners.tcp=127.0.0.1:0", "listeners.http=" + taken])
         #expect(second.waitForExit() == 2)
         #expect(second.output.contains("\(taken): Address already in use"))
+        #expect(second.output.contains("or change listeners.http.address"))
         #expect(first.terminate() == 0)
     }
 }
