@@ -158,6 +158,20 @@ import Testing
         #expect(output.notes.count { $0.contains("is not carried over") } == notes)
     }
 
+    @Test(
+        "full queues drop messages, unless they were unlimited",
+        arguments: [
+            ("", true), ("max_queued_messages 5", true), ("max_queued_messages 0", false),
+            ("max_queued_messages 0\nmax_queued_bytes 5000", true),
+        ])
+    func fullQueues(options: String, drops: Bool) throws {
+        let result = try migrate(options + "\nconnection c\naddress broker.example\ntopic a")
+        let definition = try #require(result.data.connectors.first).definition
+        #expect(String(decoding: definition, as: UTF8.self).contains("dropOldest") == drops)
+        #expect(result.output.yaml.contains("RefuseWhenQueuesFull: false") == drops)
+        #expect(result.output.notes.contains { $0.contains("SessionInboxSize") } == options.isEmpty)
+    }
+
     @Test("a repeated omission is reported once")
     func repetition() throws {
         let notes = try migrate("log_dest stdout\nlog_dest syslog").output.notes

@@ -38,6 +38,15 @@ struct MosquittoLimits {
         let queuedMessages = try broker["max_queued_messages"]?.number()
         let queuedBytes = try broker["max_queued_bytes"]?.number() ?? 0
         dropsWhenFull = queuedMessages != 0 || queuedBytes > 0
+        // `dropNewest` would also drop much of a burst for a connected subscriber that keeps up,
+        // because Apus reads many packets of a publisher at once.
+        if dropsWhenFull { output.set("tenantDefaults.RefuseWhenQueuesFull", false) }
+        if queuedMessages == nil {
+            output.note(
+                "max_queued_messages is not set, so a session now queues up to "
+                    + "\(standard.sessionQueueMessagesMax) messages, and not 1000 (100 in "
+                    + "mosquitto 1); for fewer, set SessionInboxSize")
+        }
         for (option, name, range) in Self.numbers {
             guard let number = try broker[option]?.number() else { continue }
             let most = settings[name] ?? range.upperBound

@@ -73,10 +73,12 @@ struct StoredFeatureTests {
         for syntax in ["text", "json", "lineProtocol", "prometheus", "csv", "tsv", "xml", "form"] {
             changes["sink http.syntax=" + syntax] = named
         }
-        var settings = TenantOverrides()
-        try settings.set("CompatibleWithRelease6", to: "false")
-        changes["setting 205 CompatibleWithRelease6"] = try StoredChange.put(
-            StoredTenant(name: .standard, settings: settings))
+        for (number, name) in [(205, "CompatibleWithRelease6"), (206, "RefuseWhenQueuesFull")] {
+            var settings = TenantOverrides()
+            try settings.set(name, to: "false")
+            changes["setting \(number) \(name)"] = try StoredChange.put(
+                StoredTenant(name: .standard, settings: settings))
+        }
         var record = try definition(#""topics": "a", "http": {"url": "http://a"}"#).record(
             number: 1)
         record.overridesOrigin = true

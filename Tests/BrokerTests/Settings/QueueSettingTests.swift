@@ -449,6 +449,22 @@ struct QueueSettingTests {
         #expect(rig.drops(.offlineQoS0) == 1)
     }
 
+    @Test("[setting RefuseWhenQueuesFull] if off, only an essential queue fails a publish")
+    func refusalOfFullQueues() throws {
+        let rig = try SettingRig(["SessionInboxSize": "1"])
+        let reader = rig.connect("reader", to: 1, expiry: 100)
+        #expect(rig.subscribe(reader, "q") == "0x2")
+        rig.end(reader)
+        let publisher = rig.connect("publisher")
+        #expect(rig.publish(publisher, "q", "kept") == "0x0")
+        #expect(rig.publish(publisher, "q", "refused") == "0x97")
+        try rig.set(["RefuseWhenQueuesFull": "false"])
+        #expect(rig.publish(publisher, "q", "dropped") == "0x0")
+        #expect(rig.drops(.overflow) == 2)
+        try rig.set(["EssentialSubscribers": "client:reader"])
+        #expect(rig.publish(publisher, "q", "refused") == "0x97")
+    }
+
     @Test("[setting QoS0DropOldest] a full queue of QoS 0 drops its newest or its oldest")
     func qos0Policy() throws {
         let rig = try SettingRig(["QueueQoS0Offline": "true", "SessionInboxSize": "2"])

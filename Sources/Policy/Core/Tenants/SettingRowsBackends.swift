@@ -45,4 +45,8 @@ let backendSettingRows: [SettingRow] = [
         205, "CompatibleWithRelease6", .flag(\.followsRelease6), .none, .nextPacket,
         "Replays, delayed messages and new HTTP sinks behave as in 0.6.0 where later releases "
             + "differ. The default is true in a cluster that was upgraded from 0.6.0."),
+    SettingRow(
+        206, "RefuseWhenQueuesFull", .flag(\.refusesWhenQueuesFull), .none, .nextPacket,
+        "With the policy `isolate`, refuse a publish (0x97) if the queues of all its subscribers "
+            + "are full. If false, it is acknowledged unless one of them is essential."),
 ]

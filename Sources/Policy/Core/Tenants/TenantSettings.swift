@@ -148,6 +148,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var extendedTopics = false
     package var namesQueues = false
     package var followsRelease6 = false
+    package var refusesWhenQueuesFull = true
     package var responseInformation = ""
     package var autoSubscribe = ""
 

@@ -44,9 +44,10 @@ package struct StoredFeature: Hashable, Sendable {
     }
 
     private static func features(of tenant: StoredTenant) -> [Self] {
-        let name = "CompatibleWithRelease6"
-        let isSet = tenant.settings.listing.contains { $0.row.name == name }
-        return isSet ? [Self("stored values of \(name)", .retention)] : []
+        ["CompatibleWithRelease6", "RefuseWhenQueuesFull"].flatMap { name -> [Self] in
+            let isSet = tenant.settings.listing.contains { $0.row.name == name }
+            return isSet ? [Self("stored values of \(name)", .retention)] : []
+        }
     }
 
     private static func features(of user: StoredUser) -> [Self] {

@@ -91,6 +91,7 @@ struct SessionQueuePolicy {
 
     var whenFull: SlowConsumerPolicy { tenant.pointee.settings.slowConsumerPolicy }
     var isolates: Bool { tenant.pointee.settings.slowConsumerPolicy == .isolate }
+    var refusesWhenAllFull: Bool { tenant.pointee.settings.refusesWhenQueuesFull }
     var hasEssentialSubscribers: Bool { !tenant.pointee.settings.essentialSubscribers.isEmpty }
 
     func isEssential(_ session: SessionHandle) -> Bool {

@@ -98,7 +98,8 @@ extension Worker {
         let isSpent = receiver == .isolated || isolation.budgets.isSpent(key, now: now)
         let isFirst = trackers.recordMiss(
             of: tracker, by: isSpent ? nil : key,
-            isShared: task.isShared || task.isForGroup(index))
+            isShared: task.isShared || task.isForGroup(index),
+            mayRefuse: tenants.queuePolicy(task.tenant).refusesWhenAllFull)
         if isFirst, receiver == .standard { isolation.lastMiss = (key, Array(clientID)) }
         guard tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return }
         let name = SessionName(tenant: tenants.name(of: task.tenant), clientID: Array(clientID))

@@ -43,9 +43,13 @@ struct PublishTrackerTable: ~Copyable {
 
     /// Records that the full queue of a subscriber has dropped the message under the `isolate`
     /// policy. `isShared` means that a shared group has no copy. `subscriber` is nil if it is
-    /// isolated. Returns whether it is the first that is not.
-    func recordMiss(of tracker: TrackerRef, by subscriber: SubscriberKey?, isShared: Bool) -> Bool {
-        self[tracker].pointee.isMissed = true
+    /// isolated. Returns whether it is the first that is not. Without `mayRefuse`, the miss does
+    /// not change the outcome of the publish.
+    func recordMiss(
+        of tracker: TrackerRef, by subscriber: SubscriberKey?, isShared: Bool,
+        mayRefuse: Bool = true
+    ) -> Bool {
+        if mayRefuse { self[tracker].pointee.isMissed = true }
         if isShared { self[tracker].pointee.missedGroups += 1 }
         guard let subscriber, self[tracker].pointee.missedBy == 0 else { return false }
         self[tracker].pointee.missedBy = subscriber.hash
