@@ -96,7 +96,7 @@ package enum Subprotocol: Sendable {
 
 /// What a WebSocket listener accepts.
 package struct UpgradeOptions: Sendable {
-    /// The paths that are served. A query string after the path is ignored.
+    /// The paths that are served, or empty for all. A query string after the path is ignored.
     package var paths: [[UInt8]]
     /// The maximum combined size of the request line and header fields in bytes.
     package var headerBytesMax: Int
@@ -112,12 +112,13 @@ package struct UpgradeOptions: Sendable {
     /// Proxies whose `X-Forwarded-For` gives the client's address.
     package var trustedProxies: [IPNetwork] = []
 
-    /// Without a `path`, `/mqtt` and `/` are served.
+    /// Without a `path`, `/mqtt` and `/` are served. With `*`, every path is.
     package init(
         path: String? = nil, headerBytesMax: Int = 32_768, headerCountMax: Int = 128,
         requiresSubprotocol: Bool = true, origins: [String] = []
     ) {
-        paths = (path.map { [$0] } ?? ["/mqtt", "/"]).map { Array($0.utf8) }
+        let served: [String] = path.map { $0 == "*" ? [] : [$0] } ?? ["/mqtt", "/"]
+        paths = served.map { Array($0.utf8) }
         self.headerBytesMax = headerBytesMax
         self.headerCountMax = headerCountMax
         self.requiresSubprotocol = requiresSubprotocol

@@ -173,7 +173,7 @@ struct UpgradeFields {
         guard !hasBody else { return .badRequest("an upgrade request must not have a body") }
         guard hostCount == 1 else { return .badRequest("exactly one Host header is required") }
         let path = bytes.extracting(path(bytes)).array
-        guard options.paths.contains(path) else { return .pathNotFound }
+        guard options.paths.isEmpty || options.paths.contains(path) else { return .pathNotFound }
         guard hasUpgrade, hasConnectionUpgrade,
             HeaderText.matches(bytes, version, lowercase: "13")
         else { return .upgradeRequired }

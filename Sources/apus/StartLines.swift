@@ -102,7 +102,7 @@ enum StartLines {
         _ log: ProcessLog, _ name: String, _ address: String, _ listener: ListenerConfiguration?
     ) {
         var text = "listener \(name): "
-        let path = listener.flatMap { $0.path.isEmpty ? nil : $0.path } ?? "/mqtt"
+        let path = listener.flatMap { $0.path.hasPrefix("/") ? $0.path : nil } ?? "/mqtt"
         switch listener?.kind {
         case .tls: text += "MQTT over TLS on \(address)"
         case .ws: text += "MQTT over WebSocket on \(address)\(path)"

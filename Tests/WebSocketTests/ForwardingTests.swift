@@ -30,6 +30,12 @@ struct ForwardingTests {
         #expect(decode([], path: "/", UpgradeOptions(path: "/mqtt")) == .refused(.pathNotFound))
     }
 
+    @Test("the path * serves every path")
+    func anyPath() {
+        #expect(decode([], path: "/ws") == .refused(.pathNotFound))
+        #expect(accepted(decode([], path: "/ws", UpgradeOptions(path: "*"))) != nil)
+    }
+
     @Test("a request with a 20 KB cookie is accepted")
     func largeCookie() {
         #expect(accepted(decode(["Cookie: a=" + String(repeating: "b", count: 20_000)])) != nil)

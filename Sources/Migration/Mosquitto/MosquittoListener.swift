@@ -161,11 +161,9 @@ struct MosquittoListener {
         if let most = try section["max_connections"]?.number(), most > 0 {
             output.set(prefix + "connections", most)
         }
-        if try kind().hasPrefix("ws"), let line = section["protocol"]?.line {
+        if try kind().hasPrefix("ws") {
             output.set(prefix + "origins", list: section.all("websockets_origin").map(\.value))
-            output.note(
-                line.error(
-                    "WebSockets are served only at / and /mqtt", "for another, set \(prefix)path"))
+            output.set(prefix + "path", "*".quotedForJSON)
         }
         if hasTLS { try writeTLS(files, to: &output) }
     }
