@@ -107,6 +107,7 @@ struct MosquittoAccess {
         // A listener that the operator adds later gets these.
         let order = (byImportance.first { !$0.isOpen } ?? listeners[0]).methods
         output.set("tenancy.fromUsername", false)
+        output.set("authentication.ignoreEmptyUsername", true)
         if listeners.contains(where: \.usesIdentity) {
             output.set("authentication.certificateUser", "firstCommonName")
         }

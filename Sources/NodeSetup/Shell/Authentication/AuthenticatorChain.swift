@@ -4,15 +4,22 @@ import Policy
 /// return `notMine`, the client is rejected.
 package struct AuthenticatorChain: Authenticator {
     private let links: [any Authenticator]
+    /// Whether the links see an empty user name as none.
+    private let ignoresEmptyUsername: Bool
 
-    package init(_ links: [any Authenticator]) { self.links = links }
+    package init(_ links: [any Authenticator], ignoresEmptyUsername: Bool = false) {
+        self.links = links
+        self.ignoresEmptyUsername = ignoresEmptyUsername
+    }
 
     package var methods: [String] { links.flatMap(\.methods) }
 
     package func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        ask(from: 0, request, completion)
+        var request = request
+        if ignoresEmptyUsername, request.username == "" { request.username = nil }
+        return ask(from: 0, request, completion)
     }
 
     private func ask(
