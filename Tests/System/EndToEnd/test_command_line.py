@@ -34,6 +34,13 @@ class WithoutNodeTests(unittest.TestCase):
                 self.assertEqual(done.returncode, 64)
                 self.assertIn(f"Did you mean '{meant}'", done.stderr)
 
+    def test_serve_mentions_a_configuration_in_its_folder_that_it_does_not_read(self):
+        self.cluster.write("apus.yaml", "loops: 1\n")
+        for arguments in [], ["--config", "apus.yaml"]:
+            done = subprocess.run([harness.BINARY, "serve", "--print-config", *arguments], cwd=self.cluster.directory,
+                                  env=harness.ENVIRONMENT, capture_output=True, text=True, timeout=30, check=True)
+            self.assertEqual("apus.yaml is not read" in done.stderr, not arguments)
+
     def test_a_password_as_an_argument_is_explained_and_not_repeated(self):
         file = self.cluster.directory / "passwords"
         for line in ["ctl users set bob hunter2", "ctl users set bob --password=hunter2", f"passwd {file} bob hunter2"]:

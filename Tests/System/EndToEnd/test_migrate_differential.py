@@ -5,23 +5,29 @@ Apus must never allow more. It may allow less only where the report says so. SEE
 """
 
 import collections
+import concurrent.futures
 import contextlib
 import itertools
 import json
 import os
 import random
 import re
+import socket
+import types
 import unittest
 
 import destinations
 import harness
-from migration import HASH, PLUGINS, SALT, MigrationTest, passwords
+from migration import HASH, PLUGINS, SALT, MigrationTest, digest, passwords
 from mqtt_client import Message
+from test_small_devices import upgrade
 
 FIRST, COUNT = int(os.environ.get("SEED", 3)), int(os.environ.get("SEEDS", 4))
 USERS = ["ann", "bob", "site/dev"]
 # The password of None is not sent, and "eve" is in no file.
 LOGINS = [(None, None), ("eve", "secret"), ("ann", "other"), *((user, "secret") for user in USERS)]
+# The account "blank" has an empty password.
+EMPTY_LOGINS = [("", None), ("", ""), ("", "secret"), ("blank", None), ("blank", ""), ("ann", "")]
 TOPICS = ["a", "a/b", "a/ann", "b/bob", "b/probe", "$x/a"]
 FILTERS = ["#", "a/#", "+/bob", "a/b", "$x/#"]
 SHARED = "$share/g/a/#"
@@ -52,7 +58,8 @@ def security(rng):
         "roles": [{"rolename": name, "acls": acls} for name, acls in roles.items()],
         "anonymousGroup": "g", "groups": [{"groupname": "g", "roles": [{"rolename": "guest"}]}],
         "clients": [{"username": name, "password": HASH, "salt": SALT, "iterations": 101,
-                     "roles": [{"rolename": name}]} for name in [*rng.sample(USERS, 2), "admin"]]})
+                     "roles": [{"rolename": name}]} for name in [*rng.sample(USERS, 2), "admin"]]
+        + [{"username": "blank", "password": digest(""), "salt": SALT, "iterations": 101}]})
 
 
 @unittest.skipUnless(PLUGINS, destinations.REMEDY)
@@ -61,7 +68,8 @@ class GeneratedInstallations(MigrationTest):
         """Writes the files. The user `admin` may do everything at the first listener."""
         for name in "ab":
             other = passwords("ann", password="other") if name == "b" and rng.random() < 0.3 else ""
-            self.write(f"passwd-{name}", other + passwords("admin", *rng.sample(USERS[bool(other):], 2)))
+            users = passwords("admin", *rng.sample(USERS[bool(other):], 2)) + passwords("blank", password="")
+            self.write(f"passwd-{name}", other + users)
             self.write(f"acl-{name}", acl(rng))
         self.write("security.json", security(rng))
 
@@ -87,8 +95,8 @@ class GeneratedInstallations(MigrationTest):
             self.listeners.append(Listener(port, "\n".join(common + lines)))
         self.write("conf", "\n".join(text) + "\n")
 
-    def logins(self):
-        return itertools.product(range(len(self.listeners)), LOGINS)
+    def logins(self, *more):
+        return itertools.product(range(len(self.listeners)), [*LOGINS, *more])
 
     def enter(self, number, login, client_id="probe", **options):
         return self.connect(client_id, login[0], self.listeners[number].port, password=login[1], **options)
@@ -148,7 +156,7 @@ class GeneratedInstallations(MigrationTest):
 
     def live(self):
         found, admin = set(), self.connect("admin", "admin")
-        for number, login in self.logins():
+        for number, login in self.logins(*EMPTY_LOGINS):
             client = self.enter(number, login)
             if client.code != 0:
                 continue
@@ -212,3 +220,88 @@ class GeneratedInstallations(MigrationTest):
                     self.compare(seed)
                 finally:
                     self.doCleanups()
+
+
+class SameBehaviour(MigrationTest):
+    def compare(self, observe, expected, *lines, options=None):
+        """Both brokers start without data. Returns the report."""
+        self.configure("allow_anonymous true", *lines)
+        self.old.start()
+        self.assertEqual(observe(), expected, "mosquitto")
+        report = self.migrate("--no-database", options=options)
+        self.assertEqual(observe(), expected, report)
+        return report
+
+    def drops(self):
+        return sum(count for name, count in self.node.metrics().items()
+                   if name.startswith("apus_messages_dropped_total"))
+
+    def test_a_full_offline_queue_keeps_its_oldest_messages_and_fails_no_publish(self):
+        def observe():
+            with self.connect("forgotten", clean=False) as client:
+                client.subscribe("a")
+            device = self.connect()
+            codes = {device.publish("a", str(number), 1 + number % 2, retain=True) for number in range(30)}
+            client = self.connect("forgotten", clean=False)
+            return codes, [int(client.receive().payload) for _ in range(10)], client.pending()
+        self.compare(observe, ({0}, list(range(10)), []), "max_queued_messages 10")
+        harness.wait_until(lambda: self.drops() == 20, "the drops are counted")
+
+    def test_a_burst_above_the_queue_size_reaches_a_connected_subscriber(self):
+        # What mosquitto drops here depends on its timing, so only Apus is asked.
+        self.configure("allow_anonymous true", "max_queued_messages 10")
+        self.migrate("--no-database")
+        reader, device = self.connect("reader", clean=False), self.connect()
+        reader.subscribe("a")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            pool.submit(device.publish_all, [Message("a", str(number), 1, False, {}) for number in range(100)])
+            self.assertEqual([int(reader.receive().payload) for _ in range(100)], list(range(100)))
+
+    def test_a_dead_bridge_stops_no_local_publisher(self):
+        def observe():
+            display, cameras = self.connect(), [self.connect(version=version) for version in (4, 5)]
+            display.subscribe("a")
+            return {(camera.publish("a", bytes(100_000)), len(display.receive().payload)) for camera in cameras * 120}
+        self.compare(observe, {(0, 100_000)}, "max_queued_messages 10", "connection cloud",
+                     f"address {self.closing(destinations.Port()).address}", "topic a out 1",
+                     options={"limits.queuedBytes": "16MiB"})
+        harness.wait_until(self.drops, "the drops are counted")
+
+    def test_an_empty_name_is_anonymous_and_an_empty_password_opens_no_account(self):
+        def observe():
+            return [login for login in EMPTY_LOGINS if self.connect("c", login[0], password=login[1]).code == 0]
+        self.write("passwd", passwords("ann") + passwords("blank", password=""))
+        self.assertIn('"blank" is left out', self.compare(observe, EMPTY_LOGINS[:3], "password_file passwd"))
+        self.node.options["authentication.ignoreEmptyUsername"] = False
+        self.node.restart()
+        self.assertEqual(observe(), [])
+
+    def test_large_messages_and_long_names_pass(self):
+        def observe():
+            reader = self.connect("c" * 3000)
+            reader.subscribe("#")
+            return self.connect().publish("t" * 3000 + "/" * 200, bytes(12_000_000)), len(reader.receive().payload)
+        self.compare(observe, (0, 12_000_000))
+
+    def test_every_websocket_path_is_served(self):
+        def status(path):
+            with socket.create_connection(("127.0.0.1", web.port), 10) as stream, stream.makefile("rb") as reader:
+                stream.sendall(upgrade("Sec-WebSocket-Protocol: mqtt").replace(b"/mqtt", path))
+                return reader.readline().split()[1]
+        web = self.closing(destinations.Port())
+        self.configure("allow_anonymous true", f"listener {web.port} 127.0.0.1", "protocol websockets")
+        self.migrate("--no-database")
+        self.assertEqual({status(path) for path in (b"/", b"/mqtt", b"/ws/a?b=c")}, {b"101"})
+
+    def test_localhost_has_the_same_logins_and_rules_on_both_addresses(self):
+        hosts, local = ["127.0.0.1"], self.closing(destinations.Port())
+        with contextlib.suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
+            hosts.append("::1")
+        self.write("passwd", passwords("ann")), self.write("acl", "pattern %u/#\n")
+        self.configure("per_listener_settings true", "allow_anonymous true", f"listener {local.port} localhost",
+                       "password_file passwd", "acl_file acl")
+        self.migrate("--no-database")
+        for host in hosts:
+            port = types.SimpleNamespace(address=f"{host}:{local.port}")
+            self.assertEqual(self.connect(port=port).code, 0x87)
+            self.assertEqual([self.connect("", "ann", port).publish(topic) for topic in ("ann/a", "b")], [16, 0x87])
