@@ -47,18 +47,18 @@ enum Serve {
             .init(
                 wallTime: { Clocks.wall }, now: { Clocks.boot }, database: PostgresPool.make,
                 warn: { log.write(.warning, $0.escapedForLog) }))
-        let assembly = try attempt(log) { () throws(NodeStartError) in
+        let assembly = try attempt(configuration, log) { () throws(NodeStartError) in
             try NodeAssembly(configuration, environment(configuration, loader, log))
         }
         defer { assembly.stop() }
-        let admin = try attempt(log) { () throws(NodeStartError) in
+        let admin = try attempt(configuration, log) { () throws(NodeStartError) in
             try startServices(assembly, configuration, loader, log)
         }
         let systemd = SystemdLink(ProcessInfo.processInfo.environment, pid: getpid())
         let startWatch = StartWatch(log, systemd) { [gateway = assembly.adminGateway] in
             gateway.obstacle
         }
-        let node = try attempt(log) { () throws(NodeStartError) in
+        let node = try attempt(configuration, log) { () throws(NodeStartError) in
             try startNode(assembly, configuration, log)
         }
         admin.control.nodeStarted(node.handle)
@@ -150,13 +150,26 @@ enum Serve {
 
     /// Logs a failure of `body`, and throws its exit code.
     private static func attempt<Value>(
-        _ log: ProcessLog, _ body: () throws(NodeStartError) -> Value
+        _ configuration: Configuration, _ log: ProcessLog,
+        _ body: () throws(NodeStartError) -> Value
     ) throws -> Value {
         do {
             return try body()
         } catch {
-            log.write(.error, "\(error)")
+            log.write(.error, "\(error)" + remedy(for: "\(error)", configuration))
             throw error.isInConfiguration ? ServeExit.configuration : ServeExit.machine
         }
+    }
+
+    /// Names the option of an address that cannot be bound. The layers that bind know no options.
+    private static func remedy(for failure: String, _ configuration: Configuration) -> String {
+        let listener = configuration.listeners.last { listener in
+            [": ", " (UDP): "].contains { failure.contains(" on \(listener.address)\($0)") }
+        }
+        let option = "listeners.\(listener?.name ?? "NAME").address"
+        if failure.hasSuffix("Address already in use") {
+            return "; stop the program that uses it, or change \(option)"
+        }
+        return failure.hasSuffix("Cannot assign requested address") ? "; change \(option)" : ""
     }
 }

@@ -309,7 +309,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                         allowsRemote: options.anonymous == .everywhere,
                         takesUsername: configuration.isAnonymousOnly, rule: rule)
                 }
-            })
+            }, ignoresEmptyUsername: options.ignoresEmptyUsername)
         if options.order.contains(.store) { return chain }
         return UnlistedStoreAuthenticator(
             inner: chain, passwords: passwords, users: stored, options: options,

@@ -160,6 +160,7 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the ban file, or empty if there is none.
         package var banFile = ""
         package var certificateUser = CertificateUserField.commonName
+        package var ignoresEmptyUsername = false
         /// 0 stands for `auto`.
         package var hashThreads = 0
         package var hashQueue = 1_024

@@ -65,9 +65,9 @@ extension OptionTable {
             "Refuse a WebSocket upgrade that offers none of the subprotocols `mqtt`, `mqttv3.1` "
                 + "and `mqttv3.1.1`."),
         .text(
-            "path", \.path, "a path that begins with /", .restart,
-            "The WebSocket URL path. If unset, `/mqtt` and `/` are served."
-        ) { $0.hasPrefix("/") },
+            "path", \.path, "a path that begins with /, or *", .restart,
+            "The WebSocket URL path, or `*` for any. If unset, `/mqtt` and `/` are served."
+        ) { $0.hasPrefix("/") || $0 == "*" },
         .bytes(
             "headerBytes", \.headerBytes, 1_024...1_048_576, .restart,
             "Maximum size of the HTTP header of a WebSocket upgrade, cookies included."),

@@ -168,6 +168,9 @@ package enum OptionTable {
         .choice(
             "authentication.certificateUser", \.authentication.certificateUser, .reload,
             "The field of the client certificate that holds the user name."),
+        .flag(
+            "authentication.ignoreEmptyUsername", \.authentication.ignoresEmptyUsername, .reload,
+            "Treat an empty user name as none, so that `password` and `store` pass the client on."),
         .text(
             "authentication.banFile", \.authentication.banFile, "a path", .reload,
             "File of banned client IDs, users, addresses and networks."),
