@@ -1,4 +1,6 @@
 import Base
+import Inbox
+import NodeAPI
 import NodeServices
 import Policy
 import Queues
@@ -60,7 +62,9 @@ package struct SinkAdministration {
         var isNew = false
         let stored = try update(new.name, if: condition) { old, all throws(QueueError) in
             isNew = old == nil
-            if isNew { try requireRoom(for: new, in: all) }
+            if isNew {
+                try Self.requireRoom(for: new, in: all, most: channel.configuration.connectorsMax)
+            }
             var record = definition.record(replacing: old, number: new.number)
             record.overridesOrigin = isFinalized && followsRelease6 != all.comesFromRelease6
             if isFinalized || old?.handover != nil {
@@ -95,10 +99,23 @@ package struct SinkAdministration {
         return own
     }
 
-    private func requireRoom(for new: StoredConnector, in all: StoredConfiguration)
+    /// The checks of `from` that need no partition. `isNew` says that the stream is still empty.
+    package static func checkSource(
+        of sink: SinkDefinition, in all: StoredConfiguration, isNew: Bool, now: WallTime
+    ) throws(QueueError) {
+        let stream = try StreamFeeder.stream(of: sink, in: all)
+        let ends = [UInt64](repeating: 1, count: stream.partitions)
+        guard let start = StreamStart(sink.source?.start ?? "", in: stream, now: now),
+            !isNew || StreamBounds(stream.layout, at: start, ends: ends).cursor != nil
+        else { throw StreamFeeder.startInvalid }
+    }
+
+    /// `most` is `sinks.countMax`.
+    package static func requireRoom(
+        for new: StoredConnector, in all: StoredConfiguration, most: Int
+    )
         throws(QueueError)
     {
-        let most = channel.configuration.connectorsMax
         guard all.count(of: .connector) < most else {
             throw QueueError(
                 .quotaExceeded,

@@ -60,11 +60,13 @@ final class StreamFeeder {
                 at: start, resolvesOldest: true)
             if let cursor = bounds.cursor { return (bounds, cursor) }
         }
-        throw QueueError(
-            .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
+        throw startInvalid
     }
 
-    private static func stream(of sink: SinkDefinition, in configuration: StoredConfiguration)
+    static let startInvalid = QueueError(
+        .definitionInvalid, "from.start is not in the stream; write " + StreamStart.forms)
+
+    static func stream(of sink: SinkDefinition, in configuration: StoredConfiguration)
         throws(QueueError) -> StoredStream
     {
         let name = sink.source?.stream ?? ""

@@ -1,7 +1,22 @@
+import Inbox
+import MQTT
 import Policy
 import Sinks
 
 extension ConnectorDefinition {
+    /// The sizes at which a partition and the dead letters drop their oldest; nil if they never do.
+    package var droppingBytes: (queue: Int?, letters: Int?) {
+        let sizes = [queueLimits, deadLetterLimits].map {
+            $0.policy == .dropOldest ? Int(clamping: $0.bytesMax) : nil
+        }
+        return (sizes[0], sizes[1])
+    }
+
+    package func takesAllTopics(of other: ConnectorDefinition) -> Bool {
+        TopicCoverage.covers(
+            outline.topics.map { Array($0.utf8) }, all: other.outline.topics.map { Array($0.utf8) })
+    }
+
     /// The record that stores this definition. `number` is used if there is no `old` one.
     package func record(replacing old: StoredConnector?, number: UInt64) -> StoredConnector {
         var record = record(number: old?.number ?? number)

@@ -29,6 +29,14 @@ package struct StreamAdministration {
         }
     }
 
+    /// The effective `limits.streamBytes`. The stream addresses the request, and need not exist.
+    package func budget(beside stream: StoredStream) throws(QueueError) -> Int {
+        let response = channel.ask(StreamPartitions(stream, channel)[0].request(.streamBudget))
+        guard let budget = response.bytes.flatMap({ Int(String(decoding: $0, as: UTF8.self)) })
+        else { throw QueueError(response) }
+        return budget
+    }
+
     /// Returns when the stream's routes hold on every node.
     package func put(
         _ wanted: StoredStream, if condition: StoredChange.Condition, isTenantsRequest: Bool = false
@@ -37,11 +45,8 @@ package struct StreamAdministration {
         -> (status: StreamStatus, isNew: Bool)
     {
         try channel.require(.budgets, for: "streams")
-        let response = channel.ask(StreamPartitions(wanted, channel)[0].request(.streamBudget))
-        guard let budget = response.bytes.flatMap({ Int(String(decoding: $0, as: UTF8.self)) })
-        else { throw QueueError(response) }
         let quota = StreamQuota(
-            clusterBytes: budget,
+            clusterBytes: try budget(beside: wanted),
             tenantBytes: channel.configuration.tenants.settings(for: wanted.tenant)
                 .totalStreamBytes,
             isTenantsRequest: isTenantsRequest
