@@ -81,7 +81,8 @@ struct APIClient {
         let exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
             timeout: timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
-        return try transport.sendAndWait(exchange).mapError { failure($0, of: method) }.get()
+        let isQuery = method == .get || path.hasPrefix("export/")
+        return try transport.sendAndWait(exchange).mapError { failure($0, isQuery: isQuery) }.get()
     }
 
     private func failure(_ status: Int, _ problem: JSONValue?) -> CtlError {
@@ -104,12 +105,12 @@ struct APIClient {
         return CtlError(CtlError.Kind(status: status), "\(detail) (\(code))" + hint, status: status)
     }
 
-    private func failure(_ cause: HTTPFailure, of method: HTTPExchange.Method) -> CtlError {
+    private func failure(_ cause: HTTPFailure, isQuery: Bool) -> CtlError {
         func notSent(_ reason: String) -> CtlError {
             CtlError(.unavailable, "cannot connect to \(address): \(reason)")
         }
         func unanswered(_ reason: String) -> CtlError {
-            let note = method == .get ? "" : "; the request may still take effect"
+            let note = isQuery ? "" : "; the request may still take effect"
             return CtlError(.outcomeUnknown, "no response from \(address): \(reason)\(note)")
         }
         return switch cause {

@@ -24,6 +24,7 @@ extension ConnectorStatus {
             "topics": .list((outline?.topics ?? []).map(JSONValue.text)),
             "revision": .integer(Int(clamping: revision)), "paused": .flag(record.isPaused),
             "deadLetters": .integer(deadLetters.messages), "partitions": .list(list),
+            "deadLetterBytes": .nonZero(UInt64(deadLetters.bytes)),
             "warnings": definition?.warning.map { .list([.text($0)]) },
             "definition": isAdministrator ? try? JSONReader.decode(record.definition) : nil,
         ])

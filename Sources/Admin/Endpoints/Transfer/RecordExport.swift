@@ -1,5 +1,6 @@
 import Base
 import JSONCoding
+import NodeAPI
 import Policy
 
 /// The endpoint that exports the stored records of all kinds and tenants. Each item has the members
@@ -24,13 +25,13 @@ enum RecordExport {
 
     /// A cursor is the key of the next record, which begins with its kind.
     private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("except", "limit", "cursor")
+        try request.allowQuery("except", "limit", "cursor", "constraints")
         let (limit, omitted) = (try request.limit(), try omittedKinds(request))
+        let wantsConstraints = try request.flag("constraints") == true
         var cursor = try PageCursor(request.query("cursor")).inner
         request.audit.describe("stored records of all tenants")
         if cursor.isEmpty {
-            // This node's view may be old. Once it confirms an empty batch, it is current.
-            _ = try await request.propose([])
+            try await confirmView(request)
             cursor = [StoredKind.allCases[0].rawValue]
         }
         let stored = try request.storedConfiguration()
@@ -51,7 +52,24 @@ enum RecordExport {
             byteCount += step.byteCount
             cursor = step.cursor.isEmpty ? [kind.rawValue + 1] : step.cursor
         }
-        return .json(Page(items, cursor: nil))
+        guard wantsConstraints else { return .json(Page(items, cursor: nil)) }
+        let constraints = try await RecordConstraints.json(request)
+        return .json(["items": .list(items), "constraints": constraints] as JSONValue)
+    }
+
+    /// This node's view may be old. Once it confirms an empty batch, it is current.
+    private static func confirmView(_ request: AdminRequest) async throws(Problem) {
+        let response = await request.client.ask(.changeConfiguration([]), .any(0))
+        if case .configurationChanged = response { return }
+        let failure: AdminFailure =
+            if case .refused(let cause) = response { cause } else { .unknown }
+        var problem = Problem(failure)
+        if failure == .unknown || failure == .unavailable {
+            problem.detail =
+                "the configuration cannot be read without a quorum of the system range; check "
+                + "that most nodes are up with `apus ctl cluster status`, then retry"
+        }
+        throw problem
     }
 
     private static func omittedKinds(_ request: AdminRequest) throws(Problem) -> Set<String> {
