@@ -46,7 +46,10 @@ package struct JSONRecords {
 
     private static func unwrapped(_ record: Record) throws(PolicyFileError) -> [Record] {
         let (line, json) = record
-        guard let list = listNames.compactMap({ json[$0]?.list }).first else { return [record] }
+        // An object with a kind is a record, even if somebody has added a list to it.
+        guard json["kind"] == nil, let list = listNames.compactMap({ json[$0]?.list }).first else {
+            return [record]
+        }
         guard json["cursor"]?.text == nil, json["meta"]?["hasnext"] != .flag(true) else {
             throw line.error("is one page of a longer list", "join the entries of all pages")
         }
