@@ -1,9 +1,10 @@
 import JSONCoding
 import Migration
+import NodeSetup
 import Policy
 
 /// The file of `apus ctl export`: one JSON object on each line, between a first and a last one that
-/// show that the file is complete.
+/// show that the file is complete. An edited file may have comments, and any order of lines.
 ///
 /// ```
 ///   {"kind":"start","version":1}
@@ -21,13 +22,16 @@ enum ExportFile {
 
     /// Checks the whole file, and returns its records of the given kinds.
     static func read(_ bytes: [UInt8], path: String, kinds: Set<RecordKind>) throws(CtlError)
-        -> [Entry]
+        -> (entries: [Entry], warnings: [String])
     {
-        let items = try CtlError.reading { try JSONRecords.read(bytes, path: path) }
-        try checkFrame(first: items.first?.json, last: items.last?.json, path: path)
+        try CtlError.reading { try ForeignFile.refuse(bytes, path: path) }
+        let items = try CtlError.reading {
+            try JSONRecords.read(withoutComments(bytes), path: path)
+        }
+        let warnings = try checkFrame(items.map(\.json), path: path)
         var entries: [Entry] = []
         var lineNumbers: [ExportedRecord.Identity: Int] = [:]
-        for (line, json) in items.dropFirst().dropLast() {
+        for (line, json) in items where json["kind"] != "start" && json != end {
             do {
                 let kind = try ExportedRecord.kind(of: json)
                 guard kinds.contains(kind) else { continue }
@@ -41,28 +45,49 @@ enum ExportFile {
                 throw CtlError(.usage, "\(line.path):\(line.number): \(text)")
             }
         }
-        return entries
+        return (entries, warnings)
     }
 
-    private static func checkFrame(first: JSONValue?, last: JSONValue?, path: String)
-        throws(CtlError)
+    /// Empties the lines that begin with `#` or `//`. No string of JSON has a line break, so such a
+    /// line is never part of a value.
+    private static func withoutComments(_ bytes: [UInt8]) -> [UInt8] {
+        var kept: [UInt8] = []
+        var rest = SecretFile.utf8(bytes)[...]
+        while !rest.isEmpty {
+            let line = rest.prefix { $0 != 0x0A && $0 != 0x0D }
+            let text = line.drop { $0 == 0x20 || $0 == 0x09 }
+            if !text.starts(with: "#".utf8), !text.starts(with: "//".utf8) { kept += line }
+            kept += rest[line.endIndex...].prefix(1)
+            rest = rest[line.endIndex...].dropFirst()
+        }
+        return kept
+    }
+
+    /// Each start needs its end, so that a cut is also noticed in joined files. Returns warnings.
+    private static func checkFrame(_ items: [JSONValue], path: String) throws(CtlError) -> [String]
     {
-        guard let first, first["kind"] == start["kind"] else {
+        let starts = items.filter { $0["kind"] == "start" }
+        guard !starts.isEmpty else {
             throw CtlError(
                 .usage,
                 "\(path) does not begin like a file of 'apus ctl export'; for the export of one "
                     + "kind, use its own command, such as 'apus ctl users import'")
         }
-        guard first["version"] == start["version"] else {
+        guard starts.allSatisfy({ $0["version"] == start["version"] }) else {
             throw CtlError(
                 .usage,
                 "\(path) does not have version \(version); use the release that exported it")
         }
-        guard last == end else {
+        guard items.count(where: { $0 == end }) >= starts.count else {
             throw CtlError(
                 .usage,
-                #"\#(path) is incomplete, because its last record is not {"kind":"end"}; "#
-                    + "export it again")
+                #"\#(path) is incomplete, because the record {"kind":"end"} is missing; "#
+                    + "export it again, or add that line if you have removed it")
         }
+        guard items.last != end else { return [] }
+        return [
+            #"\#(path) has records after {"kind":"end"}; move that line to the end, so that an "#
+                + "import notices if they are cut off"
+        ]
     }
 }

@@ -19,6 +19,14 @@ struct ExportedRecord {
     let identity: Identity
     /// Equal for records of one identity that have the same effect, apart from a pause of a sink.
     let content: [UInt8]
+    /// Nil for the settings of the cluster.
+    let stored: (any StoredRecord)?
+
+    /// Nil for a record of the whole cluster.
+    var tenant: TenantName? {
+        (stored as? StoredConnector)?.tenant ?? (stored as? StoredTenant)?.name
+            ?? stored?.key.tenant
+    }
 
     var isPaused: Bool { json["paused"] == .flag(true) }
 
@@ -56,9 +64,10 @@ struct ExportedRecord {
         self.json = json
         identity = checked.identity
         content = checked.content
+        stored = checked.stored
     }
 
-    private typealias Checked = (identity: Identity, content: [UInt8])
+    private typealias Checked = (identity: Identity, content: [UInt8], stored: (any StoredRecord)?)
 
     private static func check(_ kind: RecordKind, _ item: RecordMembers) throws -> Checked {
         let record: any StoredRecord
@@ -74,13 +83,13 @@ struct ExportedRecord {
         case .sources: return try connector(.source, item)
         case .balancer:
             guard let isPaused = try item.flag("paused") else { throw item.missing("paused") }
-            return (.setting(kind.rawValue), [isPaused ? 1 : 0])
+            return (.setting(kind.rawValue), [isPaused ? 1 : 0], nil)
         case .voters:
             guard let count = try item.number("voters") else { throw item.missing("voters") }
-            return (.setting("voters/" + (try item.text("store"))), Array("\(count)".utf8))
+            return (.setting("voters/" + (try item.text("store"))), Array("\(count)".utf8), nil)
         }
         if let problem = record.problem { throw CtlError(.usage, problem) }
-        return (.stored(record.key), record.value)
+        return (.stored(record.key), record.value, record)
     }
 
     private static func tenant(_ item: RecordMembers) throws -> StoredTenant {
@@ -89,8 +98,18 @@ struct ExportedRecord {
             throw CtlError(.usage, "'settings' must be an object")
         }
         for member in members {
+            guard
+                member.value.text != nil || member.value.integer != nil || member.value.flag != nil
+            else {
+                throw CtlError(
+                    .usage,
+                    "'\(member.name.prefix(64))' must be true, false, a whole number or a string")
+            }
             let text = member.value.text ?? String(decoding: member.value.encoded, as: UTF8.self)
             try settings.set(member.name, to: text)
+        }
+        guard settings.count == members.count else {
+            throw CtlError(.usage, "'settings' has two spellings of one setting; remove one")
         }
         return StoredTenant(name: try item.tenant("name"), settings: settings)
     }
@@ -157,7 +176,18 @@ struct ExportedRecord {
             throw item.missing("definition")
         }
         _ = try item.flag("paused")
-        _ = try ConnectorDefinition(role, name: name, json: definition)
-        return (.stored(.connector(role, name)), definition)
+        let record = try ConnectorDefinition(role, name: name, json: definition).record(number: 0)
+        if let problem = record.problem { throw CtlError(.usage, problem) }
+        return (.stored(record.key), definition, record)
+    }
+
+    /// As in the API, a stream without `partitions` keeps those of the stream that it replaces.
+    func completed(from old: JSONValue?) throws -> ExportedRecord {
+        guard kind == .streams, let definition = json["definition"],
+            definition["partitions"] ?? .null == .null,
+            let count = old?["definition"]?["partitions"]
+        else { return self }
+        return try ExportedRecord(
+            kind, json.setting("definition", to: definition.setting("partitions", to: count)))
     }
 }

@@ -1,7 +1,9 @@
 import ArgumentParser
+import Base
 import FoundationEssentials
 import Integrations
 import JSONCoding
+import Policy
 
 /// `apus ctl import`: stores the file of `apus ctl export` through the routes of each kind, which
 /// apply their usual checks, quotas and audit events.
@@ -10,40 +12,78 @@ struct ImportCommand: CtlSubcommand {
         commandName: "import", abstract: "Store the configuration that 'export' has written.",
         discussion: """
             The whole file is checked first. Its records replace those of the same name, and \
-            nothing is deleted. An API key is never replaced, and the numbers of voters change \
-            only with '--only voters'. After a failure, repeat the command.
+            no record is deleted. A change that can destroy stored messages needs --accept-loss. \
+            An API key is never replaced, and the numbers of voters change only with \
+            '--only voters'. After a failure, repeat the command.
             """)
 
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @Flag(help: "Check the file, show what would change, and store nothing.") var dryRun = false
     @Flag(help: "Store all sinks and sources of the file as paused.") var paused = false
+    @Flag(help: "Import even if that destroys stored messages.") var acceptLoss = false
     @OptionGroup var selection: KindOptions
     @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-        let entries = try ExportFile.read(
+        let (entries, warnings) = try ExportFile.read(
             read(file), path: file == "-" ? "standard input" : file, kinds: selection.kinds)
-        let byKind = Dictionary(grouping: entries) { $0.record.kind }
-        var plan = ImportPlan(
-            now: Int(Date().timeIntervalSince1970 * 1_000), pausesConnectors: paused,
-            changesVoters: selection.only.contains(.voters))
-        try client.forEachRecordPage(of: Set(byKind.keys)) { items in
-            for item in items { plan.add(existing: item) }
+        var before = try ClusterModel(
+            client,
+            now: WallTime(milliseconds: UInt64(max(Date().timeIntervalSince1970, 0) * 1_000)))
+        let parts = try plan(entries, filling: &before, client)
+        let changes = parts.flatMap { $0.steps.filter(\.isChange) }
+        let rehearsal = try ImportRehearsal(changes, on: before, client)
+        var result = ImportReport(isDryRun: dryRun)
+        result.warn(
+            warnings
+                + (try ImportWarnings(rehearsal, client).all(about: changes, isDryRun: dryRun)),
+            about: "the file")
+        result.refusals = rehearsal.refusals
+        if dryRun || !acceptLoss {
+            result.losses = LossSurvey(before: before, after: rehearsal.after, client: client)
+                .losses(of: changes)
         }
-        let kinds = RecordKind.allCases.filter { byKind[$0] != nil }
-        var result = ImportReport()
-        for (index, kind) in kinds.enumerated() {
-            let steps = byKind[kind, default: []].map { plan.step(for: $0) }
+        let obstacle = result.obstacle(acceptsLoss: acceptLoss)
+        if dryRun { for part in parts { result.add(part.kind, part.steps, warnings: []) } }
+        guard !dryRun, obstacle == nil else { return result.report(failure: obstacle) }
+        for (index, (kind, steps)) in parts.enumerated() {
             do throws(CtlError) {
-                let changes = dryRun ? [] : steps.filter(\.isChange)
-                result.add(kind, steps, warnings: try store(changes, of: kind, client))
+                result.add(
+                    kind, steps, warnings: try store(steps.filter(\.isChange), of: kind, client))
             } catch {
-                let rest = kinds[(index + 1)...].map(\.rawValue).joined(separator: ", ")
+                let rest = parts[(index + 1)...].map(\.kind.rawValue).joined(separator: ", ")
                 let text = error.text + (rest.isEmpty ? "" : "; not begun: \(rest)")
-                return result.report(isDryRun: dryRun, failure: CtlError(error.kind, text))
+                return result.report(failure: CtlError(error.kind, text))
             }
         }
-        return result.report(isDryRun: dryRun)
+        return result.report()
+    }
+
+    /// Reads the cluster's records into `model`, and returns the steps in the order of the import.
+    private func plan(
+        _ entries: [ExportFile.Entry], filling model: inout ClusterModel, _ client: APIClient
+    )
+        throws(CtlError) -> [(kind: RecordKind, steps: [ImportPlan.Step])]
+    {
+        let byKind = Dictionary(grouping: entries) { $0.record.kind }
+        var plan = ImportPlan(
+            now: Int(model.now.milliseconds), pausesConnectors: paused,
+            changesVoters: selection.only.contains(.voters))
+        // Users can be many, and otherwise matter only for the quota that they share with rules.
+        let related = RecordKind.stored.filter { $0 != .users || byKind[.rules] != nil }
+        try client.forEachRecordPage(of: Set(byKind.keys).union(related)) { items in
+            for item in items {
+                // A record that this release cannot read counts as absent.
+                guard let record = try? ExportedRecord(ExportedRecord.kind(of: item), item) else {
+                    continue
+                }
+                if byKind[record.kind] != nil { plan.add(existing: record) }
+                if let stored = record.stored { model.add(existing: stored) }
+            }
+        }
+        return try RecordKind.allCases.filter { byKind[$0] != nil }.map { kind throws(CtlError) in
+            (kind, try byKind[kind, default: []].map(plan.step))
+        }
     }
 
     /// Returns the node's warnings.
@@ -58,13 +98,11 @@ struct ImportCommand: CtlSubcommand {
                     .run(client, tenant: nil)
                 return Self.warnings(in: report.json)
             }
-            let (line, record) = step.entry
             do throws(CtlError) {
                 let response = try client.send(request.method, request.path, body: request.body)
-                warnings += Self.warnings(in: response).map { "\(record.subject): \($0)" }
+                warnings += Self.warnings(in: response).map { "\(step.record.subject): \($0)" }
             } catch {
-                let place = "\(line.path):\(line.number): \(record.subject)"
-                throw CtlError(error.kind, "\(place): \(error.text)")
+                throw CtlError(error.kind, "\(step.place): \(error.text)")
                     .after(importing: done, of: steps.count, kind.rawValue)
             }
         }
@@ -76,7 +114,7 @@ struct ImportCommand: CtlSubcommand {
     }
 
     /// Nil for the kinds that are sent in batches.
-    private static func request(for step: ImportPlan.Step)
+    static func request(for step: ImportPlan.Step)
         -> (method: HTTPExchange.Method, path: APIPath, body: JSONValue?)?
     {
         let record = step.entry.record

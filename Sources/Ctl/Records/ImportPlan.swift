@@ -1,4 +1,5 @@
 import JSONCoding
+import Policy
 
 /// Decides what an import does with each record of a file, given the records of the cluster.
 /// Only what differs is sent, so a repeated import continues where the last one stopped.
@@ -15,7 +16,12 @@ struct ImportPlan {
         /// Whether a sink or source is stored as paused.
         var pauses = false
         var warning: String?
+        /// The cluster's record, if there is one.
+        var old: JSONValue?
 
+        var record: ExportedRecord { entry.record }
+        /// Begins an error about the record.
+        var place: String { "\(entry.line.path):\(entry.line.number): \(record.subject)" }
         var isChange: Bool { action == .created || action == .replaced }
     }
 
@@ -24,7 +30,7 @@ struct ImportPlan {
     private let pausesConnectors: Bool
     private let changesVoters: Bool
     /// The cluster's records. Bounded by the limits of the stored configuration.
-    private var existing: [ExportedRecord.Identity: (content: [UInt8], isPaused: Bool)] = [:]
+    private var existing: [ExportedRecord.Identity: (content: [UInt8], json: JSONValue)] = [:]
 
     init(now: Int, pausesConnectors: Bool, changesVoters: Bool) {
         self.now = now
@@ -32,13 +38,23 @@ struct ImportPlan {
         self.changesVoters = changesVoters
     }
 
-    /// Notes a record of the cluster. One that this release cannot read counts as absent.
-    mutating func add(existing item: JSONValue) {
-        guard let record = try? ExportedRecord(ExportedRecord.kind(of: item), item) else { return }
-        existing[record.identity] = (record.content, record.isPaused)
+    /// Notes a record of the cluster.
+    mutating func add(existing record: ExportedRecord) {
+        existing[record.identity] = (record.content, record.json)
     }
 
-    func step(for entry: ExportFile.Entry) -> Step {
+    func step(for entry: ExportFile.Entry) throws(CtlError) -> Step {
+        let old = existing[entry.record.identity]?.json
+        do {
+            var step = decide((entry.line, try entry.record.completed(from: old)))
+            step.old = old
+            return step
+        } catch {
+            throw CtlError(.refused, "\(entry.line.path):\(entry.line.number): \(error)")
+        }
+    }
+
+    private func decide(_ entry: ExportFile.Entry) -> Step {
         let record = entry.record
         let old = existing[record.identity]
         let action: Action =
@@ -59,7 +75,8 @@ struct ImportPlan {
                 "the file has \(record.json.cell("voters")), and the cluster has another number; "
                     + "'--only voters' changes it")
         case .sinks, .sources:
-            let (pauses, wasPaused) = (pausesConnectors || record.isPaused, old?.isPaused == true)
+            let pauses = pausesConnectors || record.isPaused
+            let wasPaused = old?.json["paused"] == .flag(true)
             return Step(
                 entry: entry,
                 action: action == .unchanged && pauses && !wasPaused ? .replaced : action,

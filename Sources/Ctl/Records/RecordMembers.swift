@@ -6,6 +6,8 @@ import Policy
 struct RecordMembers {
     /// A smaller time is in seconds, and its record would be skipped as expired.
     private static let millisecondsMin = 1 << 36
+    /// The end of the year 9999, as in the API.
+    private static let millisecondsMax = 253_402_300_799_999
 
     let json: JSONValue
 
@@ -44,7 +46,7 @@ struct RecordMembers {
 
     func expiry() throws(CtlError) -> WallTime? {
         guard let time = try number("expiresAt") else { return nil }
-        guard time >= Self.millisecondsMin else {
+        guard (Self.millisecondsMin...Self.millisecondsMax).contains(time) else {
             throw CtlError(.usage, "'expiresAt' must be in milliseconds since 1970")
         }
         return WallTime(milliseconds: UInt64(time))

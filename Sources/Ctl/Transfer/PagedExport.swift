@@ -34,7 +34,7 @@ struct PagedExport {
 
 extension APIClient {
     /// The largest page of the API, which needs the fewest requests.
-    private static let pageMax = 1_000
+    static let pageMax = 1_000
 
     func forEachPage(
         _ method: HTTPExchange.Method, _ path: APIPath,

@@ -105,13 +105,15 @@ class ExportTests(harness.ClusterTest):
         for name in ("jos\u00e9", "jose\u0301"):
             self.assertEqual(new.login(user="acme/" + name, password=self.secrets[name]), 0)
 
-    def test_an_import_that_fails_admits_nobody_and_continues_when_repeated(self):
+    def test_an_import_that_is_refused_changes_nothing_and_a_partial_one_is_continued(self):
         new = self.empty_node()
         records = [json.loads(line) for line in self.exported.splitlines()[1:-1]]
         records[0]["settings"]["TotalStreamBytes"] = "1MiB"
         done = self.ctl(new, "import", "-", stdin=text_of(*records), code=1)
-        self.assertRegex(done.stderr, r"input:\d+: streams 'history' of tenant 'acme'.*not begun: groups.*users, keys")
+        self.assertRegex(done.stderr, r"input:\d+: streams 'history' of tenant 'acme'.*nothing was changed")
+        self.assertEqual(new.api("GET", "/tenants/acme").status, 404)
         self.assertEqual(new.api("GET", "/users?allTenants=true").json["items"], [])
+        self.imported(new, text_of(*records), "--only", "tenants", "--only", "rules")
         actions = self.imported(new, self.exported)
         self.assertEqual((actions["tenants"], actions["rules"]), ({"replaced": 1, "unchanged": 1}, {"unchanged": 3}))
         self.assertEqual(self.ctl(new, "export", "-").stdout, self.exported)

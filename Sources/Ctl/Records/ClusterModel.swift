@@ -1,0 +1,148 @@
+import Base
+import JSONCoding
+import Policy
+import Queues
+import SinkRuntime
+import Sinks
+
+/// A copy of a cluster's configuration. It accepts and refuses records with the code that a node
+/// uses. Bounded by `StoredLimits`.
+struct ClusterModel {
+    let now: WallTime
+    /// See `RecordConstraints`. Nil for a node of 0.7.0, whose limits then count as unlimited.
+    let constraints: JSONValue?
+    private(set) var records = StoredConfiguration()
+    private(set) var tenants = TenantTable()
+
+    /// A model without records.
+    init(_ client: APIClient, now: WallTime) throws(CtlError) {
+        self.now = now
+        let all = RecordKind.stored.map(\.rawValue).joined(separator: ",")
+        let path = APIPath("export", "records").with(["except": all, "constraints": "true"])
+        do { constraints = try client.send(.post, path)["constraints"] } catch {
+            guard error.status == 400 else { throw error }
+            constraints = nil
+        }
+        var configured: [TenantName: TenantOverrides] = [:]
+        for member in constraints?["tenants"]?.members ?? [] {
+            if let name = TenantName(member.name) { configured[name] = Self.settings(member.value) }
+        }
+        tenants.configure(
+            defaults: Self.settings(constraints?["tenantDefaults"]), tenants: configured,
+            acceptsUnknown: true)
+    }
+
+    /// Leaves out the settings of a later release.
+    private static func settings(_ json: JSONValue?) -> TenantOverrides {
+        (json?.members ?? []).reduce(into: TenantOverrides()) {
+            try? $0.set($1.name, to: $1.value.text ?? "")
+        }
+    }
+
+    var version: ClusterVersion {
+        constraints?["clusterVersion"]?.integer.map {
+            ClusterVersion(rawValue: UInt8(clamping: $0))
+        } ?? .definitions
+    }
+
+    func limit(_ name: String) -> Int { constraints?[name]?.integer ?? .max }
+
+    /// Adds a record that the cluster has, even if it exceeds a quota.
+    mutating func add(existing record: any StoredRecord) {
+        if let change = try? StoredChange.put(record) { _ = apply(change, record) }
+    }
+
+    /// Stores a record, unless the route of its kind would refuse it.
+    mutating func put(_ wanted: any StoredRecord) throws {
+        let record = asStored(wanted)
+        let change = try StoredChange.put(record)
+        if let definition = record as? any ManagedDefinition { try check(definition) }
+        if constraints != nil { try checkLimits(change, record) }
+        guard apply(change, record) else {
+            throw QueueError(
+                .quotaExceeded, "the cluster has no room for more records of this kind; delete some"
+            )
+        }
+    }
+
+    /// A node dates a new stream, and locks no record before `ClusterVersion.isolation`.
+    private func asStored(_ record: any StoredRecord) -> any StoredRecord {
+        if var stream = record as? StoredStream {
+            stream.createdAt =
+                records.stream(stream.name, in: stream.tenant)?.record.createdAt ?? now
+            return stream
+        } else if version < .isolation, var rules = record as? StoredRules {
+            rules.isLocked = false
+            return rules
+        } else if version < .isolation, var ban = record as? StoredBan {
+            ban.isLocked = false
+            return ban
+        }
+        return record
+    }
+
+    private mutating func apply(_ change: StoredChange, _ record: any StoredRecord) -> Bool {
+        guard case .applied = records.apply([change], in: version, write: { _, _ in }) else {
+            return false
+        }
+        // A node also ignores stored settings that contradict its file.
+        if let tenant = record as? StoredTenant {
+            try? tenants.store(tenant.settings, for: tenant.name)
+        }
+        return true
+    }
+
+    private func checkLimits(_ change: StoredChange, _ record: any StoredRecord) throws {
+        if let tenant = record as? StoredTenant,
+            let conflict = tenants.conflict(of: tenant.settings, for: tenant.name)
+        {
+            throw SettingError.contradiction(conflict)
+        }
+        if let feature = UpgradeGate(active: version, records).obstacle(to: change) {
+            throw QueueError(.notFinalized, feature.refusal)
+        }
+        // Measuring a tenant for each of a million users is slow, so see `checkQuota`.
+        if change.key.kind == .rules { try checkQuota(for: [record]) }
+    }
+
+    /// Checks `TotalStoredRecordBytes` for records that are not stored yet.
+    func checkQuota(for batch: [any StoredRecord]) throws(QueueError) {
+        guard constraints != nil else { return }
+        var quota = StoredQuota()
+        let changes = batch.compactMap { try? StoredChange.put($0) }
+        do {
+            _ = try quota.admit(changes, to: records, isTenantKey: false, .init()) {
+                tenants.settings(for: $0).totalStoredRecordBytes
+            }
+        } catch {
+            throw QueueError(.quotaExceeded, error.text)
+        }
+    }
+
+    private func check<Record: ManagedDefinition>(_ new: Record) throws(QueueError) {
+        let name = JSONValue.text("\(new.key.tenant?.text ?? "")/\(new.subject)")
+        guard constraints?["deleting"]?.list?.contains(name) != true else {
+            throw QueueError(.conflict, "it is being deleted; retry when it is gone")
+        }
+        guard version >= .budgets || Record.kind == .connector else {
+            throw QueueError(
+                .notFinalized, ClusterVersion.budgets.refusal(of: "streams and declared groups"))
+        }
+        let old: Record? = records.record(new.key)?.record
+        try new.check(replacing: old, in: records)
+        if let stream = new as? StoredStream {
+            try StreamQuota(
+                clusterBytes: limit("streamBytes"),
+                tenantBytes: tenants.settings(for: new.tenant).totalStreamBytes
+            ).check(stream, replacing: old as? StoredStream, among: records.streams().map(\.record))
+        }
+        guard let connector = new as? StoredConnector else { return }
+        if old == nil {
+            try SinkAdministration.requireRoom(for: connector, in: records, most: limit("sinksMax"))
+        }
+        if let sink = try ConnectorDefinition(connector).sink, let source = sink.source {
+            let isNew = records.stream(source.stream, in: sink.tenant)?.record.createdAt == now
+            try SinkAdministration.checkSource(of: sink, in: records, isNew: isNew, now: now)
+        }
+    }
+}

@@ -1,0 +1,75 @@
+import Base
+import JSONCoding
+import Policy
+
+/// Finds what is valid in the changes of an import, but probably a mistake.
+struct ImportWarnings {
+    /// Each unknown tenant costs a request that asks every node.
+    private static let tenantsMax = 20
+    private static let combiningAccents: ClosedRange<UInt32> = 0x300...0x36F
+
+    private let rehearsal: ImportRehearsal
+    private let client: APIClient
+
+    init(_ rehearsal: ImportRehearsal, _ client: APIClient) {
+        self.rehearsal = rehearsal
+        self.client = client
+    }
+
+    func all(about changes: [ImportPlan.Step], isDryRun: Bool) throws(CtlError) -> [String] {
+        var warnings: [String] = []
+        if rehearsal.before.constraints == nil {
+            warnings.append("the node runs an earlier release, so its limits are not checked first")
+        }
+        // A real import gets the node's own warnings about users and rules.
+        warnings += unknownTenants(changes.filter { isDryRun || $0.record.kind != .users })
+        for step in changes {
+            if Self.hasCombiningAccent(step.record.json),
+                !Self.hasCombiningAccent(step.old ?? .null)
+            {
+                warnings.append(
+                    "\(step.place): an accent is a character of its own, so it does not match the "
+                        + "usual spelling; if an editor did that, save the file in Unicode NFC")
+            }
+            guard isDryRun, rehearsal.refusals.isEmpty,
+                let rules = step.record.stored as? StoredRules
+            else { continue }
+            let response = try client.send(
+                .post, APIPath("rules", "check").with(["tenant": rules.tenant?.text]),
+                body: ["text": .text(rules.text), "format": .text(rules.format.rawValue)])
+            warnings += (response["warnings"]?.list ?? []).map {
+                "\(step.place): \($0.cell("text"))"
+            }
+        }
+        return warnings
+    }
+
+    /// Any name is a valid tenant, so the rules of a misspelt one would protect nobody.
+    private func unknownTenants(_ changes: [ImportPlan.Step]) -> [String] {
+        let after = rehearsal.after
+        var seen: Set<TenantName> = []
+        let unknown = changes.filter { step in
+            guard let tenant = step.record.tenant, seen.insert(tenant).inserted else {
+                return false
+            }
+            // A tenant needs no record of its own, so users show that other records are meant.
+            let users = step.record.kind == .users ? rehearsal.before.records : after.records
+            return step.action == .created && !after.tenants.isKnown(tenant)
+                && users.count(of: .user, in: .only(tenant)) == 0
+        }
+        return unknown.prefix(Self.tenantsMax).compactMap { step in
+            let name = step.record.tenant?.text ?? ""
+            guard (try? client.send(.get, APIPath("tenants", name))) == nil else { return nil }
+            let similar = EditDistance.closest(to: name, in: after.tenants.names.map(\.text))
+            return "\(step.place): tenant '\(name)' is unknown so far"
+                + (similar.map { "; did you mean '\($0)'?" } ?? "; check its spelling")
+        }
+    }
+
+    private static func hasCombiningAccent(_ json: JSONValue) -> Bool {
+        if let text = json.text {
+            return text.unicodeScalars.contains { combiningAccents.contains($0.value) }
+        }
+        return (json.list ?? json.members?.map(\.value) ?? []).contains(where: hasCombiningAccent)
+    }
+}

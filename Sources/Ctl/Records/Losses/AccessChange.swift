@@ -1,0 +1,117 @@
+import Base
+import Policy
+
+/// The stored rules and bans that apply to one tenant, before and after an import.
+///
+/// The API does not show the address and listener of a client that has left. A client therefore
+/// stands for one identity at each address and listener that the rules and new bans distinguish.
+struct AccessChange {
+    /// One identity under the old and the new rules.
+    typealias Trial = (old: RuleTrial, new: RuleTrial)
+
+    let before, after: ClusterModel
+    private(set) var tenant = TenantName.standard
+    private var old: [RuleTrial.RuleSet: AccessTable] = [:]
+    private var new: [RuleTrial.RuleSet: AccessTable] = [:]
+    /// The old and new rules that name an address or a listener.
+    private var placeRules: [AccessRule] = []
+    /// An address of a network whose ban is new or longer.
+    private var bannedAddresses: [IPAddress] = []
+    private let inspector = AccessInspector(store: ConfigurationStore())
+
+    /// Has only the records of the whole cluster, which are parsed once for all tenants.
+    init(from before: ClusterModel, to after: ClusterModel) {
+        self.before = before
+        self.after = after
+        add(.cluster, of: nil)
+    }
+
+    func narrowed(to tenant: TenantName) -> AccessChange {
+        var change = self
+        change.tenant = tenant
+        change.add(.tenant, of: tenant)
+        return change
+    }
+
+    private mutating func add(_ set: RuleTrial.RuleSet, of owner: TenantName?) {
+        old[set] = try? before.records.rules(of: owner)?.record.table()
+        new[set] = try? after.records.rules(of: owner)?.record.table()
+        placeRules += [old[set], new[set]].flatMap { $0?.rules ?? [] }.filter {
+            !$0.networks.isEmpty || !$0.listeners.isEmpty
+        }
+        for ban in after.records.page(of: StoredBan.self, in: .only(owner), limit: .max).items
+        where ban.revision > before.records.revision {
+            if case .network(let network) = ban.record.target {
+                bannedAddresses.append(network.address)
+            }
+        }
+    }
+
+    var changesRules: Bool { old != new }
+
+    /// Whether other rules apply to the client than before.
+    func concerns(_ client: ClientIdentity) -> Bool {
+        func rules(_ table: AccessTable?) -> [AccessRule]? {
+            guard let table else { return nil }
+            return table.numbers(for: client).map {
+                var rule = table.rules[$0]
+                rule.line = 0
+                return rule
+            }
+        }
+        return RuleTrial.RuleSet.allCases.contains {
+            old[$0]?.isDefaultAllow != new[$0]?.isDefaultAllow || old[$0]?.format != new[$0]?.format
+                || rules(old[$0]) != rules(new[$0])
+        }
+    }
+
+    func trial(of client: ClientIdentity) -> Trial {
+        var trial = (old: RuleTrial(client), new: RuleTrial(client))
+        trial.old.tables = old
+        trial.new.tables = new
+        return trial
+    }
+
+    /// Whether only the import bans the client at that time.
+    func bans(_ clientID: String, user: String, at time: WallTime) -> Bool {
+        ([nil] + bannedAddresses.map(Optional.some)).contains { address in
+            logins(clientID, user, address, listener: "").contains {
+                after.records.bans($0, time) && !before.records.bans($0, time)
+            }
+        }
+    }
+
+    func identities(_ clientID: String, user: String) -> [ClientIdentity] {
+        func matches(_ patterns: [AccessRule.NamePattern], _ names: String...) -> Bool {
+            patterns.isEmpty
+                || patterns.contains { pattern in names.contains { pattern.matches(ExactName($0)) }
+                }
+        }
+        let rules = placeRules.filter {
+            matches($0.clients, clientID) && matches($0.users, user, "\(tenant)/\(user)")
+        }
+        let addresses = Set(rules.flatMap(\.networks).map { Optional($0.address) } + [nil])
+        let listeners = rules.flatMap(\.listeners).map { pattern in
+            switch pattern {
+            case .exact(let name), .prefix(let name): name.text
+            }
+        }
+        // No rule names a listener with a space.
+        return Set(listeners + [" "]).flatMap { listener in
+            addresses.flatMap { logins(clientID, user, $0, listener: listener) }
+        }
+    }
+
+    /// Rules in mosquitto's format see whether the user name had the tenant as its prefix.
+    private func logins(_ clientID: String, _ user: String, _ address: IPAddress?, listener: String)
+        -> [ClientIdentity]
+    {
+        (tenant == .standard || user.isEmpty ? [false] : [false, true]).map { hasPrefix in
+            var inspector = inspector
+            inspector.rule.fromUsername = hasPrefix
+            return inspector.identity(
+                login: hasPrefix ? "\(tenant)/\(user)" : user, in: tenant, clientID: clientID,
+                address: address, listener: listener)
+        }
+    }
+}

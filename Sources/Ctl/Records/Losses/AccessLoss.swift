@@ -1,0 +1,109 @@
+import Base
+import JSONCoding
+import Policy
+
+/// Finds a stored message of one tenant that an import denies. A node checks a queued message at
+/// its delivery and a delayed one when it is due, and drops it if it is denied.
+struct AccessLoss {
+    let change: AccessChange
+    let client: APIClient
+
+    func first() throws -> String? {
+        if change.before.version >= .budgets,
+            let loss = try search(APIPath("delayed"), loss(ofDelayed:))
+        {
+            return loss
+        }
+        guard change.changesRules else { return nil }
+        return try search(APIPath("sessions"), loss(inSession:))
+            ?? search(APIPath("groups"), loss(inGroup:))
+    }
+
+    private func search(_ path: APIPath, _ find: (JSONValue) throws -> String?) throws -> String? {
+        try client.firstResult(path, of: change.tenant, find)
+    }
+
+    private func identities(_ session: JSONValue) -> [ClientIdentity] {
+        change.identities(session["clientID"]?.text ?? "", user: session["user"]?.text ?? "")
+    }
+
+    private func loss(inSession session: JSONValue) throws -> String? {
+        guard session.amount("queuedMessages") > 0, let name = session["clientID"]?.text else {
+            return nil
+        }
+        return try loss(
+            in: APIPath("sessions", name, "queue"), "session '\(name)'",
+            readers: [identities(session)])
+    }
+
+    /// A group keeps its messages while no member may subscribe to it.
+    private func loss(inGroup group: JSONValue) throws -> String? {
+        guard group.amount("queuedMessages") > 0, let name = group["name"]?.text else { return nil }
+        let members = try client.allItems(
+            APIPath("subscribers").with(["tenant": change.tenant.text, "filter": name]))
+        let syntax = TopicSyntax(
+            change.tenant, change.after.tenants.settings(for: change.tenant), change.after.records)
+        let filter = try syntax.parse(filter: Array(name.utf8))
+        let readers = members.map(identities)
+        guard
+            readers.joined().contains(where: {
+                change.trial(of: $0).new.allows(.subscribe, filter, qos: 1)
+            })
+        else { return nil }
+        return try loss(in: APIPath("groups", name, "queue"), "group '\(name)'", readers: readers)
+    }
+
+    /// A message is lost if a reader loses the permission for it, and no other is sure to have it.
+    private func loss(in queue: APIPath, _ subject: String, readers: [[ClientIdentity]]) throws
+        -> String?
+    {
+        guard readers.joined().contains(where: change.concerns) else { return nil }
+        let trials = readers.map { $0.map(change.trial) }
+        return try search(queue) { message in
+            let topic = ParsedTopic(Array((message["topic"]?.text ?? "").utf8))
+            func allows(_ trial: RuleTrial) -> Bool {
+                trial.allows(.receive, topic, qos: UInt8(clamping: message.amount("qos")))
+            }
+            guard !trials.contains(where: { $0.allSatisfy { allows($0.new) } }),
+                trials.joined().contains(where: { allows($0.old) && !allows($0.new) })
+            else { return nil }
+            return "the new rules can drop queued messages, such as one on "
+                + "'\(message.cell("topic"))' for \(subject)"
+        }
+    }
+
+    /// A message of the API has no user, and is not checked again.
+    private func loss(ofDelayed message: JSONValue) -> String? {
+        guard let user = message["user"]?.text, let cause = denial(of: message, user: user) else {
+            return nil
+        }
+        return "\(cause) can drop delayed messages, such as one on '\(message.cell("topic"))' "
+            + "from client '\(message.cell("publisher"))'"
+    }
+
+    private func denial(of message: JSONValue, user: String) -> String? {
+        let publisher = message["publisher"]?.text ?? ""
+        let dueAt = WallTime(milliseconds: UInt64(clamping: message.amount("dueAt")))
+        if change.bans(publisher, user: user, at: dueAt) { return "a ban" }
+        if !user.isEmpty, change.after.tenants.settings(for: change.tenant).followsRelease6 {
+            // The password may have changed since the message was stored.
+            guard change.before.tenants.settings(for: change.tenant).followsRelease6 else {
+                return "CompatibleWithRelease6"
+            }
+            if let old = change.before.records.user(user, in: change.tenant),
+                old != change.after.records.user(user, in: change.tenant)
+            {
+                return "the new password of user '\(user)'"
+            }
+        }
+        let topic = ParsedTopic(Array((message["topic"]?.text ?? "").utf8), .delayed(seconds: nil))
+        let action = TopicAction.publish(retain: message["retain"]?.flag == true)
+        func allows(_ trial: RuleTrial) -> Bool {
+            trial.decide(.connect).isAllowed
+                && trial.allows(action, topic, qos: UInt8(clamping: message.amount("qos")))
+        }
+        let trials = change.identities(publisher, user: user).filter(change.concerns).map(
+            change.trial)
+        return trials.contains { allows($0.old) && !allows($0.new) } ? "the new rules" : nil
+    }
+}

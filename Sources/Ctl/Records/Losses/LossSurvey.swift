@@ -1,0 +1,144 @@
+import Base
+import JSONCoding
+import Policy
+
+/// Finds the changes of an import that can destroy messages that are stored now.
+///
+/// It reads a queue only if a change tightens something that applies to it. What cannot be read
+/// counts as a loss.
+struct LossSurvey {
+    let before, after: ClusterModel
+    let client: APIClient
+
+    /// At most one sentence for each change, and one for the access of each tenant.
+    func losses(of changes: [ImportPlan.Step]) -> [String] {
+        var found = changes.compactMap { step in
+            describe(step.place) { try loss(of: step) }
+        }
+        let restricted = Set(changes.filter(mayRestrict).map(\.record.tenant))
+        var tenants = Set(restricted.compactMap { $0 })
+        let failure = describe("the rules and bans of the cluster") {
+            guard restricted.contains(nil) else { return nil }
+            tenants.formUnion(
+                try client.allItems(APIPath("tenants")).compactMap { TenantName($0.cell("name")) })
+            return nil
+        }
+        if let failure { found.append(failure) }
+        guard !tenants.isEmpty else { return found }
+        let cluster = AccessChange(from: before, to: after)
+        return found
+            + tenants.sorted().compactMap { tenant in
+                describe("tenant '\(tenant)'") {
+                    try AccessLoss(change: cluster.narrowed(to: tenant), client: client).first()
+                }
+            }
+    }
+
+    private func describe(_ subject: @autoclosure () -> String, _ find: () throws -> String?)
+        -> String?
+    {
+        do {
+            return try find().map { "\(subject()): \($0)" }
+        } catch {
+            let cause = (error as? CtlError)?.text ?? "\(error)"
+            return "\(subject()): the affected messages cannot be checked: \(cause)"
+        }
+    }
+
+    /// Whether the change can take the permission to receive or publish a stored message away.
+    private func mayRestrict(_ step: ImportPlan.Step) -> Bool {
+        func followsRelease6(_ model: ClusterModel) -> Bool {
+            model.tenants.settings(for: step.record.tenant ?? .standard).followsRelease6
+        }
+        return switch step.record.kind {
+        case .rules, .bans: true
+        case .users: step.action == .replaced && followsRelease6(after)
+        case .tenants: followsRelease6(after) && !followsRelease6(before)
+        case .streams, .groups, .sinks, .sources, .keys, .balancer, .voters: false
+        }
+    }
+
+    private func loss(of step: ImportPlan.Step) throws -> String? {
+        switch step.record.kind {
+        case .tenants: try step.record.tenant.flatMap(loss(inSessionsOf:))
+        case .streams: try versions(of: step).flatMap(loss(inStream:_:))
+        case .groups: try versions(of: step).flatMap(loss(inGroup:_:))
+        case .sinks, .sources:
+            try versions(of: step).flatMap {
+                try ConnectorLoss(from: $0, to: $1, in: after.version, client).first()
+            }
+        case .rules, .bans, .users, .keys, .balancer, .voters: nil
+        }
+    }
+
+    private func versions<Record: StoredRecord>(of step: ImportPlan.Step) -> (Record, Record)? {
+        guard let key = step.record.stored?.key,
+            let old: Record = before.records.record(key)?.record,
+            let new: Record = after.records.record(key)?.record
+        else { return nil }
+        return (old, new)
+    }
+
+    /// Each partition has an equal part of `keep.bytes`.
+    private func loss(inStream old: StoredStream, _ new: StoredStream) throws -> String? {
+        guard new.bytes < old.bytes || new.age < old.age else { return nil }
+        let status = try client.send(
+            .get, APIPath("streams", new.name).with(["tenant": new.tenant.text]))
+        guard status["state"] != "unavailable" else { throw CtlError.queueUnavailable }
+        let largest = try status.items("partitions").map { $0.amount("bytes") }.max() ?? 0
+        let result = "deletes the oldest of its \(status.amount("messages")) messages"
+        if new.bytes < old.bytes, largest > new.bytes / new.partitions {
+            return "keep.bytes of \(Units.text(bytes: new.bytes)) \(result)"
+        }
+        guard new.age < old.age, let oldest = status["oldestAt"]?.integer,
+            .milliseconds(Int(after.now.milliseconds) - oldest) >= new.age
+        else { return nil }
+        return "keep.age of \(Units.text(duration: new.age)) \(result)"
+    }
+
+    /// `maxAge` and `queueBytes` apply only to the messages that a group gets later.
+    private func loss(inGroup old: StoredGroup, _ new: StoredGroup) throws -> String? {
+        guard old.keepsWithoutMembers, !new.keepsWithoutMembers else { return nil }
+        return try client.firstResult(APIPath("groups"), of: new.tenant) { group in
+            let count = group.amount("queuedMessages")
+            guard group["name"]?.text == new.subscription, group.amount("members") == 0, count > 0
+            else { return nil }
+            return "it has no member, so it drops its \(count) messages without keepWithoutMembers"
+        }
+    }
+
+    /// The other policies and the tenant's quotas refuse new messages, and keep the stored ones.
+    private func loss(inSessionsOf tenant: TenantName) throws -> String? {
+        let old = before.tenants.settings(for: tenant)
+        let new = after.tenants.settings(for: tenant)
+        let isSmaller =
+            new.sessionQueueMessagesMax < old.sessionQueueMessagesMax
+            || new.sessionQueueBytesMax < old.sessionQueueBytesMax
+        let dropsAny =
+            new.slowConsumerPolicy == .dropOldest
+            && (isSmaller || old.slowConsumerPolicy != .dropOldest)
+        let dropsQoS0 = new.qos0DropOldest && (isSmaller || !old.qos0DropOldest)
+        let endsSessions = new.forceTransient && !old.forceTransient
+        guard dropsAny || dropsQoS0 || endsSessions else { return nil }
+        return try client.firstResult(APIPath("sessions"), of: tenant) { session in
+            let count = session.amount("queuedMessages")
+            guard count > 0 else { return nil }
+            let subject = "the \(count) messages of session '\(session.cell("clientID"))'"
+            if endsSessions, session["stored"]?.flag == true {
+                return "ForceTransient can discard \(subject) with its next connection"
+            }
+            let bytes = session.amount("queuedBytes")
+            guard
+                count >= new.sessionQueueMessagesMax
+                    || bytes + bytes / count > new.sessionQueueBytesMax
+            else { return nil }
+            if dropsAny { return "\(subject) fill its queue, so dropOldest drops some of them" }
+            guard dropsQoS0 else { return nil }
+            return try client.firstResult(
+                APIPath("sessions", session["clientID"]?.text ?? "", "queue"), of: tenant
+            ) {
+                $0.amount("qos") == 0 ? "QoS0DropOldest can drop some of \(subject)" : nil
+            }
+        }
+    }
+}

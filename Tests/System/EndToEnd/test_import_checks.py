@@ -1,0 +1,199 @@
+"""What `apus ctl import` shows and checks before it changes anything."""
+
+import json
+
+import harness
+
+START, END = '{"kind":"start","version":1}', '{"kind":"end"}'
+PAYLOAD = b"x" * 4000
+SINK = {"topics": ["in"], "republish": {"topic": "out"}}
+
+
+def text_of(*records):
+    return "\n".join([START, *map(json.dumps, records), END, ""])
+
+
+def tenant(name, **settings):
+    return {"kind": "tenants", "name": name, "settings": settings}
+
+
+def rules(owner, text):
+    return {"kind": "rules", "tenant": owner, "format": "apus", "text": f"default allow\n{text}\n"}
+
+
+def stream(owner, name="s", size="2MiB", age="1d", **fields):
+    return {"kind": "streams", "tenant": owner, "name": name,
+            "definition": {"topics": ["in"], "keep": {"bytes": size, "age": age}} | fields}
+
+
+def sink(owner, **fields):
+    return {"kind": "sinks", "name": owner, "paused": True, "definition": SINK | {"tenant": owner} | fields}
+
+
+class ImportCheckTests(harness.ClusterTest):
+    """Each test has tenants of its own."""
+
+    @classmethod
+    def options(cls):
+        return {"authentication.order": "store,anonymous", "limits.streamBytes": "64MiB",
+                "tenants.filed.TotalStreamBytes": "1MiB", "tenantDefaults.ExtendedTopics": True}
+
+    def run_import(self, text, *arguments, code=0):
+        done = self.node.ctl("import", "-", *arguments, stdin=text)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done
+
+    def store(self, *records):
+        self.run_import(text_of(*records))
+
+    def assert_refused(self, words, *records):
+        before = self.node.ctl("export", "-").stdout
+        for arguments in (["--dry-run"], []):
+            self.assertRegex(self.run_import(text_of(tenant("untouched"), *records), *arguments, code=1).stderr, words)
+        self.assertEqual(self.node.ctl("export", "-").stdout, before)
+
+    def assert_loses(self, words, record):
+        self.assert_refused(words + ".*--accept-loss", record)
+        report = json.loads(self.run_import(text_of(record), "--dry-run", "--accept-loss", "--json").stdout)
+        self.assertEqual(len(report["losses"]), 1)
+
+    def client(self, owner, name, **options):
+        password = self.node.ctl("users", "generate", f"{owner}/{name}").stdout.strip()
+        return self.connect(self.node, name, user=f"{owner}/{name}", password=password, **options)
+
+    def fill(self, owner, count=10, topic="in"):
+        client = self.client(owner, "meter")
+        for _ in range(count):
+            client.publish(topic, PAYLOAD)
+
+    def sleeper(self, owner, name, topic_filter):
+        client = self.client(owner, name, clean=False, version=4)
+        client.subscribe(topic_filter)
+        client.disconnect()
+        harness.wait_until(lambda: not self.node.api("GET", f"/sessions/{name}?tenant={owner}").json["online"])
+
+    def test_a_stream_shrinks_below_its_content_only_with_the_flag(self):
+        self.store(stream("history"))
+        self.fill("history", 100)
+        self.store(stream("history", size="1MiB", age="1h"))
+        self.assert_loses("keep.bytes", stream("history", size="64KiB"))
+        young = text_of(stream("history", age="1s"))
+        harness.wait_until(lambda: "keep.age" in self.node.ctl("import", "-", "--dry-run", stdin=young).stderr)
+        self.assertEqual(self.node.api("GET", "/streams/s?tenant=history").json["messages"], 100)
+        self.run_import(text_of(stream("history", size="64KiB")), "--accept-loss")
+        self.assertEqual(self.node.api("GET", "/streams/s?tenant=history").json["definition"]["keep"]["bytes"], "64KiB")
+
+    def test_a_group_without_members_keeps_its_backlog(self):
+        def group(**fields):
+            return {"kind": "groups", "tenant": "jobs", "name": "g", "definition": {"filter": "in"} | fields}
+
+        for keeps in (True, False, True):
+            self.store(group(keepWithoutMembers=keeps))
+        self.fill("jobs")
+        self.store(group(keepWithoutMembers=True, queueBytes="1KiB", maxAge="1s"))
+        self.assert_loses("10 messages without keepWithoutMembers", group())
+
+    def test_a_sink_keeps_its_backlog(self):
+        self.store(sink("queued"))
+        self.fill("queued")
+        self.assert_loses("queueBytes", sink("queued", queueBytes="8KiB", whenFull="dropOldest"))
+        self.assert_loses("'where'", sink("queued", where="payload.a > 1"))
+        young = text_of(sink("queued", outageMaxAge="1s"))
+        harness.wait_until(lambda: "outageMaxAge" in self.node.ctl("import", "-", "--dry-run", stdin=young).stderr)
+        self.store(sink("queued", queueBytes="1MiB", whenFull="dropOldest", outageMaxAge="1h"))
+        self.store(sink("queued", queueBytes="8KiB", topics=["other"]))
+        self.assertEqual(self.node.api("GET", "/sinks/queued").json["backlog"], 10)
+
+    def test_a_sink_keeps_its_dead_letters(self):
+        def failing(**letters):
+            return sink("letters", republish={"topic": "out/${payload.a}"},
+                        deadLetters={"blockAfter": 0} | letters) | {"paused": False}
+
+        self.store(failing())
+        self.fill("letters")
+        harness.wait_until(lambda: self.node.api("GET", "/sinks/letters").json["deadLetters"] == 10)
+        self.store(failing(queueBytes="1MiB", whenFull="dropOldest"))
+        self.assert_loses("10 dead letters", failing(queueBytes="8KiB", whenFull="dropOldest"))
+
+    def test_a_sink_keeps_what_it_has_not_read_from_its_stream(self):
+        source = {"from": {"stream": "s"}}
+        self.store(stream("unread"), stream("unread", "t"), sink("unread", **source))
+        self.fill("unread")
+        harness.wait_until(lambda: self.node.api("GET", "/sinks/unread").json["backlog"] > 0)
+        self.assert_loses("'from'", sink("unread", **{"from": {"stream": "t"}}))
+        self.assert_loses("'topics'", sink("unread", topics=["other"], **source))
+        self.store(sink("unread", topics=["in", "other"], **source))
+
+    def test_a_session_keeps_its_queue(self):
+        self.sleeper("fleet", "pump", "in")
+        self.fill("fleet")
+        self.assert_loses("dropOldest", tenant("fleet", SessionInboxSize=5, SlowConsumerPolicy="dropOldest"))
+        self.assert_loses("ForceTransient", tenant("fleet", ForceTransient=True))
+        self.assert_loses("session 'pump'", rules("fleet", "deny subscribe in"))
+        self.assert_loses("session 'pump'", rules("fleet", "deny subscribe in listener=tcp"))
+        self.assert_loses("session 'pump'", rules(None, "deny subscribe in client=pump"))
+        self.store(tenant("fleet", SessionInboxSize=50, SlowConsumerPolicy="dropOldest"))
+        self.store(tenant("fleet", SessionInboxSize=5, QoS0DropOldest=True), rules("fleet", "deny subscribe other"),
+                   {"kind": "bans", "tenant": "fleet", "user": "pump"})
+        self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=fleet").json["queuedMessages"], 10)
+
+    def test_a_message_of_a_group_needs_one_member_that_may_read_it(self):
+        for name in ("one", "two"):
+            self.sleeper("team", name, "$share/g/#")
+        self.fill("team")
+        self.store(rules("team", "deny subscribe in client=one"))
+        self.assert_loses("for group", rules("team", "deny subscribe in"))
+
+    def test_delayed_messages_stay_allowed(self):
+        self.fill("later", 1, "$delayed/3600/in")
+        ban = {"kind": "bans", "tenant": "later", "user": "meter"}
+        self.assert_loses("a ban can drop delayed", ban)
+        self.assert_loses("rules can drop delayed", rules("later", "deny publish in"))
+        self.store(ban | {"user": "other"}, rules("later", "deny publish other"))
+
+    def test_the_dry_run_refuses_what_the_cluster_would(self):
+        self.store(stream("fixed", partitions=2), sink("fixed"))
+        self.assertIn("Nothing was changed", self.run_import(text_of(stream("fixed"))).stdout)
+        self.assert_refused("partitions is 2", stream("fixed", partitions=3))
+        self.assert_refused("partitions is 1", sink("fixed", partitions=3))
+        self.assert_refused("has no stream 'gone'", sink("lost", **{"from": {"stream": "gone"}}))
+        self.assert_refused("from.start", stream("lost"), sink("lost", **{"from": {"stream": "s", "start": "soon"}}))
+        self.assert_refused("TotalStreamBytes", stream("filed"))
+        self.assert_refused("limits.streamBytes", stream("big", size="40MiB"), stream("big", "t", size="40MiB"))
+        self.assert_refused("TotalStoredRecordBytes", tenant("tiny", TotalStoredRecordBytes=10), rules("tiny", ""))
+        self.store(tenant("filed", TotalStreamBytes="2MiB"), stream("filed"))
+
+    def test_the_dry_run_names_every_change_and_no_secret(self):
+        self.store(tenant("shown", TotalConnections=1), rules("shown", "deny publish a"))
+        keys = [{"kind": "keys", "name": f"k{number}", "role": "admin", "sha256": "ab" * 32} for number in range(30)]
+        http = {"url": "http://127.0.0.1:1/hunter2", "headers": {"X-Own": "hunter2"}}
+        text = text_of(tenant("shown", TotalConnections=9), rules("shown", "deny publish b"), rules("shwn", ""), *keys,
+                       {"kind": "sinks", "name": "hook", "definition": {"topics": ["a"], "http": http}})
+        done = self.run_import(text, "--dry-run")
+        for line in ("TotalConnections: 1 -> 9", "line 2: deny publish a -> (none)", "line 2: (none) -> deny publish b",
+                     "keys 'k29'\n    role: admin", "http.url: http://127.0.0.1:1/[hidden]"):
+            self.assertIn(line, done.stdout)
+        self.assertIn("did you mean 'shown'", done.stderr)
+        as_json = self.run_import(text, "--dry-run", "--json").stdout
+        self.assertEqual(len(json.loads(as_json)["changes"]), 34)
+        self.assertNotRegex(done.stdout + done.stderr + as_json, "hunter2|abab")
+
+    def test_an_edited_file_is_read_and_a_truncated_one_is_not(self):
+        whole = text_of(tenant("first"))
+        edited = f"\ufeff# Don't remove {{\n{whole}\n  // added\n{json.dumps(tenant('second'), indent=2)}"
+        done = self.run_import(edited.replace("\n", "\r\n"), "--dry-run")
+        self.assertIn("tenants 'first'\n  tenants 'second'", done.stdout)
+        self.assertIn("move that line to the end", done.stderr)
+        cut = whole.replace(END, "")
+        for text in (cut, cut + whole, whole + cut, whole[:-3], edited[:-1], text_of(tenant("a") | {"users": []})):
+            self.run_import(text, code=64)
+
+    def test_an_export_without_a_quorum_mentions_no_change(self):
+        node, *others = self.enterContext(harness.Cluster()).start(3)
+        harness.wait_until(lambda: all(
+            one["rangesComplete"] == one["ranges"] for one in node.api("GET", "/cluster/replicas").json["stores"]))
+        for other in others:
+            other.kill()
+        done = node.ctl("export", "-")
+        self.assertIn("cannot be read without a quorum", done.stderr)
+        self.assertNotIn("may still", done.stderr)
