@@ -99,7 +99,7 @@ package struct StoredFeature: Hashable, Sendable {
 
 extension ClusterVersion {
     /// Says that something, named in the plural, waits for this version.
-    func refusal(of subject: String) -> String {
+    package func refusal(of subject: String) -> String {
         "\(subject) need cluster version \(self); upgrade every node, then run "
             + "`apus ctl cluster finalize`"
     }
