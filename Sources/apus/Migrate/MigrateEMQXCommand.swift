@@ -4,14 +4,19 @@ import Migration
 /// `apus migrate emqx`.
 struct MigrateEMQXCommand: FileConversion {
     static let configuration = CommandConfiguration(
-        commandName: "emqx", abstract: "Print EMQX's acl.conf as a rule file.",
+        commandName: "emqx",
+        abstract: "Print EMQX's acl.conf as a rule file, or its PostgreSQL logins as options.",
         discussion: "For EMQX's users, see 'apus ctl users import'.")
 
-    @Argument(help: "The acl.conf.", completion: .file()) var file: String
+    @Argument(help: "The acl.conf, or the configuration.", completion: .file()) var file: String
     @Flag(help: "Let clients that may read every topic subscribe to #, despite {eq, \"#\"}.")
     var ignoreEq = false
 
     func convert(_ bytes: [UInt8]) throws -> (text: String, warnings: [String]) {
+        if EMQXLogins.recognizes(bytes) {
+            let logins = try EMQXLogins(bytes, path: file)
+            return (logins.text, logins.warnings)
+        }
         let rules = try EMQXRuleFile(bytes, path: file, ignoresEq: ignoreEq)
         return (rules.text, rules.warnings.messages)
     }

@@ -1,0 +1,66 @@
+import Migration
+import Testing
+
+@Suite struct EMQXLoginsTests {
+    private static let server = """
+        server = "127.0.0.1:5432", database = mqtt, username: emqx, password = "s3cret" # comment
+        query = "SELECT * FROM \\"t\\" WHERE name = ${username}"
+
+        """
+    private static let source = "{type = postgresql, \(server)}"
+
+    private func convert(login: String = "", _ rest: String = "") throws -> EMQXLogins {
+        let text = "authentication = [{backend = postgresql, \(Self.server)\(login)}]\n" + rest
+        return try EMQXLogins(Array(text.utf8), path: "emqx.conf")
+    }
+
+    @Test("the options of an authenticator are converted, without its password")
+    func options() throws {
+        let hash = "password_hash_algorithm"
+        let cases = [
+            "": #"saltPosition: "prefix""#, "\(hash).name = sha": #"hash: "sha1""#,
+            "\(hash) {name = plain}, \(hash).salt_position = disable": #"saltPosition: "none""#,
+            "\(hash) {name = pbkdf2, mac_fun = sha, iterations = 1000}": "pbkdf2-sha1",
+            #"ssl {enable = true, cacertfile = "/ca.pem"}"#: #"authoritiesFile: "/ca.pem""#,
+            "query = \"\"\"~\n  SELECT f(${clientid})~\"\"\"": #""SELECT f(${clientid})""#,
+        ]
+        for (login, expected) in cases {
+            let result = try convert(login: login)
+            #expect(result.text.contains(expected))
+            #expect(!(result.text + result.warnings.joined()).contains("s3cret"))
+        }
+    }
+
+    @Test("an action without a rule is allowed only if no source could have denied it")
+    func unmatched() throws {
+        func text(_ sources: String, _ noMatch: String = "allow") throws -> String {
+            try convert("authorization {no_match = \(noMatch), sources = [\(sources)]}").text
+        }
+        #expect(try text(Self.source + "{type = file, enable = false}").contains("aclDefault"))
+        #expect(try !text(Self.source, "deny").contains("aclDefault"))
+        #expect(try !text(Self.source + "{type = file}").contains("aclDefault"))
+        for result in try [text("{type = file}" + Self.source), text("", "deny"), convert().text] {
+            #expect(result.contains("file: rules"))
+        }
+    }
+
+    @Test("what may restrict access, or cannot be read, is an error")
+    func refusals() {
+        let logins = [
+            "enable = false", "precondition = x", #"query = "SELECT ${password}""#,
+            "password_hash_algorithm {name = pbkdf2, mac_fun = md4, iterations = 1}",
+        ]
+        for login in logins { #expect(throws: (any Error).self) { try convert(login: login) } }
+        let others = [
+            "mqtt.peer_cert_as_username = cn", "listeners.tcp.a.mountpoint = a",
+            "listeners.tcp.a.authentication = [{}]", "authentication.1.enable = false",
+            "authentication = [{mechanism = cinfo}, {backend = postgresql, \(Self.server)}]",
+            "authorization.sources = [{type = redis}, \(Self.source)]",
+            "authorization.sources = [{type = postgresql, \(Self.server) database = other}]",
+            #"include "more.conf""#, "a = ${b}", "a = \"b", "a {", "a = [", "}",
+            "a = " + String(repeating: "[", count: 100_000),
+            String(repeating: "a.", count: 100_000),
+        ]
+        for other in others { #expect(throws: (any Error).self) { try convert(other) } }
+    }
+}
