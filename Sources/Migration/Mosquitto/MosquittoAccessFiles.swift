@@ -6,6 +6,8 @@ struct MosquittoAccessFiles {
     private(set) var rules: MosquittoOption?
     /// If true, both are the file of the dynamic security plugin.
     private(set) var isDynamic = false
+    /// Set if users and rules come from PostgreSQL instead.
+    private(set) var database: GoAuthPlugin?
 
     /// `plugins` are the sections of the `plugin_load` lines that the listener uses.
     init(_ section: MosquittoSection, plugins: [MosquittoSection]) throws(PolicyFileError) {
