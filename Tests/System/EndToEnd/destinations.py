@@ -23,6 +23,7 @@ from mqtt_client import Client
 
 MOSQUITTO = shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin")
 INITDB = max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default=shutil.which("initdb"))
+PGBOUNCER = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin")
 KCAT = shutil.which("kcat")
 REMEDY = "run Packaging/install-deps.sh --connectors"
 
@@ -187,8 +188,39 @@ class Postgres(Program):
         text = self.run(f"SELECT json_agg(q) FROM ({query}) q").strip()
         return [tuple(row.values()) for row in json.loads(text or "[]")]
 
+    @contextlib.contextmanager
+    def hanging(self):
+        """Suspends the server and its sessions. The kernel still accepts connections and data for them."""
+        sessions = self.rows("SELECT pid FROM pg_stat_activity WHERE client_addr IS NOT NULL")
+
+        def send(number):
+            for [pid] in [[self.process.pid], *sessions]:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, number)
+        send(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            send(signal.SIGCONT)
+
     def login(self):
         return {"address": self.address, "database": "postgres", "user": "apus", "passwordFile": "postgres.secret"}
+
+
+class PgBouncer(Program):
+    def __init__(self, database, *options):
+        super().__init__()
+        self.user = database.user
+        (self.directory / "users").write_text(f'"apus" "{database.password}"\n')
+        (self.directory / "conf").write_text(
+            f"[databases]\npostgres = host=127.0.0.1 port={database.port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
+            f"listen_port = {self.port}\nunix_socket_dir =\nauth_type = scram-sha-256\nauth_file = users\n"
+            "pool_mode = transaction\n" + "".join(option + "\n" for option in options))
+        if self.user:
+            shutil.chown(self.directory, self.user)
+
+    def start(self):
+        self.launch([PGBOUNCER, "conf"], self.is_open, user=self.user)
 
 
 class Kafka:

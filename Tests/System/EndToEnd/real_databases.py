@@ -3,11 +3,10 @@
 import contextlib
 import json
 import re
-import shutil
 import urllib.parse
 
 import harness
-from destinations import Postgres, Program, running
+from destinations import PgBouncer, Postgres, Program, running
 from test_connectors import MORE, ConnectorTest
 
 TABLES = {name: text for text, name in re.findall(r"```sql\n(CREATE TABLE (\w+).*?)```", MORE, re.S)}
@@ -44,22 +43,6 @@ class ClickHouse(Program):
         response = harness.request(self.address, "POST", "/", query.encode())
         assert response.status == 200, response.text
         return response.text.strip()
-
-
-class PgBouncer(Program):
-    def __init__(self, database):
-        super().__init__()
-        self.user = database.user
-        (self.directory / "users").write_text(f'"apus" "{database.password}"\n')
-        (self.directory / "conf").write_text(
-            f"[databases]\npostgres = host=127.0.0.1 port={database.port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"
-            f"listen_port = {self.port}\nunix_socket_dir =\nauth_type = scram-sha-256\nauth_file = users\n"
-            "pool_mode = transaction\n")
-        if self.user:
-            shutil.chown(self.directory, self.user)
-
-    def start(self):
-        self.launch(["/usr/sbin/pgbouncer", "conf"], self.is_open, user=self.user)
 
 
 class RecipeTests(ConnectorTest):

@@ -1,0 +1,224 @@
+"""The login method `postgres`, against PostgreSQL and PgBouncer."""
+
+import concurrent.futures
+import contextlib
+import hashlib
+import json
+import unittest
+
+import destinations
+import harness
+from harness import wait_until
+from login_database import QUERY, RULES_QUERY, SECRET_HASH, LoginDatabase, digest, go_auth_hash
+from service_test import BAD_PASSWORD, NOT_AUTHORIZED, UNAVAILABLE, ServiceTest
+
+NO_SUBSCRIBERS = 16
+# Hashes of "secret" by libxcrypt and libargon2.
+BCRYPT = "$2a$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a"
+ARGON2 = "$argon2id$v=19$m=4096,t=3,p=2$c2l4dGVlbiBieXRlcy4uLg$/eJxEX5ROJ7GNFhCPqnwXGVzOcBHEe6X4W8Nx7hzvow"
+
+
+@unittest.skipUnless(destinations.INITDB and destinations.PGBOUNCER, destinations.REMEDY)
+class PostgresLoginTests(ServiceTest):
+    @classmethod
+    def options(cls):
+        cls.certificate = cls.cluster.certificate()
+        cls.database = cls.enterClassContext(contextlib.closing(LoginDatabase(cls.certificate)))
+        cls.database.start()
+        return {"loops": 2}
+
+    def setUp(self):
+        self.database.reset()
+        self.database.add_user("ann")
+
+    def use(self, order=("postgres",), **changes):
+        method = self.database.method(self.cluster, **({"cacheTime": "0s"} | changes))
+        self.configure(authentication={"order": order, "postgres": method})
+
+    def code(self, user="ann", password="secret"):
+        return self.login(user=user, password=password, timeout=harness.PATIENCE_SECONDS)
+
+    def client(self, client_id, user="ann"):
+        return self.connect(self.node, client_id, user=user, password="secret")
+
+    def store(self, user, password):
+        response = self.node.api("PUT", f"/users/{user}", {"password": password})
+        self.assertLess(response.status, 300, response.text)
+        self.addCleanup(self.node.api, "DELETE", f"/users/{user}")
+
+    def assert_verifies(self, password_hash, **options):
+        with self.subTest(password_hash, **options):
+            user = f"user-{next(self.numbers)}"
+            self.database.add_user(user, password_hash)
+            self.use(**options)
+            codes = [self.code(user, password) for password in ("secret", "secreT", "")]
+            self.assertEqual(codes, [0, BAD_PASSWORD, BAD_PASSWORD])
+
+    def test_the_hashes_of_emqx_are_verified(self):
+        for name in ("md5", "sha1", "sha256", "sha512"):
+            self.assert_verifies(digest("secretsalt", name), hash=name)
+        self.assert_verifies(digest("saltsecret").upper(), saltPosition="prefix")
+        self.assert_verifies(digest("secret"), saltPosition="none")
+        self.assert_verifies("secret", hash="plain", saltPosition="none")
+        self.assert_verifies(BCRYPT, hash="auto")
+        for name, length in {"md5": 16, "sha1": 32, "sha224": 28, "sha256": 32, "sha384": 48, "sha512": 20}.items():
+            key = hashlib.pbkdf2_hmac(name, b"secret", b"salt", 1000, length)
+            self.assert_verifies(key.hex(), hash="pbkdf2-" + name, iterations=1000)
+
+    def test_the_hashes_of_go_auth_are_verified(self):
+        options = {"hash": "auto", "query": "SELECT password_hash AS pass FROM mqtt_user WHERE username = ${username}"}
+        other_form = go_auth_hash().replace("=", "").replace("PBKDF2$sha512$1000", "$pbkdf2-sha512$i=1000,l=64")
+        for text in (go_auth_hash(), go_auth_hash(length=32), go_auth_hash("sha256"), other_form, BCRYPT, ARGON2):
+            self.assert_verifies(text, **options)
+        self.assert_verifies(go_auth_hash(salt_text="sixteen bytes..."), saltEncoding="plain", **options)
+
+    def test_quotes_in_a_user_name_are_only_text(self):
+        self.use()
+        for name in ("o'brien", 'say "hi"', "back\\slash", "$1", "${clientid}", "zoë"):
+            self.database.add_user(name)
+            self.assertEqual(self.code(name), 0, name)
+        for name in ("ann' --", "' OR username = 'ann", "an%", "ann "):
+            self.assertEqual(self.code(name), BAD_PASSWORD, name)
+
+    def test_the_rows_of_emqx_decide_what_a_client_may_do(self):
+        self.database.add_user("root", is_superuser=True)
+        self.database.add_user("ruleless")
+        self.database.add_rule("ann", "deny", "publish", "up/#", retain=1)
+        self.database.add_rule("ann", "allow", "publish", "up/${username}/${clientid}", qos=1)
+        self.database.add_rule("ann", "deny", "subscribe", "down/secret")
+        self.database.add_rule("ann", "allow", "all", "down/#")
+        self.use(rulesQuery=RULES_QUERY)
+        ann, root = self.client("a"), self.client("r", "root")
+        self.assertEqual([ann.publish("up/ann/a"), ann.subscribe("down/#")], [NO_SUBSCRIBERS, 1])
+        denied = [ann.publish("up/ann/b"), ann.publish("up/ann/a", qos=2), ann.publish("up/ann/a", retain=True),
+                  ann.subscribe("up/ann/a"), self.client("n", "ruleless").publish("down/open")]
+        self.assertEqual(denied, [NOT_AUTHORIZED] * 5)
+        root.publish("down/secret")
+        root.publish("down/open")
+        self.assertEqual(ann.receive().topic, "down/open")
+
+    def test_a_query_without_the_tenant_admits_only_to_the_configured_one(self):
+        self.database.add_user("other/bob")
+        self.use(tenant="fleet")
+        self.assertEqual(self.code("other/ann"), BAD_PASSWORD)
+        for client_id, user in {"plain": "ann", "slash": "other/bob"}.items():
+            self.client(client_id, user)
+            self.assertEqual(self.node.api("GET", f"/sessions/{client_id}?tenant=fleet").status, 200)
+
+    def test_a_query_with_the_tenant_keeps_tenants_apart(self):
+        self.database.run("ALTER TABLE mqtt_user ADD tenant text DEFAULT 'acme'")
+        self.use(query=QUERY.replace("WHERE", "WHERE tenant = ${tenant} AND"), cacheTime="30s")
+        self.client("pump", "acme/ann")
+        self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=acme").status, 200)
+        for user in ("ann", "other/ann"):
+            self.assertEqual(self.node.login("pump", user=user, password="secret"), BAD_PASSWORD)
+
+    def test_only_a_user_without_a_row_passes_on_to_the_next_method(self):
+        self.use(["postgres", "store"])
+        for user in ("ann", "bob"):
+            self.store(user, "stored")
+        self.assertEqual([self.code(user, "stored") for user in ("bob", "ann", "eve")], [0, BAD_PASSWORD, BAD_PASSWORD])
+
+    def test_an_unusable_result_refuses_the_login_and_harms_no_other_user(self):
+        self.database.run("ALTER TABLE mqtt_user DROP CONSTRAINT mqtt_user_username_key")
+        hashes = {"twice": SECRET_HASH, "short": SECRET_HASH[:32], "empty": "", "null": None, "rule": SECRET_HASH}
+        for user, text in [*hashes.items(), ("twice", SECRET_HASH)]:
+            self.database.add_user(user, text)
+        self.database.add_rule("rule", "dney", "all", "#")
+        self.use(["postgres", "anonymous"], query=QUERY.removesuffix(" LIMIT 1"), rulesQuery=RULES_QUERY)
+        reasons = {"twice": "several rows", "short": "an unreadable hash", "rule": "an unreadable rule"}
+        for user, text in reasons.items():
+            # The log folds similar lines.
+            self.node.restart()
+            self.assertEqual(self.code(user), UNAVAILABLE, user)
+            self.assert_logged("returned " + text)
+        self.assertEqual({self.code(user) for user in list(hashes) * 5}, {UNAVAILABLE})
+        self.assertEqual(self.code(), 0)
+        self.assertNotIn(SECRET_HASH[:32], self.node.log)
+
+    def test_the_cache_admits_only_the_same_password(self):
+        def code(password):
+            return self.node.login("cached", user="ann", password=password)
+        self.use(cacheTime="10m")
+        self.assertEqual([code("secret"), code("wrong")], [0, BAD_PASSWORD])
+        self.database.reset()
+        self.assertEqual(code("secret"), 0)
+        self.node.api("POST", "/reload")
+        self.assertEqual(code("secret"), BAD_PASSWORD)
+
+    def test_tls_verifies_the_database(self):
+        self.use(tls=True, authoritiesFile=self.cluster.certificate("other").chain)
+        self.assertEqual(self.code(), UNAVAILABLE)
+        self.use(tls=True, authoritiesFile=self.certificate.chain)
+        self.assertEqual(self.code(), 0)
+
+    def check_fleet_and_outage(self, server):
+        self.database.add_fleet(100)
+        self.database.add_rule("ann", "allow", "all", "a")
+        self.use(address=[server.address], rulesQuery=RULES_QUERY)
+        with concurrent.futures.ThreadPoolExecutor(20) as pool:
+            self.assertEqual(set(pool.map(lambda n: self.code(f"device-{n}", f"secret-{n}"), range(1, 101))), {0})
+        wait_until(lambda: 1 <= self.database.login_connections() <= 8, "at most eight connections are open", 5)
+        self.use(["postgres", "anonymous"], address=[server.address], rulesQuery=RULES_QUERY, timeout="2s")
+        # The log would fold the refusal into those of earlier tests.
+        self.node.restart()
+        connected = self.client("connected")
+        self.database.stop()
+        try:
+            self.assertEqual(self.code(), UNAVAILABLE)
+            self.assert_logged(f"PostgreSQL at {server.address}")
+            self.assertEqual([connected.publish("a"), connected.publish("b")], [NO_SUBSCRIBERS, NOT_AUTHORIZED])
+        finally:
+            self.database.start()
+        wait_until(lambda: self.code() == 0, "logins work again")
+        self.assertTrue(connected.is_connected())
+
+    def test_a_fleet_logs_in_directly_and_across_an_outage(self):
+        self.check_fleet_and_outage(self.database)
+
+    def test_a_fleet_logs_in_through_pgbouncer_and_across_an_outage(self):
+        pool = destinations.PgBouncer(self.database, "default_pool_size = 2", "server_login_retry = 1")
+        self.check_fleet_and_outage(destinations.running(self, pool))
+
+    def test_the_first_login_after_a_restart_of_the_database_succeeds(self):
+        self.use()
+        self.assertEqual(self.code(), 0)
+        self.database.stop()
+        self.database.start()
+        self.assertEqual(self.code(), 0)
+
+    def test_a_hanging_database_delays_neither_clients_nor_earlier_methods(self):
+        self.database.add_fleet(20)
+        self.use(["store", "postgres"])
+        self.store("bob", "stored")
+        connected = self.client("connected")
+        with concurrent.futures.ThreadPoolExecutor(20) as pool, self.database.hanging():
+            waiting = [pool.submit(self.code, f"device-{n}", f"secret-{n}") for n in range(1, 21)]
+            wait_until(lambda: self.node.metrics()["apus_postgres_login_queries_running"] >= 7, "the queries hang")
+            self.assertEqual([connected.subscribe("b"), connected.publish("b"), self.code("bob", "stored")], [1, 0, 0])
+            self.assertFalse(all(login.done() for login in waiting))
+            self.assertNotIn(0, [login.result() for login in waiting])
+        wait_until(lambda: self.code() == 0, "logins work again")
+        self.assertTrue(connected.is_connected())
+
+    def check(self, **changes):
+        section = {"order": ["postgres"], "postgres": self.database.method(self.cluster, **changes)}
+        return harness.apus("check", self.cluster.write("checked.yaml", json.dumps({"authentication": section})))
+
+    def test_check_validates_the_queries(self):
+        done = self.check(rulesQuery=RULES_QUERY)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        mistakes = [("${username}", "'${username}'"), ("${username}", "${usrname}"), ("${username}", "$1"),
+                    ("mqtt_", "missing_"), ("FROM", "FORM"), ("SELECT p", "SELECT 1 AS xp"),
+                    ("SELECT", "SELECT 1; SELECT")]
+        for name, query in {"query": QUERY, "rulesQuery": RULES_QUERY}.items():
+            for right, wrong in mistakes:
+                with self.subTest(name, mistake=wrong):
+                    done = self.check(**{name: query.replace(right, wrong)})
+                    self.assertEqual(done.returncode, 1, done.stderr)
+                    self.assertIn(f"authentication.postgres.{name}", done.stderr)
+
+    def test_check_warns_of_a_database_that_is_down(self):
+        done = self.check(address=[self.enterContext(contextlib.closing(destinations.Port())).address])
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("has not checked the queries", done.stdout + done.stderr)
