@@ -166,6 +166,7 @@ class Source(Connector):
         super().open(tenant)
         remote = tenant.name + "-remote"
         login = {"address": tenant.node.listeners["tcp"], "user": f"{remote}/bridge", "clientID": "bridge"}
+        login |= tenant.source_login
         tenant.add_connector("sources", self.name, {"topics": ["m/#"], "where": "topic != 'm'", "mqtt": login})
         self.feeder = tenant.connect("feeder", tenant=remote)
         wait_until(lambda: self.feeder.publish("m") == 0, "the source has subscribed")

@@ -12,6 +12,9 @@ from harness import PATIENCE_SECONDS, wait_until
 class Tenant(contextlib.ExitStack):
     """Keeps a round's messages and counters apart, and closes what it opens. Clients and requests use the last node."""
 
+    # The further fields with which a source logs in.
+    source_login = {}
+
     def __init__(self, nodes, name, settings):
         super().__init__()
         self.nodes, self.node, self.name, self.settings = nodes, nodes[-1], name, settings
@@ -59,3 +62,12 @@ class Tenant(contextlib.ExitStack):
             if counts.total() >= at_least or time.monotonic() > deadline:
                 return +counts
             time.sleep(0.1)
+
+
+class DatabaseTenant(Tenant):
+    """Its clients log in with the method `postgres`."""
+
+    source_login = {"passwordFile": "bridge.secret"}
+
+    def connect(self, *arguments, **options):
+        return super().connect(*arguments, password="secret", **options)

@@ -6,16 +6,19 @@ The rows are in matrix_entrances.py and matrix_receivers.py. A row to which a ch
 
 import collections
 import concurrent.futures
+import contextlib
 import itertools
 import time
 import unittest
 
+import destinations
 import harness
 import matrix_coverage
 from harness import wait_until
+from login_database import QUERY, LoginDatabase
 from matrix_entrances import USER, Probe, Will, entrances
 from matrix_receivers import Sink, Subscriber, receivers
-from matrix_tenant import Tenant
+from matrix_tenant import DatabaseTenant, Tenant
 from mqtt_client import Message
 
 CHECKS = {"publish rules", "read rules", "prefix rules", "order across topics", "expiry", "remaining expiry", "waiting",
@@ -64,13 +67,14 @@ class CoverageTests(unittest.TestCase):
             self.assertEqual(bool(row.spellings), applies("prefix rules", row), row.name)
 
 
-class Rounds:
-    """The tests of both setups. A subclass provides `nodes`."""
+class LoginRounds:
+    """The tests that depend on who a client is. A subclass provides `nodes`."""
 
     maxDiff = None
+    tenant_type = Tenant
 
     def open_tenant(self, name):
-        self.tenant = self.enterContext(Tenant(self.nodes, name, SETTINGS.get(name, {})))
+        self.tenant = self.enterContext(self.tenant_type(self.nodes, name, SETTINGS.get(name, {})))
         self.operator = self.tenant.connect("operator")
 
     def start(self, name, check=None, rules=(), is_stalled=False):
@@ -137,40 +141,6 @@ class Rounds:
             if obstacle:
                 self.assertIn(obstacle, [finding["code"] for finding in answer["findings"]])
 
-    def test_a_publishers_messages_keep_their_order_across_topics(self):
-        """A new topic waits for its routes and a retained message for its commit. A known topic waits for nothing."""
-        self.start("order")
-        for entrance, receiver in self.why_cells():
-            self.check_why(entrance, receiver, "known")
-        first = [Probe("known", "0")]
-        levels = "kept known new1 known kept-new new2 known kept known known new3 new4 known kept new5 known".split()
-        burst = [Probe(level, str(number), level.startswith("kept")) for number, level in enumerate(levels, 1)]
-        self.send(first)
-        self.wait_routed(lambda _: first)
-        for entrance in self.entrances:
-            self.assertTrue(entrance.send_burst(burst), entrance.name)
-        self.wait_routed(lambda _: burst)
-        self.collect(lambda *_: first + burst)
-        for entrance, receiver in self.cells:
-            sent = pairs(entrance, receiver.select(first + burst))
-            received = [one[:2] for one in receiver.received(entrance)]
-            if not applies("order across topics", entrance, receiver):
-                # The sort is stable, so the order within each topic is still compared.
-                sent, received = (sorted(one, key=lambda pair: pair[0]) for one in (sent, received))
-            with self.cell("order", entrance, receiver):
-                self.assertEqual(received, sent)
-        self.check_drops()
-
-    def test_a_new_subscriber_gets_what_follows_its_suback_in_order(self):
-        """The search for retained messages finds some that are committed, but still wait behind earlier ones."""
-        self.open_tenant("new-subscriber")
-        for number in range(6):
-            reader = self.tenant.connect(f"reader-{number}", clean=number % 2 == 0)
-            burst = [Message(f"{number}/{index}", "x", 1, index % 3 == 2, {}) for index in range(60)]
-            reader.subscribe(f"{number}/#")
-            self.operator.publish_all(burst)
-            self.assertEqual([reader.receive().topic for _ in burst], [message.topic for message in burst])
-
     def test_a_message_has_true_stamps_and_keeps_its_expiry(self):
         self.start("stamps")
         probes = [Probe("plain", "plain"), Probe("kept", "kept", retain=True)]
@@ -227,6 +197,44 @@ class Rounds:
                  "noSubPermission": sum(len(unreadable(row)) for _, row in self.cells if applies("counted drops", row))}
         self.check_received("access", lambda entrance, receiver: without(unwritable(entrance) + unreadable(receiver)))
         self.check_drops(**drops)
+
+
+class Rounds(LoginRounds):
+    """All tests."""
+
+    def test_a_publishers_messages_keep_their_order_across_topics(self):
+        """A new topic waits for its routes and a retained message for its commit. A known topic waits for nothing."""
+        self.start("order")
+        for entrance, receiver in self.why_cells():
+            self.check_why(entrance, receiver, "known")
+        first = [Probe("known", "0")]
+        levels = "kept known new1 known kept-new new2 known kept known known new3 new4 known kept new5 known".split()
+        burst = [Probe(level, str(number), level.startswith("kept")) for number, level in enumerate(levels, 1)]
+        self.send(first)
+        self.wait_routed(lambda _: first)
+        for entrance in self.entrances:
+            self.assertTrue(entrance.send_burst(burst), entrance.name)
+        self.wait_routed(lambda _: burst)
+        self.collect(lambda *_: first + burst)
+        for entrance, receiver in self.cells:
+            sent = pairs(entrance, receiver.select(first + burst))
+            received = [one[:2] for one in receiver.received(entrance)]
+            if not applies("order across topics", entrance, receiver):
+                # The sort is stable, so the order within each topic is still compared.
+                sent, received = (sorted(one, key=lambda pair: pair[0]) for one in (sent, received))
+            with self.cell("order", entrance, receiver):
+                self.assertEqual(received, sent)
+        self.check_drops()
+
+    def test_a_new_subscriber_gets_what_follows_its_suback_in_order(self):
+        """The search for retained messages finds some that are committed, but still wait behind earlier ones."""
+        self.open_tenant("new-subscriber")
+        for number in range(6):
+            reader = self.tenant.connect(f"reader-{number}", clean=number % 2 == 0)
+            burst = [Message(f"{number}/{index}", "x", 1, index % 3 == 2, {}) for index in range(60)]
+            reader.subscribe(f"{number}/#")
+            self.operator.publish_all(burst)
+            self.assertEqual([reader.receive().topic for _ in burst], [message.topic for message in burst])
 
     def test_an_expired_message_is_dropped_and_counted(self):
         self.start("expiry", "expiry", is_stalled=True)
@@ -374,3 +382,25 @@ class FrontNodeTests(Rounds, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.nodes = cls.enterClassContext(harness.Cluster()).start_with_front(OPTIONS)
+
+
+@unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
+class PostgresLoginTests(LoginRounds, unittest.TestCase):
+    """The database allows everything, which must not override the tenant's rules."""
+
+    tenant_type = DatabaseTenant
+
+    @classmethod
+    def setUpClass(cls):
+        database = cls.enterClassContext(contextlib.closing(LoginDatabase()))
+        database.start()
+        database.reset()
+        for user in (USER, "reader", "operator", "bridge"):
+            database.add_user(user, is_superuser=user == USER)
+        cluster = cls.enterClassContext(harness.Cluster())
+        (cluster.directory / "secrets").mkdir(0o700)
+        secrets = {"sinks.secretsDirectory": cluster.write("secrets/bridge.secret", "secret").parent}
+        login = database.node_options(
+            cluster, query=QUERY.replace("WHERE", "WHERE ${tenant} <> 'default' AND"),
+            rulesQuery="SELECT 'default allow' AS rule WHERE ${tenant} <> 'default'")
+        cls.nodes = cluster.start(1, OPTIONS | secrets | login)
