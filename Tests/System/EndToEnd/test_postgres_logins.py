@@ -97,6 +97,21 @@ class PostgresLoginTests(ServiceTest):
         root.publish("down/open")
         self.assertEqual(ann.receive().topic, "down/open")
 
+    def test_denials_mean_what_they_do_in_emqx_if_the_default_allows(self):
+        self.database.add_user("bob")
+        self.database.add_rule("ann", "deny", "all", "#")
+        self.database.add_rule("bob", "deny", "subscribe", "eq #")
+        self.use(rulesQuery=RULES_QUERY, aclDefault="allow")
+        self.assertEqual(self.client("a").subscribe("$SYS/#"), NOT_AUTHORIZED)
+        bob = self.client("b", "bob")
+        self.assertEqual([bob.subscribe("#"), bob.subscribe("c/#")], [NOT_AUTHORIZED, 1])
+
+    def test_a_client_id_cannot_put_a_wildcard_into_a_rule(self):
+        self.use(rulesQuery="SELECT 'allow subscribe down/' || ${clientid} AS rule")
+        self.assertEqual(self.client("a").subscribe("down/a"), 1)
+        for client_id in ("+", "#", "a down/b"):
+            self.assertEqual(self.node.login(client_id, user="ann", password="secret"), BAD_PASSWORD)
+
     def test_a_query_without_the_tenant_admits_only_to_the_configured_one(self):
         self.database.add_user("other/bob")
         self.use(tenant="fleet")
