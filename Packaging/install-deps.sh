@@ -63,6 +63,7 @@ fi
 
 if [ "${1:-}" = "--connectors" ]; then
     compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need_command initdb postgresql
+    need_command /usr/sbin/pgbouncer pgbouncer
     need_command kcat kcat
 fi
 
@@ -83,7 +84,6 @@ fi
 if [ "${1:-}" = "--databases" ]; then
     need_command influxd influxdb
     need_command /usr/sbin/clickhouse-server clickhouse-server
-    need_command /usr/sbin/pgbouncer pgbouncer
 fi
 
 if [ "${1:-}" = "--monitoring" ]; then

@@ -152,6 +152,12 @@ login-cost: deps ## compare the CPU of logins with generated secrets and without
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_logins.py $(DEVICES)
 
+.PHONY: postgres-logins
+postgres-logins: ## compare the rate of logins from PostgreSQL with that of stored users [DEVICES=10000]
+	Packaging/install-deps.sh --connectors
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/measure_postgres_logins.py $(DEVICES)
+
 paging: deps ## time the first and last page of a long session list [SESSIONS=1000000]
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_paging.py $(SESSIONS)

@@ -31,6 +31,7 @@ struct MosquittoAccess {
         if hasIPv6Loopback { addIPv6Loopbacks() }
         for listener in listeners { try listener.write(files, to: &output) }
         writeMethods(to: &output)
+        try GoAuthPlugin.write(listeners, files, to: &output)
         let merged = try MosquittoRules(listeners, files, version: version, to: &output)
         let refusals = try writeUsers(files, dynamic: merged.passwords, to: &output)
         rules = try merged.write(refusals: refusals, to: &output)

@@ -30,6 +30,7 @@ struct MosquittoAccessFiles {
                 passwords += try file("config_file")
                 rules += try file("config_file")
                 isDynamic = true
+            case "go-auth" where database == nil: database = try GoAuthPlugin(plugin, options)
             default: throw Self.refusal(plugin)
             }
         }

@@ -48,7 +48,9 @@ struct MosquittoListener {
         let header = section["listener"] ?? section["port"] ?? section["bind_address"]
         let usesIdentity = try section["use_identity_as_username"]?.flag() ?? false
         let anonymous = access["allow_anonymous"]
-        let given = try (section["listener_allow_anonymous"] ?? anonymous)?.flag()
+        var given = try (section["listener_allow_anonymous"] ?? anonymous)?.flag()
+        // mosquitto-go-auth allows nothing to a client without a user name.
+        if sources.database != nil { given = false }
         let isOpenInVersion1 = sources.passwords == nil && access.lacks("psk_file")
         if version == nil, header == nil || given == nil && isOpenInVersion1 && !usesIdentity {
             versionDoubt = PolicyFileError(
@@ -91,6 +93,7 @@ struct MosquittoListener {
     /// Its login methods in Apus.
     var methods: [String] {
         if usesIdentity { return ["certificate"] }
+        if sources.database != nil { return ["postgres"] }
         // `store` would refuse the user names that an open listener accepts without a check.
         if passwordPath == nil { return [allowsAnonymous ? "anonymous" : "store"] }
         return ["store", "password"] + (allowsAnonymous && !usesNameAsID ? ["anonymous"] : [])
