@@ -19,7 +19,8 @@ package final class SegmentDeleter: Sendable {
     private let folder: String
     private let gauge: DiskGauge?
     private let thread = BlockingPool(threadCount: 1, queueLimit: 1_024)
-    private let isStopping = Guarded(false)
+    /// 1 after `stop`.
+    private let stopping = AtomicCells(count: 1)
 
     init(folder: String, gauge: DiskGauge?) {
         self.folder = folder
@@ -36,7 +37,7 @@ package final class SegmentDeleter: Sendable {
 
     /// Finishes the current file without pauses, and leaves the others.
     func stop() {
-        isStopping.withLock { $0 = true }
+        stopping.publish(0, 1)
         thread.stop()
     }
 
@@ -47,7 +48,7 @@ package final class SegmentDeleter: Sendable {
     }
 
     private var mayPause: Bool {
-        guard !isStopping.withLock({ $0 }), let space = try? Directory.space(at: folder) else {
+        guard stopping.load(0) == 0, let space = try? Directory.space(at: folder) else {
             return false
         }
         return Self.mayPause(
