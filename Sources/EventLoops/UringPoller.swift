@@ -12,9 +12,9 @@ import CLinux
 /// thus becomes contiguous without copying the new bytes. The struct is a handle to manually
 /// managed memory. It is owned by one loop.
 struct UringPoller {
-        /// No signature of the poller may name `apus_uring`. Modules that also import swift-system
+    /// No signature of the poller may name `apus_uring`. Modules that also import swift-system
     /// would then load liburing's types, which conflict with those of the kernel's header.
-private struct State {
+    private struct State {
         var uring: apus_uring
         /// The number of message headers and iovecs in use by sends that are prepared but not yet
         /// submitted.
@@ -73,7 +73,7 @@ private struct State {
 
     /// Opens a ring for one write and one wake descriptor. It does not defer its completions,
     /// because another ring could not watch those. Returns nil if the kernel refuses.
-        init?(entries: UInt32) {
+    init?(entries: UInt32) {
         var uring = apus_uring()
         guard io_uring_queue_init(entries, &uring.ring, 0) == 0 else { return nil }
 
