@@ -33,14 +33,15 @@ package struct LeaseRuns {
     package mutating func recordFinished() { finished += 1 }
 
     /// An average member finishes this many runs in a second, which bounds how long a message waits
-    /// behind the others of its run.
-    private static var runsPerSecond: Int { 8 }
+    /// behind the others of its run. A small group gains less from runs, because its members get
+    /// several messages of a log entry anyway.
+    private static func runsPerSecond(members: Int) -> Int { members < 16 ? 128 : 8 }
 
     /// `memberRate` is the number of the member's leases that ended in the last second.
     package mutating func recordLease(isSameMember: Bool, members: Int, memberRate: Int) {
         if !isSameMember || left == 0 {
             let rate = min(finishedBefore / members, 2 * memberRate)
-            left = min(rate / Self.runsPerSecond, Self.runMax)
+            left = min(rate / Self.runsPerSecond(members: members), Self.runMax)
         }
         left = max(left - 1, 0)
     }
