@@ -3,7 +3,7 @@ import KV
 
 /// The sequence number of the latest message that each outbox has retained in one range.
 ///
-/// An outbox retains its messages in order. However, a former leader of the outbox's range may
+/// An outbox retains its messages one at a time. However, a former leader of the outbox's range may
 /// still have an old message in flight after the new leader has retained that message again,
 /// followed by newer ones. The stale message must not overwrite a newer one.
 ///

@@ -84,8 +84,6 @@ struct PublishLines: ~Copyable {
     @inline(never)
     private func hasLine(_ key: UInt64) -> Bool { recentKey == key || lines.keys.contains(key) }
 
-    func line(ofOutbox identity: UInt64) -> PublishLine? { isEmpty ? nil : lines[~identity] }
-
     mutating func append(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
         let key = Self.key(message.orderKey, origin)
         if recentKey != key {
@@ -181,11 +179,6 @@ struct PublishLines: ~Copyable {
         return line.retained.isBelowRetainingLimits(over: divisor)
             && line.others.count < WorkerLimits.lineMax
             && line.others.bytes < WorkerLimits.lineBytesMax
-    }
-
-    /// Whether the line's tenant has fewer retained messages here than one publisher may have.
-    func hasFewRetained(inTenantOf line: PublishLine) -> Bool {
-        tenantLoads[Int(line.tenant.index)].isBelowRetainingLimits()
     }
 
     /// For `Worker.checkInvariants`. It may include connections that have closed.

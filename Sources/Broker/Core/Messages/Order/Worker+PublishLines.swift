@@ -69,7 +69,6 @@ extension Worker {
     /// Fans out the first publish of a line. Returns false if it still has to wait.
     private func release(_ publish: WaitingPublish) -> Bool {
         guard !publish.isFollowing else { return false }
-        if case .outbox(let task) = publish.origin, task.turn == .early { return false }
         // The fan-out may add to the line, which must not move meanwhile.
         switch exchange(&publish.state, with: .busy) {
         case .busy: return false
@@ -109,7 +108,6 @@ extension Worker {
 
     /// Ends a publish that has waited, if it would now arrive out of order. Returns whether it did.
     func cancel(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        if case .outbox(let task) = origin, task.turn == .withdrawn { return true }
         if case .outbox(let task) = origin, origin.isWill, !isOutboxHome(task.publisher) {
             // The next leader may have published the will, and admitted the next connection.
             finish(origin, .refused(.implementationSpecificError))

@@ -30,10 +30,6 @@ package struct OutboxDispatchQueue {
     private var inFlight: UInt64?
     /// Whether a message was rejected and its retry is not due yet.
     private var isPaused = false
-    /// The tasks of the queued messages whose turn is `early`, sorted by sequence.
-    private var early: [OutboxTask] = []
-    /// Whether the last message was rejected, or made the next one wait for its completion.
-    private var wasDelayed = false
 
     package init(origin: UInt64) { self.origin = origin }
 
@@ -53,48 +49,19 @@ package struct OutboxDispatchQueue {
         queue.insert(ready, at: before.map { $0 + 1 } ?? 0)
     }
 
-    /// Starts the fan-out of `next`. Returns false if it has an early task, which is now due.
-    @discardableResult
-    package mutating func start() -> Bool {
-        inFlight = queue.removeFirst().source.sequence
-        guard early.first?.source.sequence == inFlight else {
-            // The message would wait behind the early tasks in its line, and they for the message.
-            withdrawEarly()
-            return true
-        }
-        early.removeFirst().turn = .due
-        return false
-    }
-
-    /// Whether queued messages may start early, behind the message with this sequence.
-    func allowsRun(after sequence: UInt64) -> Bool {
-        inFlight == sequence && !queue.isEmpty && !isPaused && !wasDelayed
-    }
-
-    mutating func addEarly(_ task: OutboxTask) {
-        task.turn = .early
-        early.append(task)
-    }
-
-    /// Withdraws the early tasks from a sequence on. Their messages stay in the queue.
-    mutating func withdrawEarly(from sequence: UInt64 = 0) {
-        while let last = early.last, last.source.sequence >= sequence {
-            early.removeLast().turn = .withdrawn
-        }
-    }
+    /// Starts the fan-out of `next`.
+    package mutating func start() { inFlight = queue.removeFirst().source.sequence }
 
     /// Records that all commands for a message have been proposed.
-    package mutating func fannedOut(_ sequence: UInt64, wasDelayed: Bool = false) {
+    package mutating func fannedOut(_ sequence: UInt64) {
         if inFlight == sequence { inFlight = nil }
-        self.wasDelayed = wasDelayed
     }
 
     /// Requeues a message that a range has rejected. Returns true if the caller must schedule
     /// `resume`, and false if that is already scheduled.
     package mutating func putBack(_ ready: OutboxReadyMessage) -> Bool {
-        fannedOut(ready.source.sequence, wasDelayed: true)
+        fannedOut(ready.source.sequence)
         enqueue(ready)
-        withdrawEarly()
         defer { isPaused = true }
         return !isPaused
     }
@@ -109,7 +76,6 @@ package struct OutboxDispatchQueue {
 
     mutating func giveUpQueue() {
         for ready in queue { giveUp(ready.source.sequence) }
-        withdrawEarly()
         queue = []
         checks = [:]
     }

@@ -13,7 +13,6 @@ import Policy
 /// of the current one are proposed. A message that fails before that point is retried, and no later
 /// message overtakes it. A proposed insert waits for its range without a timeout, and a queue that
 /// has dropped a message drops it again in a repeated fan-out. Neither arrives behind newer ones.
-/// Only the steps before the fan-out may overlap; see `Worker+OutboxRuns`.
 ///
 /// If another node becomes leader of the outbox's range, messages that have not started here are
 /// left to that node. Fanning them out here as well could replace retained messages with older
@@ -27,10 +26,7 @@ extension Worker {
         }
         let source = ready.source
         var lane = outboxQueues[source.identity] ?? OutboxDispatchQueue(origin: source.origin)
-        if lane.origin != source.origin {
-            lane.withdrawEarly()
-            lane = OutboxDispatchQueue(origin: source.origin)
-        }
+        if lane.origin != source.origin { lane = OutboxDispatchQueue(origin: source.origin) }
         // The inbox has resent the message. Either its fan-out is in progress, or it is complete
         // and the completion was lost, or its outcome is unknown.
         if source.sequence <= lane.lastSequence, lane.unknown.remove(source.sequence) == nil {
@@ -50,14 +46,12 @@ extension Worker {
     /// Starts the next message of a source, unless one is already in progress.
     private func advanceOutbox(_ identity: UInt64) {
         guard let next = outboxQueues[identity]?.next else { return }
-        defer { resumeLine(ofOutbox: identity) }
         guard isOutboxHome(next.publisher) else {
             outboxQueues[identity]?.giveUpQueue()
             return
         }
-        // `startOutbox` decides whether the message must wait for space.
-        if nodeLoad.isDiskFull { outboxQueues[identity]?.withdrawEarly() }
-        if outboxQueues[identity]?.start() == true { startOutbox(next) }
+        outboxQueues[identity]?.start()
+        startOutbox(next)
     }
 
     func isOutboxHome(_ publisher: SessionName) -> Bool {
@@ -116,7 +110,6 @@ extension Worker {
                 { publish(&$0, .outbox(task)) }
             }
             publish(&message, .outbox(task))
-            if message.retain { startRun(after: task, tenant) }
         }
     }
 
@@ -154,9 +147,8 @@ extension Worker {
 
     /// Handles the outcome of an outbox message.
     func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
-        guard task.turn == .due else { return failEarly(task) }
         if task.holdsLane {
-            outboxQueues[task.source.identity]?.fannedOut(task.source.sequence, wasDelayed: true)
+            outboxQueues[task.source.identity]?.fannedOut(task.source.sequence)
             groupOrder.freeOutbox(task.source.identity)
         }
         switch outcome {

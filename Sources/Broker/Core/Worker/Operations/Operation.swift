@@ -160,18 +160,6 @@ enum PublishOrigin {
 
 /// An outbox entry that this worker is fanning out.
 final class OutboxTask {
-    /// Whether the message may be fanned out; see `Worker+OutboxRuns`.
-    enum Turn {
-        case due
-        /// It is in its publisher's line, but earlier messages of its outbox come first.
-        case early
-        /// It leaves the line without an outcome. A new task will start the message again.
-        case withdrawn
-    }
-
-    var turn = Turn.due
-    /// Whether it was started together with other messages of its outbox.
-    var isInRun = false
     let publisher: SessionName
     let source: OutboxSource
     /// The message, kept for retries.

@@ -41,10 +41,7 @@ extension Worker: CommandSplitter {
         // A timeout would disconnect a subscriber because others keep its range busy.
         if case .acknowledge = operation { return .never }
         if case .outboxPut = operation { return .shared }
-        if case .retain(let task) = operation {
-            if case .outbox(let outbox) = task.origin, outbox.isInRun { return .shared }
-            return task.origin.connection != nil ? .shared : .own
-        }
+        if case .retain(let task) = operation, task.origin.connection != nil { return .shared }
         if case .delay(_, _, let origin, _) = operation { return origin.commandTimeout }
         guard case .insert(let task) = operation, let tracker = task.tracker else { return .own }
         return trackers[tracker].pointee.origin.commandTimeout
