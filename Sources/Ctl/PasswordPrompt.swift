@@ -30,12 +30,13 @@ package enum PasswordPrompt {
     }
 
     private static func ask(_ prompt: String) -> String {
-        StandardError.write(prompt)
         var before = termios()
         tcgetattr(STDIN_FILENO, &before)
         var silent = before
         silent.c_lflag &= ~tcflag_t(ECHO)
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent)
+        // The flush above would discard a quick answer.
+        StandardError.write(prompt)
         defer {
             tcsetattr(STDIN_FILENO, TCSAFLUSH, &before)
             StandardError.write("\n")
