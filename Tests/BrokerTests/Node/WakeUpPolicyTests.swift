@@ -29,7 +29,7 @@ struct WakeUpPolicyTests {
                 for _ in 0..<due {
                     next = (next + 1) % devices
                     policy.recordRead(from: next)
-                    policy.recordPublishes(1, from: next, open: 1, isDirect: false, at: now)
+                    policy.recordPublishes(1, from: next, isDirect: false, at: now)
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
                 if policy.isReviewDue(at: now) { policy.review(at: now, load) }
@@ -62,11 +62,25 @@ struct WakeUpPolicyTests {
         #expect(fleet.run(perSecond: rate) == automatic)
         let interval = fleet.run(perSecond: rate) { policy, millisecond, now in
             guard millisecond % 2 == 0 else { return }
-            for open in 1...window {
-                policy.recordPublishes(1, from: 5_000, open: open, isDirect: false, at: now)
+            for _ in 1...window {
+                policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
             }
         }
         #expect(interval == .zero)
+    }
+
+    @Test("a client whose batches vary ends the automatic interval whenever that slows it")
+    func varyingBatches() {
+        var fleet = Fleet()
+        var slowed = 0
+        for _ in 0..<25 {
+            _ = fleet.run { policy, millisecond, now in
+                if policy.interval > .zero { slowed += 1 }
+                guard policy.interval == .zero || millisecond % 2 == 0 else { return }
+                policy.recordPublishes(1 + millisecond % 3, from: 5_000, isDirect: false, at: now)
+            }
+        }
+        #expect((1...750).contains(slowed))
     }
 
     @Test("a backend that sends commands without waiting starts and keeps the automatic interval")
@@ -77,7 +91,7 @@ struct WakeUpPolicyTests {
                 policy.recordRead(from: Int32(millisecond))
                 guard policy.interval == .zero || millisecond % 2 == 0 else { return }
                 let count = policy.interval == .zero ? 1 : millisecond % 20 == 0 ? 3 : 2
-                policy.recordPublishes(count, from: 5_000, open: count, isDirect: false, at: now)
+                policy.recordPublishes(count, from: 5_000, isDirect: false, at: now)
             }
             #expect(interval == automatic)
         }
@@ -88,8 +102,9 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         let interval = fleet.run { policy, millisecond, now in
             let count = 2 + millisecond % 3
-            policy.recordPublishes(count, from: 5_000, open: count, isDirect: false, at: now)
-            policy.recordPublishes(1, from: Int32(index), open: 1, isDirect: false, at: now)
+            policy.recordPublishes(count, from: 5_000, isDirect: false, at: now)
+            guard policy.interval == .zero || millisecond % 2 == 0 else { return }
+            policy.recordPublishes(1, from: Int32(index), isDirect: false, at: now)
         }
         #expect(interval == .zero)
     }
@@ -100,7 +115,7 @@ struct WakeUpPolicyTests {
         var quiet = Fleet(load: busy.load)
         #expect(busy.run() == automatic)
         _ = quiet.run(perSecond: 0) { policy, _, now in
-            policy.recordPublishes(1, from: 7, open: 1, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 7, isDirect: false, at: now)
         }
         #expect(busy.run() == .zero)
     }
@@ -132,7 +147,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         let interval = fleet.run { policy, millisecond, now in
             guard millisecond % 100 < 10 else { return }
-            policy.recordPublishes(1, from: 5_000, open: 1, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
         }
         #expect(interval == automatic)
     }
@@ -143,7 +158,7 @@ struct WakeUpPolicyTests {
         var second = Fleet(load: first.load)
         let interval = first.run { policy, millisecond, now in
             if millisecond == 10 {
-                policy.recordPublishes(1, from: 7, open: 1, isDirect: true, at: now)
+                policy.recordPublishes(1, from: 7, isDirect: true, at: now)
             }
         }
         #expect(interval == .zero)
@@ -157,7 +172,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet(WakeUpOptions(interval: .milliseconds(2)))
         #expect(fleet.run(devices: 20) == .zero)
         let interval = fleet.run(perSecond: 200) { policy, _, now in
-            policy.recordPublishes(1, from: 5_000, open: 1, isDirect: true, at: now)
+            policy.recordPublishes(1, from: 5_000, isDirect: true, at: now)
         }
         #expect(interval == .milliseconds(2))
     }

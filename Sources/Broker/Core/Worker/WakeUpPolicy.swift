@@ -21,45 +21,12 @@ package struct WakeUpOptions: Sendable {
 /// interval also needs one publish per `publishGapMax`, and ends on all workers of the node for
 /// `holdTime` at any sign that a client needs low latency:
 /// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
-/// - The interval limits a publisher: turn after turn, it has the same number of publishes open.
-///   That is one if it awaits each PUBACK. The number varies for a client that does not wait.
+/// - A quick publisher is not known to keep its rate under the interval: see `QuickPublishers`.
 /// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, or the
 ///   HTTP API publishes in quick succession.
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
-    /// The turns in quick succession in which one client had the same number of messages open.
-    /// When the series ends, the next client starts its own, so a client that is limited stays.
-    private struct Series {
-        private var index: Int32 = -1
-        private var lastTurn = Instant.zero
-        private var length = 0
-        /// The messages open after the last read. Further reads in that turn may add to them.
-        private var lastOpen = 0
-        /// The messages open at the end of each earlier turn.
-        private var steadyOpen = 0
-
-        /// Returns the length of this client's series.
-        mutating func add(_ client: Int32, open: Int, at now: Instant) -> Int {
-            if now.nanoseconds(since: lastTurn) > WakeUpPolicy.quickGapMax {
-                index = client
-                length = 0
-            }
-            guard client == index else { return 0 }
-            if now > lastTurn {
-                guard length < 2 || lastOpen == steadyOpen else {
-                    self = Series()
-                    return 0
-                }
-                steadyOpen = lastOpen
-                lastTurn = now
-                length &+= 1
-            }
-            lastOpen = open
-            return length
-        }
-    }
-
     /// A message waits half of this on average, and then for its write.
     package static var automaticInterval: Duration { .milliseconds(2) }
     /// At a lower rate, too few publishes share an interval.
@@ -71,15 +38,6 @@ package struct WakeUpPolicy {
     /// A client with longer gaps between its publishes loses less than a fifth of its rate, even if
     /// a message waits twice: for its own worker and that of its range. In nanoseconds.
     package static var quickGapMax: UInt64 { 20_000_000 }
-    /// A device that sends a few messages and falls silent stays below this.
-    private static var roundTripsMin: Int { 16 }
-    /// A publisher that does not wait rarely has so long a series by chance.
-    private static var steadyTurnsMin: Int { 32 }
-    /// Higher numbers of open publishes count as this one, because a large window is not refilled
-    /// exactly. Such a publisher shares its syncs without an interval.
-    private static var openMax: Int { 16 }
-    /// The publishers that are watched at a time. A power of two.
-    private static var seriesCount: Int { 64 }
     /// Stands for all clients of the HTTP API.
     static var apiIndex: Int32 { -2 }
 
@@ -92,15 +50,13 @@ package struct WakeUpPolicy {
     /// The reads with a publish in this window. An interval merges a client's reads, so each
     /// publish counts while `isNodeGathering`.
     private var arrivals: Int64 = 0
-    /// Whether any worker used the automatic interval at the last review. Only then does a series
-    /// of publishes mean anything: a quick node leaves every client with one publish open.
+    /// Whether any worker used the automatic interval at the last review.
     private var isNodeGathering = false
     /// Whether this window had a sign that a client needs low latency.
     private var hasUrgentClient = false
-    /// By session index modulo `seriesCount`.
-    private var publishes = [Series](repeating: Series(), count: seriesCount)
-    /// Apart from `publishes`, in which a large fleet would hide them.
-    private var roundTrips = Series()
+    private var publishers = QuickPublishers()
+    /// Apart from `publishers`, in which a large fleet would hide them.
+    private var roundTrips = QuickSeries()
 
     package init(_ options: WakeUpOptions) { self.options = options }
 
@@ -111,30 +67,14 @@ package struct WakeUpPolicy {
         senders |= 1 &<< UInt64(truncatingIfNeeded: index)
     }
 
-    /// Records a read with `count` publishes, after which `open` await their acknowledgement.
-    /// `isDirect` tells whether one went to a clean session.
+    /// Records a read with `count` publishes. `isDirect` tells whether one went to a clean session.
     @inline(__always)
     package mutating func recordPublishes(
-        _ count: Int, from index: Int32, open: Int, isDirect: Bool, at now: Instant
+        _ count: Int, from index: Int32, isDirect: Bool, at now: Instant
     ) {
-        if isDirect {
-            recordUrgentClient()
-        } else if isNodeGathering {
-            recordGathered(count, from: index, open: open, at: now)
-        } else {
-            arrivals &+= 1
-        }
-    }
-
-    @inline(never)
-    private mutating func recordGathered(
-        _ count: Int, from index: Int32, open: Int, at now: Instant
-    ) {
-        arrivals &+= Int64(count)
-        // A publish with QoS 0 is never open, but its sender may await a reply.
-        let open = min(max(open, count), Self.openMax)
-        let length = publishes[Int(index) & (Self.seriesCount - 1)].add(index, open: open, at: now)
-        if length >= Self.steadyTurnsMin { recordUrgentClient() }
+        guard !isDirect else { return recordUrgentClient() }
+        arrivals &+= isNodeGathering ? Int64(count) : 1
+        if publishers.record(count, from: index, at: now), isNodeGathering { recordUrgentClient() }
     }
 
     /// Also ends the window if an interval is delaying the client.
@@ -155,7 +95,7 @@ package struct WakeUpPolicy {
     @inline(never)
     mutating func recordRoundTrip(of index: Int32, at now: Instant) {
         guard options.isAutomatic else { return }
-        if roundTrips.add(index, open: 1, at: now) >= Self.roundTripsMin { recordUrgentClient() }
+        if roundTrips.add(index, at: now) { recordUrgentClient() }
     }
 
     package func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
@@ -165,7 +105,9 @@ package struct WakeUpPolicy {
 
     /// Ends the window, and chooses the interval for the next one.
     package mutating func review(at now: Instant, _ load: NodeLoad) {
-        if hasUrgentClient { load.requireLowLatency(until: now + Self.holdTime) }
+        let wasFree = !isNodeGathering && now >= load.gatheringEnd
+        let isSlowed = !publishers.endWindow(wasFree: wasFree) && isNodeGathering
+        if hasUrgentClient || isSlowed { load.requireLowLatency(until: now + Self.holdTime) }
         let passed = now - windowStart
         // An idle worker has no turn in which a window could end.
         let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && passed < Self.window * 2

@@ -23,7 +23,6 @@ extension Worker {
         if metrics.publishesIn != publishesBefore, input.wakeUps.isAutomatic {
             input.wakeUps.recordPublishes(
                 Int(truncatingIfNeeded: metrics.publishesIn &- publishesBefore), from: index,
-                open: session.pointee.windows.inbound.waitingCount,
                 isDirect: metrics.directDeliveries != directBefore, at: now)
         }
         if isTraced { output.tracer?.consumed(consumed, session) }
