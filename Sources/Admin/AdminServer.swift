@@ -108,6 +108,15 @@ package final class AdminServer {
         return "\(String(cString: strerror(code))) (errno \(code))"
     }
 
+    /// NIO resolves even a literal with AI_ADDRCONFIG, which refuses the IPv6 wildcard on a host
+    /// without an IPv6 address, such as a container of Docker.
+    private static func host(_ ip: IPAddress) -> String {
+        let text = "\(ip)"
+        guard text == "::" else { return text }
+        let resolved = try? SocketAddress.makeAddressResolvingHost(text, port: 0)
+        return resolved == nil ? "0.0.0.0" : text
+    }
+
     private static func service(
         _ options: AdminOptions, _ responder: AdminResponder, _ connections: OpenConnections,
         _ started: EventLoopPromise<String?>
@@ -115,7 +124,7 @@ package final class AdminServer {
         let logger = Logger.silent
         let bind: BindAddress =
             switch options.address {
-            case .ip(let ip, let port): .hostname("\(ip)", port: Int(port))
+            case .ip(let ip, let port): .hostname(host(ip), port: Int(port))
             case .unix(let path): .unixDomainSocket(path: path)
             }
         let channel = HTTP1Channel(
