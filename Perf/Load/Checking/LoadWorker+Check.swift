@@ -61,10 +61,13 @@ extension LoadWorker {
             let binary =
                 payload.count < MessageStamp.size ? nil : payload.baseAddress.map(MessageStamp.init)
             let isLeftover = text != nil || binary.map { $0.intended < firstIntended } == true
+            let isCounted = packet.qos != .atMostOnce && !isRetained && !isLeftover
             ledger?.noteUnstamped(
-                topic: topic, by: client.pointee,
-                isCounted: packet.qos != .atMostOnce && !isRetained && !isLeftover,
+                topic: topic, by: client.pointee, isCounted: isCounted,
                 now: Instant(nanoseconds: now))
+            if client.pointee.isRecalled, isCounted, plan.routes?.mayBeUnstamped(topic) == true {
+                countStranded(client)
+            }
             return isLeftover ? state.pointee.counters.foreign += 1 : countForeign(client)
         }
         record(client, stamp, isIntact: isIntact, isRetained: isRetained, now)
@@ -92,7 +95,11 @@ extension LoadWorker {
         case .late: if !isRetained { countViolation(\.late, client) }
         case .inOrder: break
         }
-        tallyDelivery(stamp, to: group, isTimed: !client.pointee.isRecalled, ledger, now)
+        if client.pointee.isRecalled {
+            countStranded(client)
+        } else {
+            tallyDelivery(stamp, to: group, ledger, now)
+        }
         countReceived(stamp, now)
     }
 

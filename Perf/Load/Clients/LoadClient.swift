@@ -32,7 +32,7 @@ struct LoadClient {
     /// Whether a stage ended its failing attempts to connect. It counts as absent until it returns.
     var hasGivenUp = false
     /// Whether it returns only to empty its queue: see `Scenario.scaledDownGroups`. No stage has
-    /// asked for that, so neither its connection nor its latencies count for a threshold.
+    /// asked for that, so thresholds ignore its connection, and its messages count as excused.
     var isRecalled = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0

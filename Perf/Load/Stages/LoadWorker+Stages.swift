@@ -64,6 +64,13 @@ extension LoadWorker {
         }
     }
 
+    /// The message is not lost, but the scenario's own stages would never have received it.
+    @inline(never)
+    func countStranded(_ client: UnsafeMutablePointer<LoadClient>) {
+        count(.excused, client)
+        note("a message was kept for a member that had left, and counts as excused", client)
+    }
+
     /// A final `disconnect` must not hide that the broker has stopped accepting clients.
     private func noteGivingUp(_ client: UnsafeMutablePointer<LoadClient>, on action: ClientAction) {
         let hasGivenUp: Bool
@@ -206,7 +213,7 @@ extension LoadWorker {
     }
 
     func count(_ kind: GroupTally.Count, _ client: UnsafeMutablePointer<LoadClient>) {
-        if client.pointee.isRecalled, kind.isByStage, kind != .received { return }
+        if client.pointee.isRecalled, kind.isByStage { return }
         count(kind, of: Int(client.pointee.group))
     }
 
@@ -219,13 +226,13 @@ extension LoadWorker {
     /// A delivery counts for its subscriber's group, and for its kind of message.
     @inline(__always)
     func tallyDelivery(
-        _ stamp: MessageStamp, to group: Int, isTimed: Bool, _ ledger: ScenarioLedger, _ now: UInt64
+        _ stamp: MessageStamp, to group: Int, _ ledger: ScenarioLedger, _ now: UInt64
     ) {
         ledger.tallies[group].received += 1
-        if isTimed { state.pointee.stages.recordDelivery(to: group, due: stamp.intended, now: now) }
+        state.pointee.stages.recordDelivery(to: group, due: stamp.intended, now: now)
         guard let kind = ledger.kind(of: stamp.stream) else { return }
         ledger.tallies[kind].received += 1
-        if isTimed { state.pointee.stages.recordDelivery(to: kind, due: stamp.intended, now: now) }
+        state.pointee.stages.recordDelivery(to: kind, due: stamp.intended, now: now)
     }
 
     /// The broker has given its last response to a publish.

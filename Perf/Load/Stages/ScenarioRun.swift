@@ -12,6 +12,8 @@ package final class ScenarioRun {
     private static let firstPatience = Duration.seconds(3)
     /// A member that returns for the drain has time to try several hosts.
     private static let recallPatience = Duration.seconds(15)
+    /// A group has no backlog if it has received nothing for this long.
+    private static let quietTime = Duration.seconds(2)
 
     private let scenario: Scenario
     private let options: LoadOptions
@@ -262,13 +264,32 @@ package final class ScenarioRun {
         }
     }
 
+    /// A member that returned earlier would take messages that the others were about to receive.
+    private func waitForBacklog(of groups: [Int]) {
+        let deadline = run.now + scenario.drain
+        var last = (stamped: -1, all: -1)
+        while !isStopping {
+            let tallies = run.stageTallies().joined().flatMap { stage in groups.map { stage[$0] } }
+            let stamped = tallies.reduce(0) { $0 + $1.latency.count }
+            let all = tallies.reduce(0) { $0 + $1.received }
+            // Failing connections, and messages without a stamp of this run, may never end.
+            let isBusy = all > last.all || scenario.groups.indices.contains { run.pending($0) > 0 }
+            guard stamped > last.stamped || isBusy && run.now < deadline else { return }
+            last = (stamped, all)
+            let next = run.now + Self.quietTime
+            pass(isCleanup: true) { run.now >= next }
+        }
+    }
+
     /// Sessions that are to be kept keep their queues too, and an expired session has none.
     private func recallMembers() {
+        guard !scenario.scaledDownGroups.isEmpty, !scenario.keepsSessions else { return }
+        waitForBacklog(of: scenario.scaledDownGroups)
         let deadline = run.now + Self.recallPatience
         let groups = scenario.scaledDownGroups.filter {
             zero + .seconds(scenario.groups[$0].sessionExpiry) > deadline
         }
-        guard !groups.isEmpty, !scenario.keepsSessions, !isStopping else { return }
+        guard !groups.isEmpty, !isStopping else { return }
         for group in groups { run.perform(.recall(group: group)) }
         pass(isCleanup: true) { groups.allSatisfy { run.pending($0) == 0 } || run.now >= deadline }
         run.perform(.endRecall)

@@ -150,8 +150,18 @@ class ScenarioTests(harness.ClusterTest):
     @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
     def test_a_broker_may_queue_for_a_member_that_has_left(self):
         broker = destinations.running(self, destinations.Mosquitto())
-        text = SCALE_DOWN.replace("== 2]", "== 2, excused == 0]")
-        self.expect(self.launch_fleet("queueing", text, broker.address, 1), 0, "passed")
+        strict = SCALE_DOWN.replace("== 2]", "== 2, excused == 0]")
+        cases = [(SCALE_DOWN, 0, r"\d+ times: backend: a message was kept"), (strict, 1, "FAILED excused == 0"),
+                 (strict.replace("topic: NAME/%i", UNSTAMPED), 1, "FAILED excused == 0")]
+        runs = [(self.launch_fleet(f"queueing{number}", text, broker.address, 1), status, words)
+                for number, (text, status, words) in enumerate(cases)]
+        for run, status, words in runs:
+            self.expect(run, status, words)
+
+    def test_nothing_is_excused_if_the_remaining_member_gets_every_message(self):
+        text = fleet(f"{{disconnect: backend, percent: 50, duration: 2s}}, {TRAFFIC}", subscribe=SHARED,
+                     backend="count: 2, session: persistent, read: {messages: 20}") + "thresholds: [excused == 0]\n"
+        self.expect(self.launch_fleet("remaining", text, self.node.listeners["tcp"], 1), 0, "passed")
 
     def test_every_example_is_valid(self):
         users = self.cluster.write("users.csv", "user,password\na,b\n")
