@@ -194,6 +194,16 @@ struct CapacityTests {
         #expect(try verdict(limited(spike, latency: latency)).limit == .maximum)
     }
 
+    @Test("missing deliveries fail a rate, although the others are prompt and clients join later")
+    func missingDeliveries() throws {
+        var scenario = spike
+        scenario.stages[2].actions = [(.connect, Scenario.backend)]
+        let latency = LatencySummary(p50: 900, p90: 900, p99: 900, p999: 900, max: 900)
+        let records = try limited(scenario, due: RunStage.deliveriesMin, latency: latency)
+        let found = try #require(try verdict(records).perSecond)
+        #expect((200...211).contains(found))
+    }
+
     @Test("a lower bound on the deliveries falls with the rate")
     func lowerBound() throws {
         let bound = Threshold("", group: nil, .count(.received, .perSecond), .above, 90)

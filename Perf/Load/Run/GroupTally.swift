@@ -9,6 +9,8 @@ package struct GroupTally: Sendable, Codable {
         case connects, failedConnects, disconnects
         case refusedLogins, refusedFilters, lostSessions, absent
 
+        static let byStage = allCases.filter(\.isByStage)
+
         /// Whether each stage has this count. The others are known only at the end of the run.
         package var isByStage: Bool {
             switch self {

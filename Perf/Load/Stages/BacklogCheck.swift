@@ -91,8 +91,24 @@ struct BacklogCheck {
         let isPrompt = Self.isPrompt(
             longestMicroseconds: parts.compactMap(\.latency?.max).max(),
             in: stages.reduce(0) { $0 + $1.seconds })
-        guard Self.isBacklog(late, of: due), !isPrompt else { return nil }
-        let found = "\(group.name) fell behind by \(late) of \(due) deliveries at the peak"
+        let stamped = isPrompt ? nil : Self.deliveryFailure(group.name, late: late, of: due)
+        return stamped ?? forecastFailure(of: group.name, end)
+    }
+
+    /// Finds the backlogs that stamps do not show: see `DeliveryForecast`.
+    private func forecastFailure(of name: String, _ end: RunEnd) -> RunCheck? {
+        let parts = results(of: peakStages, in: end).flatMap(\.groups).named(name)
+            .filter { $0.counts[RunStage.deliveriesMin] != nil }
+        let due = parts.total(RunStage.deliveriesMin)
+        // Thresholds judge the losses and drops, and may allow them.
+        let whole = (end.groups ?? []).named(name)
+        let late = due - parts.total("received") - whole.total("lost") - whole.total("dropped")
+        return Self.deliveryFailure(name, late: late, of: due)
+    }
+
+    private static func deliveryFailure(_ name: String, late: Int, of due: Int) -> RunCheck? {
+        guard isBacklog(late, of: due) else { return nil }
+        let found = "\(name) fell behind by \(late) of \(due) deliveries at the peak"
         return RunCheck("the subscribers keep up", found: found, passed: false)
     }
 

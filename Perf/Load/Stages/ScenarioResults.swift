@@ -137,9 +137,8 @@ package struct ScenarioResults: Sendable, Codable {
         guard let start = stage.startSeconds else { return nil }
         let groups = names.indices.compactMap { group -> RunGroup? in
             let tally = tally(of: group, in: stage.groups)
-            let counts = GroupTally.Count.allCases.filter(\.isByStage)
             guard !tally.isEmpty else { return nil }
-            var result = RunGroup(names[group], tally, counts: counts)
+            var result = RunGroup(names[group], tally, counts: GroupTally.Count.byStage)
             result.counts[RunStage.publishesDue] = tally.lateness.count
             result.counts[RunStage.deliveriesDue] = tally.latency.count
             return result
@@ -151,7 +150,7 @@ package struct ScenarioResults: Sendable, Codable {
 }
 
 extension RunGroup {
-    fileprivate init(
+    init(
         _ name: String, _ tally: GroupTally, counts: [GroupTally.Count] = GroupTally.Count.allCases
     ) {
         func summary(_ time: GroupTally.Time) -> LatencySummary? {

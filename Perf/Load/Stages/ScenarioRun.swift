@@ -83,6 +83,7 @@ package final class ScenarioRun {
         for tallies in run.stageTallies() { results.add(tallies) }
         results.peakMemory = sampler.peakMemory
         results.write(into: &end, thresholds: scenario.thresholds)
+        DeliveryForecast(scenario: scenario, plan: run.plan, results: results).write(into: &end)
         if let shard = options.shard { try leaveVerdictToMerge(shard, outcome, &end) }
         for (text, process) in commands {
             guard let status = process.exitStatus, status != 0 else { continue }

@@ -6,6 +6,8 @@ package struct RunStage: Sendable, Equatable, Codable {
     /// deliveries, at any time, of stamped messages that were scheduled in it.
     package static let publishesDue = "publishesDue"
     package static let deliveriesDue = "deliveriesDue"
+    /// The fewest deliveries that the stage's publishes cause in a group. Absent if it is unknown.
+    package static let deliveriesMin = "deliveriesMin"
     /// The titles of `rows`.
     package static let columns = [
         "stage", "lasted", "group", "sent", "received", "connects", "failed", "disconnects",

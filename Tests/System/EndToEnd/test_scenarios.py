@@ -1,6 +1,7 @@
 """`apus-perf run` against Apus and mosquitto, and through a proxy that tampers with one message."""
 
 import contextlib
+import json
 import os
 import signal
 import socket
@@ -162,6 +163,19 @@ class ScenarioTests(harness.ClusterTest):
         text = fleet(f"{{disconnect: backend, percent: 50, duration: 2s}}, {TRAFFIC}", subscribe=SHARED,
                      backend="count: 2, session: persistent, read: {messages: 20}") + "thresholds: [excused == 0]\n"
         self.expect(self.launch_fleet("remaining", text, self.node.listeners["tcp"], 1), 0, "passed")
+
+    def test_the_deliveries_of_a_stage_are_calculated_from_its_publishes(self):
+        half = fleet(f"{TRAFFIC}, connect: backend", subscribe=SHARED).replace(
+            "[connect: backend", "[{connect: backend, percent: 50}")
+        cases = [(fleet(f"{TRAFFIC}, disconnect: backend"), 2), (fleet(TRAFFIC, UNSTAMPED), 2), (half, 1),
+                 (fleet(f"stall: backend, {TRAFFIC}"), 0), (fleet(TRAFFIC, subscribe="NAME/1"), 0)]
+        for number, (text, copies) in enumerate(cases):
+            record = self.cluster.directory / f"forecast{number}.jsonl"
+            self.expect(self.launch(self.file(text=text.replace("NAME", record.stem)), "--json", record), 0, "passed")
+            stages = json.loads(record.read_text().splitlines()[-1])["stages"][:-1]
+            counts = [group["counts"] for stage in stages for group in stage["groups"]]
+            accepted = max(count["acknowledged"] for count in counts)
+            self.assertEqual(max(count.get("deliveriesMin", 0) for count in counts), copies * max(accepted - 10, 0))
 
     def test_every_example_is_valid(self):
         users = self.cluster.write("users.csv", "user,password\na,b\n")
