@@ -1,6 +1,9 @@
 # Build from the root of the repository:
 #
 #   docker build -f Packaging/container/Dockerfile -t apus .
+#
+# After `make stage` on Debian 12, `--build-arg PROGRAMS_FROM=host` saves the second compilation.
+ARG PROGRAMS_FROM=build
 
 FROM swift:6.3-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends make
@@ -13,6 +16,12 @@ COPY . .
 ARG COMMIT
 RUN make stage
 
+FROM scratch AS host
+# Docker's legacy builder also runs unused stages. With a file beside it, the pattern may match nothing.
+COPY LICENSE .buil[d]/stage /src/.build/stage/
+
+FROM ${PROGRAMS_FROM} AS programs
+
 FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
@@ -22,8 +31,8 @@ RUN apt-get update \
     && groupadd --gid 10001 apus \
     && useradd --uid 10001 --gid apus --home-dir /var/lib/apus --shell /usr/sbin/nologin apus \
     && install -d -m 770 -o apus -g root /var/lib/apus
-COPY --from=build /src/.build/stage/bin /usr/local/bin
-COPY --from=build /src/.build/stage/share/doc /usr/local/share/doc
+COPY --from=programs /src/.build/stage/bin /usr/local/bin
+COPY --from=programs /src/.build/stage/share/doc /usr/local/share/doc
 COPY Packaging/container/apus.yaml /etc/apus/apus.yaml
 COPY Packaging/container/entrypoint.sh /usr/local/bin/apus-entrypoint
 

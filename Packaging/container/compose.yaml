@@ -39,6 +39,8 @@ services:
     build:
       context: ../..
       dockerfile: Packaging/container/Dockerfile
+      # Taken from the environment, if it is set there.
+      args: [PROGRAMS_FROM]
     entrypoint:
       - sh
       - -ec
