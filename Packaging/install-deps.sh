@@ -18,6 +18,7 @@
 #   Packaging/install-deps.sh --packaging  also what `make packaging-test` needs; Helm and Kubernetes only with micromamba
 #   Packaging/install-deps.sh --scale    also what `make million` needs on the host
 #   Packaging/install-deps.sh --guest    also QEMU and, in .build-guest, the kernel with which it starts a guest
+#   Packaging/install-deps.sh --containers  also the programs that `make container-test` puts into the guest; needs micromamba
 #   Packaging/install-deps.sh --lint     only the system packages that `make lint` needs
 #
 # Fails if Swift or a library is older than Docs/Start/INSTALL.md allows, and warns about an old kernel.
@@ -71,7 +72,7 @@ if [ "${1:-}" = "--mosquitto" ] || [ "${1:-}" = "--connectors" ]; then
     PATH="$PATH:/usr/sbin" need_command mosquitto mosquitto
 fi
 
-if [ "${1:-}" = "--haproxy" ] || [ "${1:-}" = "--packaging" ]; then
+if [ "${1:-}" = "--haproxy" ]; then
     PATH="$PATH:/usr/sbin" need_command haproxy haproxy
 fi
 
@@ -181,11 +182,33 @@ fetch_guest_kernel() {
     [ -n "$package" ] || return 1
     mkdir -p .build-guest
     (cd .build-guest && apt-get download -qq "$package") || return 1
-    dpkg-deb --fsys-tarfile .build-guest/"$package"_*.deb |
-        tar -x -O --wildcards './boot/vmlinuz-*' >.build-guest/vmlinuz.part || return 1
-    rm .build-guest/"$package"_*.deb
-    mv .build-guest/vmlinuz.part .build-guest/vmlinuz
+    rm -rf .build-guest/kernel .build-guest/modules
+    dpkg-deb --extract .build-guest/"$package"_*.deb .build-guest/kernel || return 1
+    mv .build-guest/kernel/boot/vmlinuz-* .build-guest/vmlinuz || return 1
+    mv "$(find .build-guest/kernel -path '*/lib/modules')" .build-guest/modules || return 1
+    rm -r .build-guest/kernel .build-guest/"$package"_*.deb
 }
+
+if [ "${1:-}" = "--containers" ]; then
+    PATH="$PATH:/usr/sbin:/sbin"
+    need_command qemu-system-x86_64 qemu-system-x86
+    need_command mmdebstrap mmdebstrap
+    need_command mkfs.ext4 e2fsprogs
+    if [ ! -e .build-guest/modules ] && ! fetch_guest_kernel && ! { apt-get update && fetch_guest_kernel; }; then
+        echo "cannot download Debian's linux-image-cloud-amd64" >&2
+        exit 1
+    fi
+    if [ ! -e .build-guest/tools/installed ]; then
+        if ! command -v micromamba >/dev/null; then
+            echo "Compose and Kubernetes come from conda-forge; put micromamba on the PATH" >&2
+            exit 1
+        fi
+        # These versions work with the Buildx and the containerd of Debian 13.
+        micromamba create --yes --quiet --prefix "$PWD/.build-guest/tools" --override-channels --channel conda-forge \
+            coredns docker-compose=2.33 etcd kubernetes-{server,node,client}=1.34 'kubernetes-helm>=4'
+        touch .build-guest/tools/installed
+    fi
+fi
 
 if [ "${1:-}" = "--guest" ]; then
     need_command qemu-system-x86_64 qemu-system-x86

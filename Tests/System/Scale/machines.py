@@ -1,6 +1,7 @@
 """Runs the `run.sh` of a folder on a machine whose only network device is its own loopback.
 
-The script runs in BusyBox's shell, in that folder. The programs beside it may use the host's shared libraries.
+The script runs in that folder. With `command`, it has BusyBox, and the programs beside it may use the host's shared
+libraries. With `disk_command`, it has a Debian system on a disk that outlasts the guest.
 """
 
 import os
@@ -13,12 +14,13 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 KERNEL = ROOT / ".build-guest/vmlinuz"
+MODULES = KERNEL.with_name("modules")
 NAMESPACE = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]
 # For the node's reserve, and the other files of both programs.
 SPARE_DESCRIPTORS = 2_000
 # The kernel's hardening and accounting only make an emulated guest slower.
 KERNEL_ARGUMENTS = ("console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 audit=0 apparmor=0 nowatchdog "
-                    "cgroup_disable=memory randomize_kstack_offset=off hardened_usercopy=off tsc=reliable")
+                    "randomize_kstack_offset=off hardened_usercopy=off tsc=reliable")
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc
@@ -30,6 +32,24 @@ ulimit -n {descriptors}
 cd /work
 LD_LIBRARY_PATH={libraries} sh run.sh
 poweroff -f
+"""
+# The file of the disk is sparse.
+DISK_SIZE = "32G"
+DISK_INIT = """#!/bin/sh
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
+mount -t devtmpfs dev /dev
+mkdir /dev/pts /dev/shm
+ln -s nvme0n1 /dev/root
+mount -t proc proc /proc
+mount -t sysfs sysfs /sys
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t devpts devpts /dev/pts
+mount -t tmpfs run /run
+mount --make-rshared /
+ulimit -n 1048576
+cd /work
+sh run.sh "$@"
+busybox poweroff -f
 """
 
 
@@ -47,8 +67,10 @@ def host_allows(connections):
 
 def choose(connections):
     """The fastest machine that can hold the connections."""
-    if host_allows(connections):
-        return "host"
+    return "host" if host_allows(connections) else choose_guest()
+
+
+def choose_guest():
     return "kvm" if os.access("/dev/kvm", os.R_OK | os.W_OK) else "emulated"
 
 
@@ -72,15 +94,42 @@ def command(machine, folder, connections):
     """The command that runs `folder/run.sh`, with its output on stdout. It may write beside `folder`."""
     if machine == "host":
         return [*NAMESPACE, f"--wd={folder}", "busybox", "sh", "run.sh"]
+    return [*guest(machine, memory_bytes(connections), "cgroup_disable=memory", skips_idle_time=True),
+            "-initrd", pack(folder, connections)]
+
+
+def disk_command(machine, disk, memory, arguments):
+    """The command that boots the result of `write_disk`, and passes some words to its `run.sh`."""
+    # QEMU translates a program again for each address at which it is loaded, which `norandmaps` prevents.
+    boot = f"root=/dev/nvme0n1 rootwait rw norandmaps init=/init -- {' '.join(arguments)}"
+    # A guest that waits for its disk is idle, so skipping that time would let the requests time out.
+    # The host's page cache outlasts QEMU, so the host need not sync.
+    return [*guest(machine, memory, boot, skips_idle_time=False),
+            "-drive", f"file={disk},format=raw,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1"]
+
+
+def guest(machine, memory, boot, skips_idle_time):
     if machine == "kvm":
         processor = ["-accel", "kvm", "-cpu", "host", "-smp", "2"]
     else:
-        # The guest's clock counts its instructions and skips its idle time. So the load of the host changes neither
-        # the guest's CPU times nor its timeouts.
-        processor = ["-accel", "tcg", "-cpu", "Nehalem", "-icount", "shift=0,sleep=off", "-rtc", "clock=vm"]
-    return ["qemu-system-x86_64", *processor, "-m", f"{memory_bytes(connections) >> 20}M", "-nodefaults",
-            "-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", KERNEL, "-append", KERNEL_ARGUMENTS,
-            "-initrd", pack(folder, connections)]
+        # The guest's clock counts its instructions. So the load of the host changes neither the guest's CPU times
+        # nor its timeouts.
+        clock = f"shift=0,sleep={'off' if skips_idle_time else 'on'}"
+        processor = ["-accel", "tcg", "-cpu", "Nehalem", "-icount", clock, "-rtc", "clock=vm"]
+    return ["qemu-system-x86_64", *processor, "-m", f"{memory >> 20}M", "-nodefaults", "-nic", "none",
+            "-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", KERNEL,
+            "-append", f"{KERNEL_ARGUMENTS} {boot}"]
+
+
+def write_disk(root, disk):
+    """Makes a disk of a Debian root that has the packages busybox-static, kmod and mount, and a folder /work."""
+    shutil.copytree(MODULES, root / "usr/lib/modules", dirs_exist_ok=True)
+    (version,) = MODULES.iterdir()
+    subprocess.run(["chroot", root, "depmod", version.name], check=True)
+    (root / "init").write_text(DISK_INIT)
+    (root / "init").chmod(0o755)
+    subprocess.run(["mkfs.ext4", "-q", "-O", "^metadata_csum", "-d", root, disk, DISK_SIZE],
+                   stdout=subprocess.DEVNULL, check=True)
 
 
 def libraries(folder):
