@@ -104,6 +104,7 @@ RELEASE = [
     Check("measure-memory", limit=120),
     Check("million", limit=300),
     Check("packaging-test", limit=120),
+    Check("container-test", limit=120),
     Check("install-test SUITE=trixie", limit=90),
     Check("embedding", limit=90),
     Check("examples ARGS='--page Docs/Start/TUTORIAL.md'", limit=15, part="tutorial"),

@@ -44,9 +44,14 @@ uninstall: ## remove what `make install` installed [PREFIX=/usr/local] [DESTDIR=
 dist: stage ## build a tarball in .build/dist that runs without Swift
 	Packaging/tarball.sh .build/stage .build/dist
 
-packaging-test: dist deb ## as root: test the package, tarball, image and chart [FILTER=test_name.py]
+packaging-test: dist deb ## as root: test the package, tarball and chart [FILTER=test_name.py]
 	Packaging/install-deps.sh --packaging
 	Tests/System/Packaging/run.sh $(FILTER)
+
+.PHONY: container-test
+container-test: $(if $(PREBUILT),,stage) ## as root: test engines and power cuts in a guest [PARTS="docker compose kubelet power"] [OLD_APUS=path]
+	PYTHONPATH=Tests/System/Scale python3 -B Tests/System/Containers/containers.py $(PARTS) \
+		$(if $(PREBUILT),--prebuilt $(PREBUILT)) $(if $(OLD_APUS),--released $(OLD_APUS)) $(ARGS)
 
 install-test: ## run `make install` in a new clone, delete the clone, and use the installed broker [SUITE=trixie]
 	$(if $(SUITE),Packaging/install-deps.sh --packaging)
