@@ -1,11 +1,13 @@
-"""Runs the last stage of the Dockerfile in a Debian root, without a container engine."""
+"""The root file system of the pods in test_chart.py, whose scenarios would take too long under an emulated kubelet.
+
+`make container-test` tests the image itself.
+"""
 
 import functools
-import json
 import platform
 import unittest
 
-from sandbox import PACKAGING, REPOSITORY, Container, Root, new_directory, run
+from sandbox import PACKAGING, REPOSITORY, Container, Root, run
 
 
 class Image:
@@ -17,9 +19,6 @@ class Image:
         for line in text[text.rindex("\nFROM "):].splitlines():
             if line and not line.startswith("#"):
                 self.apply(*line.split(" ", 1))
-        self.user = self.settings["USER"]
-        self.entry_point, self.arguments = json.loads(self.settings["ENTRYPOINT"]), json.loads(self.settings["CMD"])
-        self.health_check = json.loads(self.settings["HEALTHCHECK"].split(" CMD ")[1])
 
     def apply(self, instruction, rest):
         if instruction == "FROM":
@@ -41,16 +40,10 @@ class Image:
         else:
             raise AssertionError(f"image.py does not support the instruction {instruction}")
 
-    def new_volume(self):
-        """A volume with the owner and mode of the image's directory, as Docker creates it."""
-        volume = new_directory()
-        run("cp", "-aT", self.root.path / self.settings["VOLUME"].lstrip("/"), volume)
-        return volume
-
-    def start(self, network, host, mounts, environment=None, command=None):
+    def start(self, network, host, mounts, environment, command):
         return Container(
-            self.root, network, host, command or self.entry_point + self.arguments, user=self.user,
-            environment=self.environment | (environment or {}), directory=self.settings["WORKDIR"], mounts=mounts)
+            self.root, network, host, command, user=self.settings["USER"],
+            environment=self.environment | environment, directory=self.settings["WORKDIR"], mounts=mounts)
 
 
 @functools.cache

@@ -101,8 +101,9 @@ class Root:
 class Network:
     """A bridge with a DNS server at the first address. Clients run in the bridge's namespace."""
 
-    def __init__(self, prefix="10.80.0"):
-        self.prefix, self.name = prefix, self.new_namespace()
+    def __init__(self):
+        self.prefix = prefix = "10.80.0"
+        self.name = self.new_namespace()
         self.records = {}
         self.addresses = (f"{prefix}.{number}" for number in range(128, 255))
         self.ip(self.name, "link add bridge type bridge", f"address add {prefix}.1/24 dev bridge", "link set bridge up")
@@ -121,9 +122,9 @@ class Network:
         self.ip(name, "link set lo up")
         return name
 
-    def add_host(self, address=None):
+    def add_host(self):
         """Returns the namespace and the address of a new host. Addresses are never reused."""
-        name, address = self.new_namespace(), address or next(self.addresses)
+        name, address = self.new_namespace(), next(self.addresses)
         self.ip(self.name, f"link add {name} type veth peer name eth0 netns {name}",
                 f"link set {name} master bridge up")
         self.ip(name, f"address add {address}/24 dev eth0", "link set eth0 up",
