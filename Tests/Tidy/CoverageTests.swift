@@ -91,10 +91,16 @@ struct CoverageTests {
     func conformancePageIsCurrent() throws {
         let choices = RepositoryReader.root.appendingPathComponent("Tests/Conformance/choices")
         let page =
-            try statements().page(Self.coverage) + "\n"
+            try statements().summary(Self.coverage) + "\n"
             + String(contentsOf: choices, encoding: .utf8)
         let url = RepositoryReader.root.appendingPathComponent("Docs/Internals/CONFORMANCE.md")
-        if Self.writesDocs { try Data(page.utf8).write(to: url) }
+        if Self.writesDocs {
+            try Data(page.utf8).write(to: url)
+            let list = RepositoryReader.root.appendingPathComponent(Statements.pagePath)
+            try FileManager.default.createDirectory(
+                at: list.deletingLastPathComponent(), withIntermediateDirectories: true)
+            try Data(statements().page(Self.coverage).utf8).write(to: list)
+        }
         let written = try? String(contentsOf: url, encoding: .utf8)
         #expect(written == page, "Docs/Internals/CONFORMANCE.md is out of date: make docs")
     }
