@@ -29,12 +29,14 @@ TESTS ?= BrokerTests
 
 SWIFT_FILES = Package.swift Sources Tests Perf
 CONSOLE_FILES = Sources/Admin/Resources/Console
+GENERATE_LISTS = APUS_BINARY=$(PROGRAMS)/apus PYTHONPATH=Packaging:Tests/System/EndToEnd \
+	python3 -B Tests/System/Examples/generate_lists.py
 PREFIX ?= /usr/local
 STAGE_SOURCES = Package.swift Sources CShims Perf Packaging Docs README.md CHANGELOG.md
 INSTALL_SCRIPT = PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" Packaging/install.sh
 
 .DEFAULT_GOAL := test
-.PHONY: run dev check build test format lint docs bench install deb ci help help-all
+.PHONY: run dev check build test format lint docs docs-check bench install deb ci help help-all
 
 run: deps ## build and start a broker on loopback [ARGS="--flag …"]
 	$(call build,apus)
@@ -70,9 +72,13 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
 	tsc --project $(CONSOLE_FILES)
 
-docs: deps ## regenerate the pages on configuration, metrics and conformance
+docs: build ## regenerate the pages on commands, routes, configuration, metrics and conformance
+	$(GENERATE_LISTS)
 	$(BUILD_TESTS)
 	APUS_WRITE_DOCS=1 $(RUN_TESTS) --filter 'Tidy|OptionTests|MonitoringPageTests'
+
+docs-check: build ## check that the lists of commands and routes are current
+	$(GENERATE_LISTS) --check
 
 bench: deps ## measure time, allocations and reference counts per operation [SCENARIO=name]
 	$(call build,apus-bench)

@@ -105,6 +105,7 @@ def ci_steps() -> list[Step]:
         Step("warnings", "python3 -B .ci/check_warnings.py", BACKGROUND, 20, needs=["build-tests"]),
         Step("bench-check/instructions", "make bench-instructions PREBUILT=.build/release", BACKGROUND, 30,
              needs=["build-tests"]),
+        Step("docs-check", "make docs-check PREBUILT=.build/release", SYSTEM, 5, needs=["build-tests"]),
         Step("stage", "make stage PREBUILT=.build/release", BUILD, 15, needs=["build-tests"]),
     ]
     # These run alone. The timed Swift suites start many nodes at once, which would make the system tests time out.
