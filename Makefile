@@ -36,11 +36,16 @@ STAGE_SOURCES = Package.swift Sources CShims Perf Packaging Docs README.md CHANG
 INSTALL_SCRIPT = PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" Packaging/install.sh
 
 .DEFAULT_GOAL := test
-.PHONY: run dev check build test format lint docs docs-check bench install deb ci help help-all
+.PHONY: run _first-build-notice dev check build test format lint docs docs-check bench install deb ci help help-all
 
-run: deps ## build and start a broker on loopback [ARGS="--flag …"]
+run: _first-build-notice deps ## build and start a broker on loopback [ARGS="--flag …"]
 	$(call build,apus)
 	$(PROGRAMS)/apus serve $(ARGS)
+
+# The underscore keeps this target out of the interface that `make interface` records.
+_first-build-notice:
+	@[ -n "$(PREBUILT)" ] || [ -e .build/release/apus ] || \
+		echo 'The first build takes 14 to 19 minutes on two cores. Later runs compile only what has changed.'
 
 build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INFO=dwarf]
 	$(call build,apus)

@@ -1,6 +1,7 @@
 """Checks the links and the markup of the manual. It needs no build."""
 
 import functools
+import os
 import re
 import subprocess
 import tempfile
@@ -78,6 +79,20 @@ class ManualTests(unittest.TestCase):
     def test_every_page_has_valid_markup_for_its_examples(self):
         for page in manual.user_pages():
             examples.procedures(page)
+
+    def test_make_announces_only_a_first_build_and_with_the_time_that_the_pages_give(self):
+        def notice(prebuilt=""):
+            command = ["make", "-f", REPOSITORY / "Makefile", "-I", REPOSITORY, "_first-build-notice"]
+            environment = {"PATH": os.environ["PATH"], "PREBUILT": prebuilt}
+            return subprocess.check_output(command, cwd=self.folder, env=environment, text=True)
+
+        (sentence,) = re.findall(r"The first build takes [^.]+", notice())
+        for name in ["README.md", "Docs/Start/INSTALL.md"]:
+            self.assertIn(sentence, (REPOSITORY / name).read_text())
+        self.assertEqual(notice(prebuilt="programs"), "")
+        (self.folder / ".build/release").mkdir(parents=True)
+        (self.folder / ".build/release/apus").touch()
+        self.assertEqual(notice(), "")
 
     def test_a_missing_file_or_heading_is_a_broken_link(self):
         page = self.page("# `$SYS` topics\n```sh\n# code\n```\n[a](#sys-topics) [b](page.md#code) [c](x.md) `[d](e)`")
