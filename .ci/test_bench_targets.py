@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -12,7 +13,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGES = ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")
 PASSED = {"checks": [{"passed": True}]}
 END = {"line": "end", "sent": 1, "received": 1, "received_per_second": 777, **PASSED,
-       "capacity": {"trials": [{"per_second": 800, **PASSED}]}}
+       "cpu_us_per_message": {"user": 1}, "capacity": {"trials": [{"per_second": 800, **PASSED}]}}
 STUB = f"""#!/bin/sh
 while [ "$1" != --json ]; do shift; done
 echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
@@ -49,6 +50,15 @@ class BenchTargetsTests(unittest.TestCase):
         for name in PAGES:
             self.assertIn("| 777 |", (self.root / name).read_text())
             self.assertNotIn("‡", (self.root / name).read_text())
+
+    def test_no_table_or_chart_is_on_two_pages(self) -> None:
+        names = [name for page in PAGES for name in re.findall(r"<!-- results: (\S+)", (ROOT / page).read_text())]
+        self.assertCountEqual(names, set(names))
+
+    def test_a_chart_is_written_only_beside_its_page(self) -> None:
+        self.expect("--publish", 0)
+        self.assertCountEqual([path.parent for path in self.root.rglob("performance-fleet-cpu.svg")],
+                              [self.root / "Docs/Compare", self.root / ".build/bench"])
 
     def test_partial_quick_or_uncommitted_results_are_not_published(self) -> None:
         for arguments in ("--only burst", "--no-run", "--quick", "--rounds 1", "--commit abc-dirty"):

@@ -1,7 +1,7 @@
 #!/usr/bin/env -S python3 -B
-"""Measures the rows of Docs/Internals/PERFORMANCE.md with `apus-perf compare`, and writes its tables and charts.
+"""Measures the rows of RESULTS.md and PERFORMANCE.md with `apus-perf compare`, and writes their tables and charts.
 
-The output folder gets the runs, the log and the HTML report of each row, and a copy of the page.
+The output folder gets the runs, the log and the HTML report of each row, and a copy of each page.
 --only repeats some rows and keeps the others, but refuses to mix machines, commits, programs or
 timings. The exit status is 1 if a run failed or found a delivery fault. The targets are printed at
 the end; a missed one is not a failure.
@@ -25,7 +25,7 @@ from Suite import capacity, charts, origin, rows, tables
 from Suite.results import Results
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PAGE = ROOT / "Docs/Internals/PERFORMANCE.md"
+PAGES = [ROOT / name for name in ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")]
 PUBLISHED = ROOT / "Perf/Baselines/results.json"
 SCRIPTS = ROOT / "Tests/System/EndToEnd"
 ROW_SECONDS_MAX = 300
@@ -197,15 +197,17 @@ def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> boo
     return has_passed
 
 
-def write_page(results: Results, page: pathlib.Path) -> None:
-    """Writes the page with the results, and its charts next to it."""
+def write_pages(results: Results, folder: pathlib.Path | None = None) -> None:
+    """Writes each page with the results, and its charts next to it: in place, or as a copy in `folder`."""
     results = results.without_baseline()
-    blocks = tables.render(results)
-    for name, (title, svg) in charts.render(results).items():
-        blocks[name] = f"![{title}](performance-{name}.svg)\n" if svg else ""
-        if svg:
-            (page.parent / f"performance-{name}.svg").write_text(svg)
-    page.write_text(tables.fill(PAGE.read_text(), blocks))
+    blocks, drawn = tables.render(results), charts.render(results)
+    blocks |= {name: f"![{title}](performance-{name}.svg)\n" if svg else "" for name, (title, svg) in drawn.items()}
+    for page in PAGES:
+        text, target = tables.fill(page.read_text(), blocks), folder or page.parent
+        (target / page.name).write_text(text)
+        for name, (_, svg) in drawn.items():
+            if svg and blocks[name] in text:
+                (target / f"performance-{name}.svg").write_text(svg)
 
 
 def check_publishable(source: Mapping[str, str], measured: Sequence[str]) -> None:
@@ -221,11 +223,8 @@ def check_publishable(source: Mapping[str, str], measured: Sequence[str]) -> Non
 def publish(results: Results) -> None:
     """Nothing remains of the results that were published before."""
     check_publishable(results.origin, [row.name for row in rows.ROWS if results.has(row.name)])
-    published = results.without_baseline()
-    published.write(PUBLISHED)
-    write_page(published, PAGE)
-    for page in (ROOT / "README.md", ROOT / "Docs/Compare/RESULTS.md"):
-        page.write_text(tables.fill(page.read_text(), tables.render(published)))
+    results.without_baseline().write(PUBLISHED)
+    write_pages(results)
 
 
 def measure_all(options: argparse.Namespace, results: Results) -> bool:
@@ -262,10 +261,10 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     results = Results.read(options.out / "results.json") if options.only or options.no_run else Results()
     status = 0 if options.no_run or measure_all(options, results) else 1
-    write_page(results, options.out / PAGE.name)
+    write_pages(results, options.out)
     if options.publish:
         publish(results)
-    print(tables.render(results)["targets"] + f"\nAll tables and charts: {options.out / PAGE.name}")
+    print(tables.render(results)["targets"] + f"\nAll results: RESULTS.md and PERFORMANCE.md in {options.out}")
     return status
 
 

@@ -260,7 +260,7 @@ bench-baselines: ## write the measured costs as the new ceilings
 	$(call build,apus-bench)
 	$(PROGRAMS)/apus-bench baselines
 
-bench-targets: ## measure the tables of Docs/Internals/PERFORMANCE.md [ARGS="--quick" or "--only burst"]
+bench-targets: ## measure the tables of RESULTS.md and PERFORMANCE.md [ARGS="--quick" or "--only burst"]
 	Packaging/install-deps.sh --clients
 	$(call build,apus)
 	$(call build,apus-perf)

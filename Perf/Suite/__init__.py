@@ -1,1 +1,1 @@
-"""The rows, results, tables and charts of Docs/Internals/PERFORMANCE.md. Perf/targets.py is the command."""
+"""The rows, results, tables and charts of RESULTS.md and PERFORMANCE.md. Perf/targets.py is the command."""

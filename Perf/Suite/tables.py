@@ -1,4 +1,4 @@
-"""Formats the results as the Markdown tables of Docs/Internals/PERFORMANCE.md and README.md."""
+"""Formats the results as the Markdown tables of README.md, RESULTS.md and PERFORMANCE.md."""
 
 import re
 import statistics

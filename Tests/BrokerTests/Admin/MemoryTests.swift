@@ -34,7 +34,7 @@ struct MemoryTests {
             """
             each of a million idle connections pays for it: put the new field where padding is, or \
             into SessionColdState if few sessions need it, or raise the ceiling and the table in \
-            Docs/Internals/PERFORMANCE.md with it
+            Docs/Compare/RESULTS.md with it
             """)
     }
 
