@@ -51,6 +51,12 @@ class BenchTargetsTests(unittest.TestCase):
             self.assertIn("| 777 |", (self.root / name).read_text())
             self.assertNotIn("‡", (self.root / name).read_text())
 
+    def test_the_readme_names_its_commit_and_has_no_column_for_a_broker_without_results(self) -> None:
+        self.expect("--only stored-1n", 0)
+        page = (self.root / ".build/bench/README.md").read_text()
+        self.assertIn("| Apus |\n", page)
+        self.assertIn("Measured with commit abc on ", page)
+
     def test_no_table_or_chart_is_on_two_pages(self) -> None:
         names = [name for page in PAGES for name in re.findall(r"<!-- results: (\S+)", (ROOT / page).read_text())]
         self.assertCountEqual(names, set(names))

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import Results
-from .rows import APUS, CAPACITY, COMMANDS, FLASHMQ, LASTING, MOSQUITTO, NATS, RABBITMQ, ROWS, Row, Target
+from .rows import APUS, CAPACITY, LASTING, PEERS, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -26,20 +26,14 @@ COLUMNS = {
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
+# README.md shows only rows that have Apus's default settings, and that all of `PEERS` run too.
 HEADLINE = [
     (CAPACITY, "rate", "**Capacity of one core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
-    ("G", "bytes", "**Memory:** bytes for an idle connection"),
-    ("idle-tls", "bytes", "The same with TLS, clean session"),
-    ("idle-compact", "bytes", "The same with TLS and `compact: true`"),
-    ("saturated-core", "cpu", "**CPU** per message on a saturated core: 6,000 TLS devices"),
-    ("real-1n-3000", "cpu", "At a low rate: 3,000 TLS devices, 3,000/s"),
-    ("real-3n-3000", "cpu", "The same, replicated on three nodes"),
-    (COMMANDS, "cpu", "Commands to those devices on one node, 3,000/s"),
-    ("real-1n-3000", "p50", "**Latency,** median, at 3,000/s"),
+    ("real-1n-3000", "cpu", "**CPU** per message: 3,000 TLS devices, 3,000/s"),
+    ("real-1n-3000", "p50", "**Latency,** median, of those messages"),
     ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers"),
-    ("stored-3n", "rate", "The same, replicated on three nodes"),
+    ("G", "bytes", "**Memory:** bytes for an idle connection without TLS"),
 ]
-HEADLINE_BROKERS = (APUS, NATS, RABBITMQ, MOSQUITTO, FLASHMQ)
 MISSING = "–"
 
 
@@ -88,11 +82,21 @@ def output(results: Results, row: Row) -> str:
     return "".join(f"- {line}\n" for line in results.outputs.get(row.name, [])) or "Not measured.\n"
 
 
-def headline(results: Results, row: str, metric: str) -> list[str]:
-    """A peer has no cluster, and so no cell in the row of one."""
-    shown = [one if one in (APUS, NATS) or "-3n" not in row else "" for one in HEADLINE_BROKERS]
-    return [quantity(metric, results.median(row, one, metric))
-            + " †" * (metric == "rate" and bool(results.median(row, one, "generator_bound"))) for one in shown]
+def headline(results: Results) -> str:
+    """The table of README.md, and its origin. A broker that was not measured has no column."""
+    def figure(row: str, broker: str, metric: str) -> str:
+        is_lower_bound = metric == "rate" and bool(results.median(row, broker, "generator_bound"))
+        return quantity(metric, results.median(row, broker, metric)) + " †" * is_lower_bound
+
+    shown = [(row, metric, title) for row, metric, title in HEADLINE if row in results.runs]
+    brokers = [one for one in (APUS, *PEERS) if any(results.runs[row].get(one) for row, _, _ in shown)]
+    text = markdown(["QoS 1, 256 B, persistent sessions", *brokers],
+                    ([title, *(figure(row, one, metric) for one in brokers)] for row, metric, title in shown))
+    if "†" in text:
+        text += "\n† The load generator was the limit, so that broker may carry more.\n"
+    if shown:
+        text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
+    return text
 
 
 def details(results: Results, table: str) -> str:
@@ -149,10 +153,7 @@ def render(results: Results) -> dict[str, str]:
             (judge(results, row, target) for row in ROWS if row.name in results.runs for target in row.targets)),
         LASTING: lasting(results),
         "conditions": conditions(results),
-        "headline": markdown(
-            ["QoS 1, 256 B, persistent sessions", *HEADLINE_BROKERS],
-            ([title, *headline(results, name, metric)]
-             for name, metric, title in HEADLINE if name in results.runs)),
+        "headline": headline(results),
     }
     tables |= {row.table: output(results, row) for row in ROWS if row.script}
     return tables | {table: details(results, table) for table in COLUMNS}
