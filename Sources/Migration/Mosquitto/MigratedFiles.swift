@@ -10,6 +10,8 @@ package struct MigratedFiles {
     package var notes: [String] { findings.lines }
     /// The clients that lose access, and why.
     package internal(set) var shutOut = Findings()
+    /// What harms only some installations, which the files do not tell apart.
+    package internal(set) var cautions = Findings()
     private var findings = Findings()
     private var options: [(path: ArraySlice<Substring>, yaml: String)] = []
 

@@ -75,6 +75,7 @@ struct MosquittoLimits {
         if let option = broker["persistent_client_expiration"] { try readExpiry(option) }
         settings["MaxSessionExpirySeconds"] = Int(expirySecondsMax)
         makeRoom(for: database)
+        limitPackets(database, &output.cautions)
         for (name, value) in settings.sorted(by: <) { output.set("tenantDefaults." + name, value) }
         for (option, name) in [
             ("queue_qos0_messages", "QueueQoS0Offline"), ("retain_available", "RetainEnabled"),
@@ -119,6 +120,25 @@ struct MosquittoLimits {
             .map { $0.count { $0 == UInt8(ascii: "/") } + 1 }
         settings["MaxTopicLevels"] = min(
             depths.reduce(Self.topicLevelsMax, max), Self.topicBytesMax)
-        settings["MaxUserPayloadBytes"] = settings["MaxUserPayloadBytes"] ?? Self.packetBytesMax
+    }
+
+    /// A node holds several copies of a packet, so mosquitto's default would let clients exceed
+    /// `limits.memory`. Only the operator's limit or a stored message raises that of Apus.
+    private mutating func limitPackets(_ database: MosquittoDatabase, _ cautions: inout Findings) {
+        let name = "MaxUserPayloadBytes"
+        if settings[name] == nil {
+            let largest = database.messages.lazy.map(\.record.count).max() ?? 0
+            if largest > standard.packetBytesMax {
+                settings[name] = min(2 * largest, Self.packetBytesMax)
+            }
+            cautions.add(
+                "a client that sends a packet above \(settings[name] ?? standard.packetBytesMax) "
+                    + "bytes is now disconnected, while mosquitto allowed up to 256 MiB; for "
+                    + "larger messages, raise tenantDefaults.\(name)")
+        }
+        guard let bytes = settings[name], bytes > standard.packetBytesMax else { return }
+        cautions.add(
+            "packets of \(bytes) bytes are allowed, and can take a small node beyond "
+                + "limits.memory; lower tenantDefaults.\(name) to what your clients need")
     }
 }

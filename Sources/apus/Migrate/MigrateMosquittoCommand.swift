@@ -119,6 +119,7 @@ struct MigrateMosquittoCommand: ParsableCommand {
         reportHarm(migration)
         section("Carried over", migration.counts.map { "\($0.key): \($0.value)" })
         section("Not carried over, or different", migration.output.notes)
+        section("Check before you start the node", migration.output.cautions.lines)
         if !migration.output.shutOut.lines.isEmpty {
             print("Some clients lose access. Read the first section before you go on.")
         }

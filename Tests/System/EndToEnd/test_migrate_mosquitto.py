@@ -169,6 +169,20 @@ class DataTests(MigrationTest):
         self.connect().publish("open", "new")
         self.assertEqual(payloads(client, 2), [b"open", b"new"])
 
+    def test_packets_keep_the_default_limit_and_the_report_names_it(self):
+        self.configure("allow_anonymous true")
+        self.assertRegex(self.migrate("--no-database"), "Check before.*\n.*above 8388608 bytes")
+        self.assertNotIn("MaxUserPayloadBytes", self.node.config.read_text())
+
+    def test_a_large_stored_message_raises_the_limit_for_packets(self):
+        self.configure("allow_anonymous true")
+        self.old.start()
+        self.connect().publish("image", bytes(9_000_000), retain=True)
+        self.assertRegex(self.migrate(), r"above 18000\d{3} bytes")
+        reader = self.connect()
+        reader.subscribe("image")
+        self.assertEqual(len(reader.receive().payload), 9_000_000)
+
     def test_a_damaged_database_gets_an_error_and_leaves_nothing(self):
         self.configure("allow_anonymous true")
         self.assert_refused("mosquitto.db: is missing")
