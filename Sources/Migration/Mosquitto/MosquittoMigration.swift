@@ -129,25 +129,32 @@ package struct MosquittoMigration {
                 "\(path): seems incomplete, because it has retained messages without their topics; "
                     + "copy it again, or start and stop mosquitto without clients")
         }
-        let isRunning = pidFile.map { namesProcess($0) } ?? false
-        if isRunning || !database.wasSavedAtShutdown {
-            losses.append(
-                "\(path): mosquitto is running or has crashed, so its latest messages are missing; "
-                    + "unless this is a trial, stop it and migrate again")
+        let unsaved =
+            "\(path): mosquitto is running or has crashed, so its latest messages are missing; "
+            + "unless this is a trial, stop it and migrate again"
+        let pidPath = pidFile.map { files.locate($0.value) }
+        if let pidPath, Self.namesMosquitto(pidPath) {
+            losses.append(unsaved)
+        } else if !database.wasSavedAtShutdown {
+            // After a crash there is no better database, so this alone does not stop the command.
+            output.cautions.add(unsaved)
+        } else if let pidPath, FileBytes.exists(pidPath) {
+            output.cautions.add(
+                "\(pidPath): names no mosquitto that this command can see; if it runs in a "
+                    + "container or on another host, stop it and migrate again")
         }
         return database
     }
 
-    /// A mosquitto that has dropped its privileges may be unable to remove the file when it stops.
-    private mutating func namesProcess(_ pidFile: MosquittoOption) -> Bool {
-        let path = files.locate(pidFile.value)
-        guard let bytes = try? FileBytes.read(path) else { return FileBytes.exists(path) }
-        let pid = UInt32(String(decoding: bytes, as: UTF8.self).prefix(while: \.isNumber))
-        if let pid, FileBytes.exists("/proc/\(pid)") { return true }
-        output.note(
-            "\(path): names no process of this host; if mosquitto runs on another, stop it and "
-                + "migrate again")
-        return false
+    /// A pid file may outlast its process, and another program may have the number by now.
+    private static func namesMosquitto(_ pidPath: String) -> Bool {
+        func text(_ path: String) -> String {
+            String(decoding: (try? FileBytes.read(path)) ?? [], as: UTF8.self)
+        }
+        guard let pid = UInt32(text(pidPath).prefix(while: \.isNumber)) else { return false }
+        let fields = text("/proc/\(pid)/stat").split(separator: " ")
+        // The state Z is that of a process that has ended.
+        return fields.count > 2 && fields[1] == "(mosquitto)" && fields[2] != "Z"
     }
 
     /// Returns the client IDs of the bridges' local sessions.

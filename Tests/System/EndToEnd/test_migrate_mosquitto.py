@@ -198,8 +198,7 @@ class DataTests(MigrationTest):
             path.write_bytes(content)
             self.assert_refused(text)
         path.write_bytes(good[:39] + b"\0" + good[40:])
-        self.assert_refused("give --accept-loss")
-        self.assertIn("is running or has crashed", self.run_command("--accept-loss").stdout)
+        self.assertRegex(self.run_command().stdout, "Check before.*\n.*is running or has crashed")
         self.assertIn("is not empty", self.run_command().stderr)
 
     def test_a_running_mosquitto_stops_the_migration_but_a_stale_pid_file_does_not(self):
@@ -207,8 +206,13 @@ class DataTests(MigrationTest):
         self.old.start(), self.old.stop(), self.old.start()
         self.assert_refused("give --accept-loss")
         self.old.stop()
-        self.write("pid", f"{self.old.process.pid}\n")
-        self.assertIn("names no process", self.migrate())
+        # The number may be free, belong to another program, or come from a container.
+        for stale in self.old.process.pid, os.getpid(), 1, "":
+            self.write("pid", f"{stale}\n")
+            self.output = self.cluster.directory / f"new{stale}"
+            done = self.run_command()
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn("names no mosquitto", done.stdout)
 
 
 class AccessTests(MigrationTest):
