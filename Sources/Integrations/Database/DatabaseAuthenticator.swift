@@ -108,6 +108,10 @@ struct DatabaseAuthenticator: Authenticator {
     private func verify(_ response: DatabaseService.Response, _ attempt: Attempt)
         -> AuthenticationResult?
     {
+        // A script with an unset variable stores the hash of nothing. A name alone is no login.
+        guard let password = attempt.request.password, !password.isEmpty else {
+            return Self.refused(.badUserOrPassword("the password is empty or absent"))
+        }
         var principal = attempt.principal
         if let grant = response.grant {
             if let refusal = refusal(ofClientID: attempt.request.clientID) {
@@ -119,7 +123,7 @@ struct DatabaseAuthenticator: Authenticator {
         if response.isAllowing { return .accepted(principal) }
         if let hash = response.hash {
             decoy.withLock { $0 = hash }
-            if hash.isFast, hash.verify(attempt.request.password ?? []) {
+            if hash.isFast, hash.verify(password) {
                 return remember(.accepted(principal), response, attempt)
             }
         }

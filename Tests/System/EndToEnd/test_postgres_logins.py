@@ -72,6 +72,14 @@ class PostgresLoginTests(ServiceTest):
             self.assert_verifies(text, **options)
         self.assert_verifies(go_auth_hash(salt_text="sixteen bytes..."), saltEncoding="plain", **options)
 
+    def test_an_empty_password_opens_no_account(self):
+        slow = hashlib.pbkdf2_hmac("sha256", b"", b"salt", 1000).hex()
+        for name, stored in {"sha256": digest("salt"), "plain": "salt", "pbkdf2-sha256": slow}.items():
+            self.database.add_user(name, stored)
+            self.use(("postgres", "anonymous"), hash=name, **({"iterations": 1000} if stored == slow else {}))
+            self.assertEqual([self.code(name, ""), self.code(name, None)], [BAD_PASSWORD] * 2, name)
+        self.assertEqual(self.code("rowless", None), 0)
+
     def test_quotes_in_a_user_name_are_only_text(self):
         self.use()
         for name in ("o'brien", 'say "hi"', "back\\slash", "$1", "${clientid}", "zoë"):
