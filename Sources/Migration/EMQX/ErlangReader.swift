@@ -1,6 +1,7 @@
 import Policy
 
 /// Reads terms that each end with a full stop. `%` begins a comment. The caller bounds the size.
+/// No error quotes a line, because the file may be a configuration with passwords.
 struct ErlangReader {
     /// Bounds the recursion, so that no file can overflow the stack.
     private static let depthMax = 32
@@ -9,6 +10,7 @@ struct ErlangReader {
     private var lines: ArraySlice<TextFile.RawLine>
     /// The unread part of the current line.
     private var rest = "".unicodeScalars[...]
+    private var lineLength = 0
 
     init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
         let text = SecretFile.utf8(bytes)
@@ -34,6 +36,7 @@ struct ErlangReader {
             if rest.first == "%" { rest = rest.prefix(0) }
             guard rest.isEmpty, let next = lines.popFirst() else { return }
             rest = String(decoding: next.content, as: UTF8.self).unicodeScalars[...]
+            lineLength = rest.count
             // Not Erlang, but the comment of EMQX's other files.
             if rest.starts(with: "# ".unicodeScalars) { rest = rest.prefix(0) }
         }
@@ -48,7 +51,7 @@ struct ErlangReader {
 
     private func expected(_ what: String) -> PolicyFileError {
         line.error(
-            "has \(rest.isEmpty ? "nothing" : String(rest).excerpt) in place of \(what)",
+            "needs \(what) at column \(lineLength - rest.count + 1)",
             "a rule of EMQX looks like {allow, all, publish, [\"a/#\"]}.")
     }
 

@@ -65,6 +65,16 @@ class PostgresMigrationTests(MigrationTest):
                 self.go_auth(line)
                 self.assert_refused(text, "--no-database")
 
+    def test_no_error_about_a_file_of_emqx_quotes_a_password(self):
+        login = f'authentication {{backend = postgresql, database = d, username = u, query = "{QUERY}", '
+        for text in ('password = "hunter2"', '{"password": "hunter2"}', 'a {password = hunter2}',
+                     'auth.mysql.password = hunter2', login + 'server = "postgres://u:hunter2@localhost"}',
+                     login + 'server = "localhost password=hunter2"}', login + 'password = "hunter2}',
+                     login + 'password = a hunter2}', login + 'password = ${hunter2}}'):
+            done = harness.apus("migrate", "emqx", self.cluster.write("emqx.conf", text))
+            self.assertEqual(done.returncode, 1, text)
+            self.assertNotIn("hunter2", done.stdout + done.stderr)
+
     def test_the_users_of_emqx_keep_their_rights_and_gain_none(self):
         self.database.add_user("site/ann", digest("saltsecret"))
         self.database.add_rule("site/ann", "allow", "subscribe", "down/${clientid}")
