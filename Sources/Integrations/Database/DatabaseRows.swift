@@ -1,7 +1,7 @@
 /// The result of a query, as text.
 package struct DatabaseRows: Sendable {
-    /// The most bytes in the values of one result.
-    package static let bytesMax = CallbackLimits.responseBytesMax
+    /// The most bytes in the values of one result: 128 for each of `DatabaseRules.rowsMax`.
+    package static let bytesMax = 4 << 20
 
     let columns: [String]
     /// Each row has a value for each column. Nil is NULL.

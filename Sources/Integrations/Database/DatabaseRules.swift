@@ -3,8 +3,9 @@ import Policy
 
 /// Reads the rows of `authentication.postgres.rulesQuery`.
 enum DatabaseRules {
+    /// A backend may have two rows for each of some thousand devices.
     /// The last row only shows that there are too many.
-    static let rowsMax = LoginGrant.rulesMax + 1
+    static let rowsMax = 32_768 + 1
 
     private static let option = "rulesQuery"
     private static let requiredColumns = ["permission", "action", "topic"]
@@ -16,7 +17,7 @@ enum DatabaseRules {
         throws(DatabaseFailure) -> LoginGrant
     {
         guard result.rows.count < rowsMax else {
-            throw DatabaseFailure(.data, "\(option) returned more than \(LoginGrant.rulesMax) rows")
+            throw DatabaseFailure(.data, "\(option) returned more than \(rowsMax - 1) rows")
         }
         let lines = try lines(result, options)
         do {

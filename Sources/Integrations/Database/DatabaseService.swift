@@ -34,6 +34,7 @@ final class DatabaseService: CallbackService {
     /// `query`, and `rulesQuery` if it is set.
     let queries: [LoginQuery]
     private let database: any LoginDatabase
+    private let grants = SharedGrants()
     private let threads: BlockingPool
     private let metrics: Guarded<DatabaseMetrics?>
     private let now: @Sendable () -> Instant
@@ -121,7 +122,7 @@ final class DatabaseService: CallbackService {
         let user = try DatabaseUser(results[0], options)
         var response = Response(hash: user?.hash, askedAt: askedAt, bytes: results[0].bytes)
         if user?.isSuperuser == false, let rules = results.dropFirst().first {
-            response.grant = try DatabaseRules.grant(rules, options)
+            response.grant = try grants.grant(rules, options)
             response.bytes += rules.bytes + (rules.rows.count + 1) * Self.rowBytes
         }
         return response

@@ -32,11 +32,19 @@ enum EMQXRules {
         var qos = ""
         var retain = ""
 
-        var line: String {
-            let escaped = filter.unicodeScalars.map {
-                $0 == "\"" || $0 == "\\" ? "\\\($0)" : "\($0)"
+        var line: String { line(filters: [filter]) }
+
+        func line(filters: [String]) -> String {
+            var words = ""
+            for filter in filters {
+                words += " \""
+                for scalar in filter.unicodeScalars {
+                    if scalar == "\"" || scalar == "\\" { words += "\\" }
+                    words.unicodeScalars.append(scalar)
+                }
+                words += "\""
             }
-            return "\(isAllowing ? "allow" : "deny") \(action) \"\(escaped.joined())\"\(qos)"
+            return "\(isAllowing ? "allow" : "deny") \(action)\(words)\(qos)"
                 + (action == "publish" ? retain : isLiteral ? " literal=yes" : "")
         }
 
@@ -68,15 +76,19 @@ enum EMQXRules {
     ) throws(Problem) -> [String] {
         var rules: [Rule] = []
         for item in items { try add(item, to: &rules) }
-        return try lines(rules: rules, unmatched: unmatched)
+        return try lines(rules: rules, unmatched: unmatched, write: { $0.map(\.line) })
     }
 
-    /// Translates the rows of a database, which have the same members.
+    /// Translates the rows of a database, which have the same members. The caller bounds them.
     static func lines(
         rows: [ExactJSON], unmatched: IdentityFields.ACLDefault
     ) throws(Problem) -> [String] {
         var rules: [Rule] = []
-        for row in rows { try add(row, to: &rules) }
+        for row in rows {
+            var ofRow: [Rule] = []
+            try add(row, to: &ofRow)
+            rules += ofRow
+        }
         for (index, rule) in rules.enumerated()
         where rule.isExact && !rule.isAllowing && !rule.filter.hasPrefix("$") {
             rules[index].isExact = false
@@ -88,23 +100,38 @@ enum EMQXRules {
                 && ["#", "+"].contains($0.filter.first)
         }
         guard unmatched == .allow, deniesAnyRoot else {
-            return try lines(rules: rules, unmatched: unmatched)
+            return try lines(rules: rules, unmatched: unmatched, write: merged)
         }
-        return rules.map(\.line) + ["allow publish,subscribe #"]
+        return merged(rules) + ["allow publish,subscribe #"]
+    }
+
+    /// Fits many rules into a grant. Among consecutive rules with the same permission, the order
+    /// decides nothing, so those that differ only in their filters share a line.
+    private static func merged(_ rules: [Rule]) -> [String] {
+        guard rules.count >= LoginGrant.rulesMax else { return rules.map(\.line) }
+        var (rest, lines) = (rules[...], [String]())
+        while let first = rest.first {
+            let run = rest.prefix { $0.isAllowing == first.isAllowing }
+            rest = rest.dropFirst(run.count)
+            lines += Dictionary(grouping: run) { $0.line(filters: []) }.values
+                .map { $0[0].line(filters: $0.map(\.filter)) }.sorted()
+        }
+        return lines
     }
 
     private static func lines(
-        rules: [Rule], unmatched: IdentityFields.ACLDefault
+        rules: [Rule], unmatched: IdentityFields.ACLDefault, write: ([Rule]) -> [String]
     ) throws(Problem) -> [String] {
         guard rules.count(where: { $0.isExact && !$0.isAllowing }) <= exactDenialsMax else {
             throw Problem("denies more than \(exactDenialsMax) wildcard filters with 'eq'")
         }
-        if unmatched == .allow { return rules.map(\.line) + ["default allow"] }
+        if unmatched == .allow { return write(rules) + ["default allow"] }
         // Apus cannot deny a filter without its topics, so such a rule stays only if it is needed.
-        return rules.enumerated().filter { index, rule in
+        let needed = rules.enumerated().filter { index, rule in
             rule.isAllowing || !rule.isExact
                 || rules[index...].contains { $0.mayAllow(rule.filter) }
-        }.map(\.element.line)
+        }
+        return write(needed.map(\.element))
     }
 
     private static func add(_ item: ExactJSON, to rules: inout [Rule]) throws(Problem) {

@@ -14,6 +14,7 @@ enum GoAuthQueries {
     /// The plugin asks with 2 for a publish, 4 for a subscription and 1 for each delivery. Apus
     /// has one right for the last two, so it gets a filter of either kind that one of the other
     /// kind covers. Rows that Apus would take for EMQX's notation are left out.
+    /// Each filter is listed under all that could cover it, because a join takes quadratic time.
     ///
     /// mosquitto denies everything to a user name with a wildcard, which a query could otherwise
     /// make part of a topic.
@@ -27,9 +28,12 @@ enum GoAuthQueries {
         WHERE topic !~ '^eq |[$][{]' AND (acc = 4 OR topic !~ '^[$]share/') \
         AND ${username} !~ '[+#]') \
         SELECT 'allow' AS permission, 'publish' AS action, topic FROM granted WHERE acc = 2 \
-        UNION SELECT 'allow', 'subscribe', narrow.topic FROM granted narrow, granted wide \
-        WHERE (narrow.acc, wide.acc) IN ((1, 4), (4, 1)) AND (wide.topic IN (narrow.topic, '#') \
-        OR wide.topic LIKE '%/#' AND strpos(narrow.topic || '/', left(wide.topic, -1)) = 1)
+        UNION SELECT 'allow', 'subscribe', topic FROM (SELECT topic, \
+        acc | bit_or(acc) FILTER (WHERE topic = cover) OVER (PARTITION BY cover) AS rights \
+        FROM granted, LATERAL (SELECT topic UNION ALL SELECT '#' UNION ALL \
+        SELECT array_to_string((string_to_array(topic, '/'))[1:n], '/') || '/#' \
+        FROM unnest(string_to_array(topic, '/')) WITH ORDINALITY levels(name, n)) covers(cover) \
+        WHERE acc <> 2) covered WHERE rights = 5
         """
     }
 

@@ -49,6 +49,16 @@ class PostgresMigrationTests(MigrationTest):
         self.assertEqual(self.connect("root", "root").subscribe("#"), 1)
         self.assertEqual(self.connect("wildcard", "+").publish("x"), NOT_AUTHORIZED)
 
+    def test_a_user_of_go_auth_keeps_thousands_of_rights(self):
+        self.database.insert("test_user", (3, "backend", go_auth_hash(), False))
+        self.database.run("INSERT INTO test_acl SELECT 3, 'site/' || n || '/#', rw "
+                          "FROM generate_series(1, 5000) n, unnest(ARRAY[1, 2, 4]) rw")
+        self.go_auth()
+        self.migrate("--no-database")
+        client = self.connect("backend", "backend")
+        for action in client.publish, client.subscribe:
+            self.assertEqual([action(f"site/{n}/a") < 0x80 for n in (1, 5000, 5001)], [True, True, False])
+
     def test_disabled_superusers_stay_disabled(self):
         self.go_auth("auth_opt_disable_superuser true")
         self.migrate("--no-database")

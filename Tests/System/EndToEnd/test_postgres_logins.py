@@ -105,6 +105,19 @@ class PostgresLoginTests(ServiceTest):
         root.publish("down/open")
         self.assertEqual(ann.receive().topic, "down/open")
 
+    def test_many_rows_keep_their_order_and_conditions_and_follow_a_change(self):
+        self.database.add_rule("ann", "allow", "all", "a/open")
+        self.database.add_rule("ann", "deny", "all", "a/#")
+        self.database.add_rule("ann", "allow", "publish", "b", qos=2)
+        self.database.insert("mqtt_acl (username, permission, action, topic)",
+                             *(("ann", "allow", "all", f"{root}/{n}") for root in "ac" for n in range(600)))
+        self.use(rulesQuery=RULES_QUERY)
+        def allowed(client):
+            return [topic for topic in ("a/open", "a/1", "b", "c/599", "c/600") if client.publish(topic) < 0x80]
+        self.assertEqual([allowed(self.client(name)) for name in "xy"], [["a/open", "c/599"]] * 2)
+        self.database.run("UPDATE mqtt_acl SET topic = 'c/600' WHERE topic = 'c/599'")
+        self.assertEqual(allowed(self.client("z")), ["a/open", "c/600"])
+
     def test_denials_mean_what_they_do_in_emqx_if_the_default_allows(self):
         self.database.add_user("bob")
         self.database.add_rule("ann", "deny", "all", "#")
