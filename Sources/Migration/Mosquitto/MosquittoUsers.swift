@@ -1,3 +1,5 @@
+import Base
+import Dispatch
 import Policy
 
 /// Merges the users of all listeners into the one password file of Apus.
@@ -57,16 +59,22 @@ struct MosquittoUsers {
     private static func withoutDeadAccounts(_ source: Source, _ shutOut: inout Findings) throws
         -> Source
     {
-        let count = try PasswordTable(source.bytes, path: source.path).entries.count
+        let entries = Array(try PasswordTable(source.bytes, path: source.path).entries)
+        let found = Guarded<[ExactName: String]>([:])
+        DispatchQueue.concurrentPerform(iterations: entries.count) { index in
+            let (name, entry) = entries[index]
+            if let flaw = flaw(of: entry) { found.withLock { $0[name] = flaw } }
+        }
+        let flaws = found.withLock { $0 }
+        if flaws.isEmpty { return source }
         let kept = try TextFile.entries(source.bytes, path: source.path).filter { line in
             let entries = try PasswordTable(Array(line.text.utf8), path: source.path).entries
-            guard let (name, entry) = entries.first, let flaw = flaw(of: entry) else { return true }
+            guard let name = entries.keys.first, let flaw = flaws[name] else { return true }
             shutOut.add(
                 "\(source.path): the user \(name.text.quotedForJSON) is left out, because "
                     + "mosquitto accepts no \(flaw); to use it, set a password with 'apus passwd'")
             return false
         }
-        if kept.count == count { return source }
         return Source(path: source.path, bytes: kept.flatMap { ($0.text + "\n").utf8 })
     }
 
