@@ -101,6 +101,8 @@ class PostgresLoginTests(ServiceTest):
         denied = [ann.publish("up/ann/b"), ann.publish("up/ann/a", qos=2), ann.publish("up/ann/a", retain=True),
                   ann.subscribe("up/ann/a"), self.client("n", "ruleless").publish("down/open")]
         self.assertEqual(denied, [NOT_AUTHORIZED] * 5)
+        self.assert_logged("see any rules from the login")
+        self.assertNotRegex(self.node.log, "access rules deny.*authorisation.file")
         root.publish("down/secret")
         root.publish("down/open")
         self.assertEqual(ann.receive().topic, "down/open")

@@ -80,16 +80,21 @@ package struct AccessInspector: Sendable {
 
     // MARK: Rules
 
-    /// The loops blame the rule file for every denial. This names the sets that a tenant has.
+    /// The loops blame the rule file for every denial. This names the other possible sources.
     package func namingRuleSets(in cause: EventCause, of tenant: String) -> EventCause {
         guard cause.blamesRules else { return cause }
         let stored = store.ruleTables
         var sets = stored[nil] == nil ? [] : ["the cluster"]
         if let name = TenantName(tenant), stored[name] != nil { sets.append("the tenant") }
-        guard !sets.isEmpty else { return cause }
+        var sources = sets.isEmpty ? [] : ["the stored rules of " + sets.joined(separator: " and ")]
+        if hasExternalLogins {
+            sources.append("any rules from the login's database, token or service")
+        }
+        if hasCallback { sources.append("authorisation.http") }
+        guard !sources.isEmpty else { return cause }
         var named = cause
         named.text += fileRules == nil ? "; see" : "; see also"
-        named.text += " the stored rules of " + sets.joined(separator: " and ")
+        named.text += " " + sources.joined(separator: ", and ")
         if fileRules == nil { named.options = [] }
         return named
     }
