@@ -136,6 +136,7 @@ struct MosquittoAccess {
         userCount = users.count
         if !sources.isEmpty {
             output.add("passwd", users.file, option: "authentication.passwordFile")
+            output.set("authentication.refuseEmptyPassword", true)
         }
         return listeners.flatMap { listener -> [String] in
             let strangers = listener.passwordPath.flatMap { users.strangers[$0] } ?? []

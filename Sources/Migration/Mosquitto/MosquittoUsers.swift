@@ -1,5 +1,3 @@
-import Base
-import Dispatch
 import Policy
 
 /// Merges the users of all listeners into the one password file of Apus.
@@ -14,6 +12,9 @@ struct MosquittoUsers {
 
     /// The kinds of hash that any release of mosquitto can verify.
     private static let hashPrefixes = ["$6$", "$7$", "$argon2id$"]
+    /// Finding an empty password takes one hash for each user. The search may end early, because
+    /// `authentication.refuseEmptyPassword` keeps the other such accounts closed.
+    private static let searchTimeMax = Duration.seconds(1)
 
     private(set) var file: [UInt8] = []
     private(set) var count = 0
@@ -55,31 +56,33 @@ struct MosquittoUsers {
         }
     }
 
-    /// Leaves out the accounts that nobody could use in mosquitto, because Apus would admit them.
+    /// Leaves out the accounts that nobody could use in mosquitto.
     private static func withoutDeadAccounts(_ source: Source, _ shutOut: inout Findings) throws
         -> Source
     {
-        let entries = Array(try PasswordTable(source.bytes, path: source.path).entries)
-        let found = Guarded<[ExactName: String]>([:])
-        DispatchQueue.concurrentPerform(iterations: entries.count) { index in
-            let (name, entry) = entries[index]
-            if let flaw = flaw(of: entry) { found.withLock { $0[name] = flaw } }
-        }
-        let flaws = found.withLock { $0 }
-        if flaws.isEmpty { return source }
-        let kept = try TextFile.entries(source.bytes, path: source.path).filter { line in
-            let entries = try PasswordTable(Array(line.text.utf8), path: source.path).entries
-            guard let name = entries.keys.first, let flaw = flaws[name] else { return true }
+        let lines = try TextFile.entries(source.bytes, path: source.path)
+        let deadline = ContinuousClock.now + searchTimeMax
+        let kept = lines.filter { line in
+            // The caller reports a malformed line.
+            guard let (name, hash) = line.text.cut(at: ":"),
+                let flaw = flaw(of: hash.trimmed, searchingUntil: deadline)
+            else { return true }
             shutOut.add(
-                "\(source.path): the user \(name.text.quotedForJSON) is left out, because "
+                "\(source.path): the user \(name.trimmed.quotedForJSON) is left out, because "
                     + "mosquitto accepts no \(flaw); to use it, set a password with 'apus passwd'")
             return false
         }
+        if kept.count == lines.count { return source }
+        // An error must have the line number of the original file.
+        _ = try PasswordTable(source.bytes, path: source.path)
         return Source(path: source.path, bytes: kept.flatMap { ($0.text + "\n").utf8 })
     }
 
-    private static func flaw(of entry: PasswordEntry) -> String? {
-        guard hashPrefixes.contains(where: entry.text.hasPrefix) else { return "hash of its kind" }
-        return entry.verify([]) ? "empty password" : nil
+    private static func flaw(of hash: String, searchingUntil deadline: ContinuousClock.Instant)
+        -> String?
+    {
+        guard hashPrefixes.contains(where: hash.hasPrefix) else { return "hash of its kind" }
+        guard ContinuousClock.now < deadline else { return nil }
+        return PasswordEntry(text: hash)?.verify([]) == true ? "empty password" : nil
     }
 }

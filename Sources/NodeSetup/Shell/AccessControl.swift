@@ -296,8 +296,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             options.order.enumerated().map { index, method -> any Authenticator in
                 let later = options.order.dropFirst(index + 1)
                 return switch method {
-                case .password: PasswordMethod(passwords: passwords, later: later)
-                case .store: PasswordMethod(passwords: passwords, stored: stored, later: later)
+                case .password, .store:
+                    PasswordMethod(
+                        passwords: passwords, stored: method == .store ? stored : nil, later: later,
+                        refusesEmptyPassword: options.refusesEmptyPassword)
                 case .jwt: external.jwt ?? AuthenticatorChain([])
                 case .http: external.http ?? AuthenticatorChain([])
                 case .postgres:

@@ -216,6 +216,14 @@ class DataTests(MigrationTest):
 
 
 class AccessTests(MigrationTest):
+    def test_slow_hashes_neither_delay_the_migration_nor_let_an_empty_password_in(self):
+        slow = "".join(f"d{number}:$7$200000${SALT}${HASH}\n" for number in range(5000))
+        self.write("passwd", slow + passwords("ann") + passwords("blank", password=""))
+        self.configure("password_file passwd")
+        self.assertIn("users: 5002", self.migrate("--no-database"))
+        self.assertEqual([self.connect("", "blank", password=empty).code for empty in ("", None)], [0x86] * 2)
+        self.assertEqual(self.connect("", "ann").code, 0)
+
     def test_each_listener_admits_whom_it_admitted(self):
         server, device = self.cluster.certificate(), certificates.issue(self.cluster, "device", "/CN=device/CN=app")
         local, other, mounted, mutual, both, web = (self.closing(destinations.Port()) for _ in range(6))

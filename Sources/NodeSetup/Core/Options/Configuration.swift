@@ -161,6 +161,7 @@ package struct Configuration: Equatable, Sendable {
         package var banFile = ""
         package var certificateUser = CertificateUserField.commonName
         package var ignoresEmptyUsername = false
+        package var refusesEmptyPassword = false
         /// 0 stands for `auto`.
         package var hashThreads = 0
         package var hashQueue = 1_024

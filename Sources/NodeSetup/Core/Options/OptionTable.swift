@@ -171,6 +171,9 @@ package enum OptionTable {
         .flag(
             "authentication.ignoreEmptyUsername", \.authentication.ignoresEmptyUsername, .reload,
             "Treat an empty user name as none, so that `password` and `store` pass the client on."),
+        .flag(
+            "authentication.refuseEmptyPassword", \.authentication.refusesEmptyPassword, .reload,
+            "Let `password` and `store` refuse an empty or absent password, even if it matches."),
         .text(
             "authentication.banFile", \.authentication.banFile, "a path", .reload,
             "File of banned client IDs, users, addresses and networks."),

@@ -14,6 +14,7 @@ struct PasswordMethod: Authenticator {
     var stored: StoredUsers?
     /// The methods after this one. An unknown user is left to them if one of them takes passwords.
     var later: ArraySlice<Configuration.AuthenticationMethod> = []
+    var refusesEmptyPassword = false
 
     var methods: [String] { passwords.methods }
 
@@ -28,12 +29,22 @@ struct PasswordMethod: Authenticator {
             case .certificate, .anonymous: false
             }
         }
-        guard let stored else {
-            return passwords.authenticate(
-                request, in: passwords.fileUsers, passesUnknown: passesUnknownUsers, completion)
+        let users = users
+        if refusesEmptyPassword, request.method == nil, request.password?.isEmpty != false,
+            let name = request.username, !passesUnknownUsers || users.find(name, request) != nil
+        {
+            return .refused(
+                .badUserOrPassword("the password is empty or absent")
+                    .naming(option: "authentication.refuseEmptyPassword"))
         }
+        return passwords.authenticate(
+            request, in: users, passesUnknown: passesUnknownUsers, completion)
+    }
+
+    private var users: PasswordAuthenticator.Users {
+        guard let stored else { return passwords.fileUsers }
         let snapshot = stored.store.snapshot
-        let users = PasswordAuthenticator.Users(
+        return PasswordAuthenticator.Users(
             find: { name, request in
                 var principal = stored.rule.principal(name, request)
                 guard let found = snapshot.password(of: principal.user, in: principal.tenant)
@@ -42,7 +53,5 @@ struct PasswordMethod: Authenticator {
                 return (found.entry, principal)
             },
             decoy: { snapshot.decoy($0) }, option: "authentication.order")
-        return passwords.authenticate(
-            request, in: users, passesUnknown: passesUnknownUsers, completion)
     }
 }
