@@ -129,6 +129,7 @@ class ImportCheckTests(harness.ClusterTest):
         self.fill("fleet")
         self.assert_loses("dropOldest", tenant("fleet", SessionInboxSize=5, SlowConsumerPolicy="dropOldest"))
         self.assert_loses("ForceTransient", tenant("fleet", ForceTransient=True))
+        self.assert_loses("MaxSessionExpirySeconds", tenant("fleet", MaxSessionExpirySeconds=1))
         self.assert_loses("session 'pump'", rules("fleet", "deny subscribe in"))
         self.assert_loses("session 'pump'", rules("fleet", "deny subscribe in listener=tcp"))
         self.assert_loses("session 'pump'", rules(None, "deny subscribe in client=pump"))
@@ -150,6 +151,17 @@ class ImportCheckTests(harness.ClusterTest):
         self.assert_loses("a ban can drop delayed", ban)
         self.assert_loses("rules can drop delayed", rules("later", "deny publish in"))
         self.store(ban | {"user": "other"}, rules("later", "deny publish other"))
+
+    def test_a_group_keeps_the_persistent_members_that_hold_its_backlog(self):
+        self.sleeper("crew", "one", "$share/g/in")
+        self.fill("crew")
+        self.assert_loses("ForceTransient.*10 messages of group", tenant("crew", ForceTransient=True))
+        self.assert_loses("MaxSessionExpirySeconds.*group", tenant("crew", MaxSessionExpirySeconds=1))
+        self.store(tenant("crew", MaxSessionExpirySeconds=90 * 86400, MQTT4Enabled=False, SessionInboxSize=5,
+                          SlowConsumerPolicy="dropOldest"))
+        self.store(tenant("crew", ForceTransient=True), {
+            "kind": "groups", "tenant": "crew", "name": "g",
+            "definition": {"filter": "in", "keepWithoutMembers": True}})
 
     def test_the_dry_run_refuses_what_the_cluster_would(self):
         self.store(stream("fixed", partitions=2), sink("fixed"))

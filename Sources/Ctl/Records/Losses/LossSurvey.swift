@@ -60,7 +60,10 @@ struct LossSurvey {
 
     private func loss(of step: ImportPlan.Step) throws -> String? {
         switch step.record.kind {
-        case .tenants: try step.record.tenant.flatMap(loss(inSessionsOf:))
+        case .tenants:
+            try step.record.tenant.flatMap {
+                try SettingsLoss(of: $0, from: before, to: after, client).first()
+            }
         case .streams: try versions(of: step).flatMap(loss(inStream:_:))
         case .groups: try versions(of: step).flatMap(loss(inGroup:_:))
         case .sinks, .sources:
@@ -104,41 +107,6 @@ struct LossSurvey {
             guard group["name"]?.text == new.subscription, group.amount("members") == 0, count > 0
             else { return nil }
             return "it has no member, so it drops its \(count) messages without keepWithoutMembers"
-        }
-    }
-
-    /// The other policies and the tenant's quotas refuse new messages, and keep the stored ones.
-    private func loss(inSessionsOf tenant: TenantName) throws -> String? {
-        let old = before.tenants.settings(for: tenant)
-        let new = after.tenants.settings(for: tenant)
-        let isSmaller =
-            new.sessionQueueMessagesMax < old.sessionQueueMessagesMax
-            || new.sessionQueueBytesMax < old.sessionQueueBytesMax
-        let dropsAny =
-            new.slowConsumerPolicy == .dropOldest
-            && (isSmaller || old.slowConsumerPolicy != .dropOldest)
-        let dropsQoS0 = new.qos0DropOldest && (isSmaller || !old.qos0DropOldest)
-        let endsSessions = new.forceTransient && !old.forceTransient
-        guard dropsAny || dropsQoS0 || endsSessions else { return nil }
-        return try client.firstResult(APIPath("sessions"), of: tenant) { session in
-            let count = session.amount("queuedMessages")
-            guard count > 0 else { return nil }
-            let subject = "the \(count) messages of session '\(session.cell("clientID"))'"
-            if endsSessions, session["stored"]?.flag == true {
-                return "ForceTransient can discard \(subject) with its next connection"
-            }
-            let bytes = session.amount("queuedBytes")
-            guard
-                count >= new.sessionQueueMessagesMax
-                    || bytes + bytes / count > new.sessionQueueBytesMax
-            else { return nil }
-            if dropsAny { return "\(subject) fill its queue, so dropOldest drops some of them" }
-            guard dropsQoS0 else { return nil }
-            return try client.firstResult(
-                APIPath("sessions", session["clientID"]?.text ?? "", "queue"), of: tenant
-            ) {
-                $0.amount("qos") == 0 ? "QoS0DropOldest can drop some of \(subject)" : nil
-            }
         }
     }
 }

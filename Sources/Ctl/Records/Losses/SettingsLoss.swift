@@ -1,0 +1,115 @@
+import Base
+import JSONCoding
+import Policy
+
+/// Finds stored messages of a session or a shared group that a tenant's new settings can destroy.
+///
+/// A setting does that by displacing messages, or by ending sessions. The other policies, limits
+/// and quotas refuse new messages, and keep the stored ones.
+struct SettingsLoss {
+    /// A changed setting, and the sessions that it can end earlier than before.
+    private typealias Ending = (setting: String, applies: (JSONValue) -> Bool)
+
+    private let tenant: TenantName
+    private let old, new: TenantSettings
+    private let records: StoredConfiguration
+    private let client: APIClient
+
+    init(
+        of tenant: TenantName, from before: ClusterModel, to after: ClusterModel,
+        _ client: APIClient
+    ) {
+        self.tenant = tenant
+        old = before.tenants.settings(for: tenant)
+        new = after.tenants.settings(for: tenant)
+        records = after.records
+        self.client = client
+    }
+
+    func first() throws -> String? { try sessionLoss() ?? groupLoss() }
+
+    /// These apply from the next connection of a persistent session.
+    private var persistentEndings: [Ending] {
+        var endings: [Ending] = []
+        func add(_ setting: String, ifExpiry applies: @escaping (Int) -> Bool) {
+            endings.append((setting, { $0["sessionExpiryInterval"]?.integer.map(applies) == true }))
+        }
+        if new.forceTransient, !old.forceTransient { add("ForceTransient") { _ in true } }
+        for limit in [\TenantSettings.mqtt3SessionSeconds, \.mqtt5SessionSecondsMax]
+        where new[keyPath: limit] < old[keyPath: limit] {
+            add("MaxSessionExpirySeconds") { $0 > new[keyPath: limit] }
+        }
+        if new.sessionExpirySecondsMin < old.sessionExpirySecondsMin {
+            add("MinSessionExpirySeconds") { $0 == old.sessionExpirySecondsMin }
+        }
+        return endings
+    }
+
+    /// These disconnect clients, which ends a clean session.
+    private var cleanEndings: [Ending] {
+        var endings: [Ending] = []
+        func add(_ setting: String, version: String) {
+            func applies(_ session: JSONValue) -> Bool {
+                session["stored"]?.flag != true
+                    && (session["connection"]?["protocolVersion"]?.text ?? version) == version
+            }
+            endings.append((setting, applies))
+        }
+        if old.mqtt31Enabled, !new.mqtt31Enabled { add("MQTT3Enabled", version: "3.1") }
+        if old.mqtt311Enabled, !new.mqtt311Enabled { add("MQTT4Enabled", version: "3.1.1") }
+        if old.mqtt5Enabled, !new.mqtt5Enabled { add("MQTT5Enabled", version: "5.0") }
+        return endings
+    }
+
+    private func sessionLoss() throws -> String? {
+        let isSmaller =
+            new.sessionQueueMessagesMax < old.sessionQueueMessagesMax
+            || new.sessionQueueBytesMax < old.sessionQueueBytesMax
+        let dropsAny =
+            new.slowConsumerPolicy == .dropOldest
+            && (isSmaller || old.slowConsumerPolicy != .dropOldest)
+        let dropsQoS0 = new.qos0DropOldest && (isSmaller || !old.qos0DropOldest)
+        let endings = persistentEndings
+        guard dropsAny || dropsQoS0 || !endings.isEmpty else { return nil }
+        return try client.firstResult(APIPath("sessions"), of: tenant) { session in
+            let count = session.amount("queuedMessages")
+            guard count > 0 else { return nil }
+            let subject = "the \(count) messages of session '\(session.cell("clientID"))'"
+            if let ending = endings.first(where: { $0.applies(session) }) {
+                return "\(ending.setting) can discard \(subject) once it has reconnected"
+            }
+            let bytes = session.amount("queuedBytes")
+            guard
+                count >= new.sessionQueueMessagesMax
+                    || bytes + bytes / count > new.sessionQueueBytesMax
+            else { return nil }
+            if dropsAny { return "\(subject) fill its queue, so dropOldest drops some of them" }
+            guard dropsQoS0 else { return nil }
+            return try client.firstResult(
+                APIPath("sessions", session["clientID"]?.text ?? "", "queue"), of: tenant
+            ) {
+                $0.amount("qos") == 0 ? "QoS0DropOldest can drop some of \(subject)" : nil
+            }
+        }
+    }
+
+    /// A group never displaces messages, but drops them when its last member's session ends.
+    private func groupLoss() throws -> String? {
+        let endings = persistentEndings + cleanEndings
+        guard !endings.isEmpty else { return nil }
+        let kept = records.groups(in: .only(tenant)).map(\.record).filter(\.keepsWithoutMembers)
+        return try client.firstResult(APIPath("groups"), of: tenant) { group in
+            let count = group.amount("queuedMessages")
+            guard count > 0, let name = group["name"]?.text,
+                !kept.contains(where: { $0.subscription.utf8.elementsEqual(name.utf8) })
+            else { return nil }
+            let members = APIPath("subscribers").with(["filter": name, "details": "true"])
+            return try client.firstResult(members, of: tenant) { member in
+                endings.first { $0.applies(member) }.map {
+                    "\($0.setting) can discard the \(count) messages of group '\(name)' by ending "
+                        + "the sessions of its members"
+                }
+            }
+        }
+    }
+}
