@@ -7,13 +7,10 @@ struct RecordDifference {
     /// One value that differs. Nil stands for a value that is not set.
     private typealias Field = (name: String, old: String?, new: String?)
 
-    private static let hidden = "[hidden]"
     /// The subject of the record shows these members.
     private static let naming: Set = [
         "name", "tenant", "store", "client", "user", "address", "network",
     ]
-    /// Definitions should keep secrets in files, but services also take tokens in these places.
-    private static let secret: Set = ["passwordHash", "sha256", "http.body", "mqtt.user"]
     /// Aligning two texts takes quadratic time. A longer passage is shown whole.
     private static let alignedLinesMax = 2_000
 
@@ -70,20 +67,8 @@ struct RecordDifference {
         let texts = values.map { $0.map { $0.text ?? String(decoding: $0.encoded, as: UTF8.self) } }
         guard texts[0].map({ Array($0.utf8) }) != texts[1].map({ Array($0.utf8) }) else { return }
         let name = path.joined(separator: ".")
-        let shown = texts.map { $0.map { Self.shown($0, of: name) } }
+        let shown = texts.map { $0.map { ShownFields.text($0, of: name, in: step.kind) } }
         fields.append((name, shown[0], shown[1]))
-    }
-
-    private static func shown(_ text: String, of name: String) -> String {
-        if secret.contains(name) || name.hasPrefix("http.headers.") { return hidden }
-        if name == "expiresAt", let time = Int(text) {
-            return JSONValue.fields([name: .integer(time)]).cell(name)
-        }
-        let masked = CredentialMask.apply(to: text)
-        guard name == "http.url" else { return masked }
-        // The path of a webhook is often its only credential.
-        let parts = masked.split(maxSplits: 2) { "/?#".contains($0) }
-        return parts.count > 2 ? "\(parts[0])//\(parts[1])/\(hidden)" : masked
     }
 
     /// A removed line has its old number, and an added line its new one.

@@ -190,6 +190,21 @@ class ImportCheckTests(harness.ClusterTest):
         self.assertEqual(len(json.loads(as_json)["changes"]), 34)
         self.assertNotRegex(done.stdout + done.stderr + as_json, "hunter2|abab")
 
+    def test_only_harmless_fields_of_a_sink_are_shown(self):
+        remote = {"address": "127.0.0.1:1", "user": "hunter2"}
+        destinations = {
+            "custom": {"name": "own", "options": {"name": "hunter2", "tls.keyFile": "hunter2"}},
+            "kafka": {"servers": ["127.0.0.1:1"], "topic": "t",
+                      "sasl": {"mechanism": "PLAIN", "user": "hunter2", "passwordFile": "file"}},
+            "mqtt": remote | {"clientID": "hunter2", "payload": "hunter2"},
+            "postgres": remote | {"database": "d", "statement": "select f('hunter2', ${topic})"}}
+        text = text_of(*({"kind": "sinks", "name": name, "definition": {"topics": ["a"], name: fields}}
+                         for name, fields in destinations.items()))
+        done = self.run_import(text, "--dry-run")
+        for line in ("custom.name: own", "custom.options.name: [hidden]", "kafka.sasl.mechanism: PLAIN"):
+            self.assertIn(line, done.stdout)
+        self.assertNotIn("hunter2", done.stdout + done.stderr + self.run_import(text, "--dry-run", "--json").stdout)
+
     def test_an_edited_file_is_read_and_a_truncated_one_is_not(self):
         whole = text_of(tenant("first"))
         edited = f"\ufeff# Don't remove {{\n{whole}\n  // added\n{json.dumps(tenant('second'), indent=2)}"
