@@ -13,6 +13,8 @@ struct ClusterModel {
     let constraints: JSONValue?
     private(set) var records = StoredConfiguration()
     private(set) var tenants = TenantTable()
+    /// If false, `records` may lack the users that the file does not name.
+    var hasAllUsers = false
 
     /// A model without records.
     init(_ client: APIClient, now: WallTime) throws(CtlError) {

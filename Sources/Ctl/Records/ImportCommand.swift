@@ -17,6 +17,9 @@ struct ImportCommand: CtlSubcommand {
             '--only voters'. After a failure, repeat the command.
             """)
 
+    /// Each lookup is a request, so a file with more users reads all users of the cluster.
+    private static let userLookupsMax = 100
+
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @Flag(help: "Check the file, show what would change, and store nothing.") var dryRun = false
     @Flag(help: "Store all sinks and sources of the file as paused.") var paused = false
@@ -69,9 +72,7 @@ struct ImportCommand: CtlSubcommand {
         var plan = ImportPlan(
             now: Int(model.now.milliseconds), pausesConnectors: paused,
             changesVoters: selection.only.contains(.voters))
-        // Users can be many, and otherwise matter only for the quota that they share with rules.
-        let related = RecordKind.stored.filter { $0 != .users || byKind[.rules] != nil }
-        try client.forEachRecordPage(of: Set(byKind.keys).union(related)) { items in
+        func add(_ items: [JSONValue]) {
             for item in items {
                 // A record that this release cannot read counts as absent.
                 guard let record = try? ExportedRecord(ExportedRecord.kind(of: item), item) else {
@@ -81,6 +82,12 @@ struct ImportCommand: CtlSubcommand {
                 if let stored = record.stored { model.add(existing: stored) }
             }
         }
+        let users = byKind[.users, default: []].compactMap { $0.record.stored as? StoredUser }
+        model.hasAllUsers = users.count > Self.userLookupsMax
+        var kinds = Set(byKind.keys).union(RecordKind.stored)
+        if !model.hasAllUsers { kinds.remove(.users) }
+        try client.forEachRecordPage(of: kinds, add)
+        if !model.hasAllUsers { add(try client.storedVersions(of: users)) }
         return try RecordKind.allCases.filter { byKind[$0] != nil }.map { kind throws(CtlError) in
             (kind, try byKind[kind, default: []].map(plan.step))
         }

@@ -17,6 +17,7 @@ struct ImportRehearsal {
         before = model
         after = model
         self.client = client
+        try addUsersNearQuota(changes)
         var users = changes.filter { $0.record.kind == .users }.compactMap(\.record.stored)
         for step in changes {
             do {
@@ -32,6 +33,28 @@ struct ImportRehearsal {
                 let code = (error as? QueueError).map { " (\($0.kind.rawValue))" }
                 refusals.append("\(step.place): \(error)\(code ?? "")")
             }
+        }
+    }
+
+    /// Users that the file does not name matter only for `TotalStoredRecordBytes`. They can be
+    /// many, so they are read only for a tenant that the changes can take beyond that quota.
+    private mutating func addUsersNearQuota(_ changes: [ImportPlan.Step]) throws(CtlError) {
+        let counted = changes.map(\.record).filter { $0.kind == .rules || $0.kind == .users }
+        guard !before.hasAllUsers, before.constraints != nil, !counted.isEmpty else { return }
+        var changed = before
+        for record in changes.compactMap(\.record.stored) { changed.add(existing: record) }
+        for tenant in Set(counted.compactMap(\.tenant)) {
+            let quota = changed.tenants.settings(for: tenant).totalStoredRecordBytes
+            // The sum counts some records twice, so it also bounds each step of the import.
+            let room = quota - changed.records.memoryBytes(of: tenant)
+            guard quota > 0, try client.storedRecordBytes(of: tenant) ?? .max > room else {
+                continue
+            }
+            var model = after
+            try client.forEachUser(of: tenant) {
+                if let user = try? ExportedRecord(.users, $0).stored { model.add(existing: user) }
+            }
+            after = model
         }
     }
 

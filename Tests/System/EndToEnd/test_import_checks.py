@@ -57,6 +57,16 @@ class ImportCheckTests(harness.ClusterTest):
         report = json.loads(self.run_import(text_of(record), "--dry-run", "--accept-loss", "--json").stdout)
         self.assertEqual(len(report["losses"]), 1)
 
+    def requests(self, *records):
+        """The number of requests that a dry run sends."""
+        def count():
+            return sum(value for name, value in self.node.metrics().items() if name == "apus_http_requests_total")
+
+        before = count()
+        self.run_import(text_of(*records), "--dry-run")
+        self.assertGreater(sent := count() - before, 1)
+        return sent
+
     def client(self, owner, name, **options):
         password = self.node.ctl("users", "generate", f"{owner}/{name}").stdout.strip()
         return self.connect(self.node, name, user=f"{owner}/{name}", password=password, **options)
@@ -162,6 +172,17 @@ class ImportCheckTests(harness.ClusterTest):
         self.store(tenant("crew", ForceTransient=True), {
             "kind": "groups", "tenant": "crew", "name": "g",
             "definition": {"filter": "in", "keepWithoutMembers": True}})
+
+    def test_other_users_are_read_only_near_the_quota(self):
+        self.node.ctl("users", "generate", "crowd/first")
+        user = self.node.api("POST", "/export/users?tenant=crowd").json["items"][0] | {"kind": "users"}
+        small = rules("crowd", ""), user | {"name": "u"}
+        few = self.requests(*small)
+        self.store(*(user | {"name": f"u{number}"} for number in range(2500)))
+        self.assertEqual(self.requests(*small), few)
+        self.assertIn("Nothing was changed", self.run_import(text_of(user | {"name": "u1"})).stdout)
+        for record in small:
+            self.assert_refused("TotalStoredRecordBytes", tenant("crowd", TotalStoredRecordBytes=100_000), record)
 
     def test_the_dry_run_refuses_what_the_cluster_would(self):
         self.store(stream("fixed", partitions=2), sink("fixed"))
