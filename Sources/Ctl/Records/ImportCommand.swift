@@ -43,8 +43,12 @@ struct ImportCommand: CtlSubcommand {
             about: "the file")
         result.refusals = rehearsal.refusals
         if dryRun || !acceptLoss {
-            result.losses = LossSurvey(before: before, after: rehearsal.after, client: client)
-                .losses(of: changes)
+            var doubts: Set<String> = []
+            let survey = LossSurvey(before: before, after: rehearsal.after, client: client) {
+                doubts.insert($0)
+            }
+            result.losses = survey.losses(of: changes)
+            result.warn(doubts.sorted(), about: "stored messages")
         }
         let obstacle = result.obstacle(acceptsLoss: acceptLoss)
         if dryRun { for part in parts { result.add(part.kind, part.steps, warnings: []) } }

@@ -184,6 +184,11 @@ class ImportCheckTests(harness.ClusterTest):
         for record in small:
             self.assert_refused("TotalStoredRecordBytes", tenant("crowd", TotalStoredRecordBytes=100_000), record)
 
+    def test_a_delayed_message_does_not_block_the_ban_of_another_address(self):
+        self.fill("timer", 1, "$delayed/3600/in")
+        done = self.run_import(text_of({"kind": "bans", "tenant": "timer", "address": "192.0.2.1"}))
+        self.assertIn("does not report their addresses", done.stderr)
+
     def test_the_dry_run_refuses_what_the_cluster_would(self):
         self.store(stream("fixed", partitions=2), sink("fixed"))
         self.assertIn("Nothing was changed", self.run_import(text_of(stream("fixed"))).stdout)

@@ -4,7 +4,7 @@ import Policy
 /// The stored rules and bans that apply to one tenant, before and after an import.
 ///
 /// The API does not show the address and listener of a client that has left. A client therefore
-/// stands for one identity at each address and listener that the rules and new bans distinguish.
+/// stands for one identity at each address and listener that the rules distinguish.
 struct AccessChange {
     /// One identity under the old and the new rules.
     typealias Trial = (old: RuleTrial, new: RuleTrial)
@@ -16,7 +16,7 @@ struct AccessChange {
     /// The old and new rules that name an address or a listener.
     private var placeRules: [AccessRule] = []
     /// An address of a network whose ban is new or longer.
-    private var bannedAddresses: [IPAddress] = []
+    private(set) var bannedAddresses: [IPAddress] = []
     private let inspector = AccessInspector(store: ConfigurationStore())
 
     /// Has only the records of the whole cluster, which are parsed once for all tenants.
@@ -73,15 +73,16 @@ struct AccessChange {
     }
 
     /// Whether only the import bans the client at that time.
-    func bans(_ clientID: String, user: String, at time: WallTime) -> Bool {
-        ([nil] + bannedAddresses.map(Optional.some)).contains { address in
-            logins(clientID, user, address, listener: "").contains {
-                after.records.bans($0, time) && !before.records.bans($0, time)
-            }
+    func bans(_ clientID: String, user: String, from address: IPAddress?, at time: WallTime) -> Bool
+    {
+        logins(clientID, user, address, listener: "").contains {
+            after.records.bans($0, time) && !before.records.bans($0, time)
         }
     }
 
-    func identities(_ clientID: String, user: String) -> [ClientIdentity] {
+    /// `address` is nil if it is unknown.
+    func identities(_ clientID: String, user: String, address: IPAddress? = nil) -> [ClientIdentity]
+    {
         func matches(_ patterns: [AccessRule.NamePattern], _ names: String...) -> Bool {
             patterns.isEmpty
                 || patterns.contains { pattern in names.contains { pattern.matches(ExactName($0)) }
@@ -90,7 +91,8 @@ struct AccessChange {
         let rules = placeRules.filter {
             matches($0.clients, clientID) && matches($0.users, user, "\(tenant)/\(user)")
         }
-        let addresses = Set(rules.flatMap(\.networks).map { Optional($0.address) } + [nil])
+        let possible = Set(rules.flatMap(\.networks).map { Optional($0.address) } + [nil])
+        let addresses = address == nil ? possible : [address]
         let listeners = rules.flatMap(\.listeners).map { pattern in
             switch pattern {
             case .exact(let name), .prefix(let name): name.text

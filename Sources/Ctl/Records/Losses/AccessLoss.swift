@@ -7,6 +7,8 @@ import Policy
 struct AccessLoss {
     let change: AccessChange
     let client: APIClient
+    /// Reports what cannot be checked, but is unlikely to be lost.
+    let warn: (String) -> Void
 
     func first() throws -> String? {
         if change.before.version >= .budgets,
@@ -84,7 +86,16 @@ struct AccessLoss {
     private func denial(of message: JSONValue, user: String) -> String? {
         let publisher = message["publisher"]?.text ?? ""
         let dueAt = WallTime(milliseconds: UInt64(clamping: message.amount("dueAt")))
-        if change.bans(publisher, user: user, at: dueAt) { return "a ban" }
+        let address = message["address"]?.text.flatMap { IPAddress($0) }
+        func isBanned(_ address: IPAddress?) -> Bool {
+            change.bans(publisher, user: user, from: address, at: dueAt)
+        }
+        if isBanned(address) { return "a ban" }
+        if address == nil, change.bannedAddresses.contains(where: { isBanned($0) }) {
+            warn(
+                "a ban of an address also drops the delayed messages that came from it, and the "
+                    + "node does not report their addresses; see 'apus ctl delayed list'")
+        }
         if !user.isEmpty, change.after.tenants.settings(for: change.tenant).followsRelease6 {
             // The password may have changed since the message was stored.
             guard change.before.tenants.settings(for: change.tenant).followsRelease6 else {
@@ -102,7 +113,9 @@ struct AccessLoss {
             trial.decide(.connect).isAllowed
                 && trial.allows(action, topic, qos: UInt8(clamping: message.amount("qos")))
         }
-        let trials = change.identities(publisher, user: user).filter(change.concerns).map(
+        let trials = change.identities(publisher, user: user, address: address).filter(
+            change.concerns
+        ).map(
             change.trial)
         return trials.contains { allows($0.old) && !allows($0.new) } ? "the new rules" : nil
     }

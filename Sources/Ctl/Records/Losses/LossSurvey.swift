@@ -9,6 +9,8 @@ import Policy
 struct LossSurvey {
     let before, after: ClusterModel
     let client: APIClient
+    /// May get the same warning many times.
+    let warn: (String) -> Void
 
     /// At most one sentence for each change, and one for the access of each tenant.
     func losses(of changes: [ImportPlan.Step]) -> [String] {
@@ -29,7 +31,9 @@ struct LossSurvey {
         return found
             + tenants.sorted().compactMap { tenant in
                 describe("tenant '\(tenant)'") {
-                    try AccessLoss(change: cluster.narrowed(to: tenant), client: client).first()
+                    try AccessLoss(change: cluster.narrowed(to: tenant), client: client) {
+                        warn("tenant '\(tenant)': \($0)")
+                    }.first()
                 }
             }
     }
