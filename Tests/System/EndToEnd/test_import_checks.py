@@ -189,6 +189,24 @@ class ImportCheckTests(harness.ClusterTest):
         done = self.run_import(text_of({"kind": "bans", "tenant": "timer", "address": "192.0.2.1"}))
         self.assertIn("does not report their addresses", done.stderr)
 
+    def test_rules_read_only_the_queues_that_they_restrict(self):
+        password = self.node.ctl("users", "generate", "many/all").stdout.strip()
+        for number in range(150):
+            client = self.connect(self.node, f"c{number}", user="many/all", password=password, clean=False, version=4)
+            client.subscribe("in")
+            client.disconnect()
+        self.sleeper("many", "the-last", "rare")
+        self.fill("many", 1)
+        self.client("many", "other").publish("rare", PAYLOAD)
+        kept = "allow subscribe rare\ndeny subscribe rare"
+        self.store(rules("many", kept))
+        for line in ("allow subscribe a", "deny publish in", "deny subscribe a client=c7"):
+            self.assertLess(self.requests(rules("many", f"{line}\n{kept}")), 20)
+        self.assertLess(self.requests(rules("many", "deny subscribe other/%c")), 120)
+        self.assert_loses("the-last", rules("many", "deny subscribe rare"))
+        self.assert_loses("the-last", rules("many", "deny subscribe rare\nallow subscribe rare"))
+        self.assert_loses("for session", rules("many", "") | {"text": f"default deny\n{kept}"})
+
     def test_the_dry_run_refuses_what_the_cluster_would(self):
         self.store(stream("fixed", partitions=2), sink("fixed"))
         self.assertIn("Nothing was changed", self.run_import(text_of(stream("fixed"))).stdout)

@@ -17,6 +17,10 @@ struct AccessChange {
     private var placeRules: [AccessRule] = []
     /// An address of a network whose ban is new or longer.
     private(set) var bannedAddresses: [IPAddress] = []
+    /// What the rule sets take from the readers of queues, and from delayed messages.
+    private(set) var reading: [RuleRestriction] = []
+    private(set) var publishing: [RuleRestriction] = []
+    private var addsBans = false
     private let inspector = AccessInspector(store: ConfigurationStore())
 
     /// Has only the records of the whole cluster, which are parsed once for all tenants.
@@ -36,34 +40,31 @@ struct AccessChange {
     private mutating func add(_ set: RuleTrial.RuleSet, of owner: TenantName?) {
         old[set] = try? before.records.rules(of: owner)?.record.table()
         new[set] = try? after.records.rules(of: owner)?.record.table()
+        // Within another set, rules in mosquitto's format are read differently.
+        let isReread =
+            new[set]?.format == .mosquitto && old[.cluster] == nil && new[.cluster] != nil
+        func restrictions(_ actions: AccessRule.Actions) -> [RuleRestriction] {
+            RuleRestriction(of: actions, from: isReread ? nil : old[set], to: new[set]).map { [$0] }
+                ?? []
+        }
+        let found = (
+            reading: restrictions(.subscribe), publishing: restrictions([.connect, .publish])
+        )
+        reading += found.reading
+        publishing += found.publishing
         placeRules += [old[set], new[set]].flatMap { $0?.rules ?? [] }.filter {
             !$0.networks.isEmpty || !$0.listeners.isEmpty
         }
         for ban in after.records.page(of: StoredBan.self, in: .only(owner), limit: .max).items
         where ban.revision > before.records.revision {
+            addsBans = true
             if case .network(let network) = ban.record.target {
                 bannedAddresses.append(network.address)
             }
         }
     }
 
-    var changesRules: Bool { old != new }
-
-    /// Whether other rules apply to the client than before.
-    func concerns(_ client: ClientIdentity) -> Bool {
-        func rules(_ table: AccessTable?) -> [AccessRule]? {
-            guard let table else { return nil }
-            return table.numbers(for: client).map {
-                var rule = table.rules[$0]
-                rule.line = 0
-                return rule
-            }
-        }
-        return RuleTrial.RuleSet.allCases.contains {
-            old[$0]?.isDefaultAllow != new[$0]?.isDefaultAllow || old[$0]?.format != new[$0]?.format
-                || rules(old[$0]) != rules(new[$0])
-        }
-    }
+    var restrictsPublishers: Bool { addsBans || !publishing.isEmpty }
 
     func trial(of client: ClientIdentity) -> Trial {
         var trial = (old: RuleTrial(client), new: RuleTrial(client))

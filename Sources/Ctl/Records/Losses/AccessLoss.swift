@@ -5,20 +5,24 @@ import Policy
 /// Finds a stored message of one tenant that an import denies. A node checks a queued message at
 /// its delivery and a delayed one when it is due, and drops it if it is denied.
 struct AccessLoss {
+    /// Each queue costs a request. Beyond this many, subscriptions select the queues to read.
+    private static let unselectedQueuesMax = 100
+
     let change: AccessChange
+    /// Whether the import can invalidate the login with which a delayed message was published.
+    let changesLogins: Bool
     let client: APIClient
     /// Reports what cannot be checked, but is unlikely to be lost.
     let warn: (String) -> Void
 
     func first() throws -> String? {
-        if change.before.version >= .budgets,
+        if change.before.version >= .budgets, changesLogins || change.restrictsPublishers,
             let loss = try search(APIPath("delayed"), loss(ofDelayed:))
         {
             return loss
         }
-        guard change.changesRules else { return nil }
-        return try search(APIPath("sessions"), loss(inSession:))
-            ?? search(APIPath("groups"), loss(inGroup:))
+        guard !change.reading.isEmpty else { return nil }
+        return try sessionLoss() ?? search(APIPath("groups"), loss(inGroup:))
     }
 
     private func search(_ path: APIPath, _ find: (JSONValue) throws -> String?) throws -> String? {
@@ -29,13 +33,51 @@ struct AccessLoss {
         change.identities(session["clientID"]?.text ?? "", user: session["user"]?.text ?? "")
     }
 
-    private func loss(inSession session: JSONValue) throws -> String? {
-        guard session.amount("queuedMessages") > 0, let name = session["clientID"]?.text else {
-            return nil
+    private func restricts(_ readers: [ClientIdentity], filters: [[UInt8]]? = nil) -> Bool {
+        readers.contains { reader in
+            change.reading.contains { $0.concerns(reader, filters: filters) }
         }
-        return try loss(
-            in: APIPath("sessions", name, "queue"), "session '\(name)'",
-            readers: [identities(session)])
+    }
+
+    private func sessionLoss() throws -> String? {
+        var count = 0
+        var unaffected: Set<ExactName> = []
+        return try search(APIPath("sessions")) { session in
+            guard session.amount("queuedMessages") > 0, let name = session["clientID"]?.text else {
+                return nil
+            }
+            let reader = identities(session)
+            guard restricts(reader) else { return nil }
+            if count == Self.unselectedQueuesMax { unaffected = try unaffectedSubscribers() }
+            count += 1
+            guard !unaffected.contains(ExactName(name)) else {
+                warn(
+                    "the queues of sessions that subscribe to no newly denied topic were not all "
+                        + "read; the rules also apply to what is left from earlier subscriptions")
+                return nil
+            }
+            return try loss(
+                in: APIPath("sessions", name, "queue"), "session '\(name)'", readers: [reader])
+        }
+    }
+
+    /// The sessions with messages whose subscriptions all keep their topics.
+    private func unaffectedSubscribers() throws(CtlError) -> Set<ExactName> {
+        var names: Set<ExactName> = []
+        try client.forEachPage(.get, APIPath("subscribers").with(["tenant": change.tenant.text])) {
+            sessions in
+            for session in sessions where session.amount("queuedMessages") > 0 {
+                let filters = (session["subscriptions"]?.list ?? []).map {
+                    Array(($0["filter"]?.text ?? "#").utf8)
+                }
+                guard filters.count == session.amount("subscriptionCount"),
+                    !filters.contains(where: { $0.starts(with: "$".utf8) }),
+                    !restricts(identities(session), filters: filters)
+                else { continue }
+                names.insert(ExactName(session["clientID"]?.text ?? ""))
+            }
+        }
+        return names
     }
 
     /// A group keeps its messages while no member may subscribe to it.
@@ -47,7 +89,7 @@ struct AccessLoss {
             change.tenant, change.after.tenants.settings(for: change.tenant), change.after.records)
         let filter = try syntax.parse(filter: Array(name.utf8))
         let readers = members.map(identities)
-        guard
+        guard restricts(Array(readers.joined()), filters: [filter.inner]),
             readers.joined().contains(where: {
                 change.trial(of: $0).new.allows(.subscribe, filter, qos: 1)
             })
@@ -59,7 +101,6 @@ struct AccessLoss {
     private func loss(in queue: APIPath, _ subject: String, readers: [[ClientIdentity]]) throws
         -> String?
     {
-        guard readers.joined().contains(where: change.concerns) else { return nil }
         let trials = readers.map { $0.map(change.trial) }
         return try search(queue) { message in
             let topic = ParsedTopic(Array((message["topic"]?.text ?? "").utf8))
@@ -113,10 +154,9 @@ struct AccessLoss {
             trial.decide(.connect).isAllowed
                 && trial.allows(action, topic, qos: UInt8(clamping: message.amount("qos")))
         }
-        let trials = change.identities(publisher, user: user, address: address).filter(
-            change.concerns
-        ).map(
-            change.trial)
+        let trials = change.identities(publisher, user: user, address: address)
+            .filter { identity in change.publishing.contains { $0.concerns(identity) } }
+            .map(change.trial)
         return trials.contains { allows($0.old) && !allows($0.new) } ? "the new rules" : nil
     }
 }

@@ -17,7 +17,9 @@ struct LossSurvey {
         var found = changes.compactMap { step in
             describe(step.place) { try loss(of: step) }
         }
-        let restricted = Set(changes.filter(mayRestrict).map(\.record.tenant))
+        let access = changes.map(\.record).filter { $0.kind == .rules || $0.kind == .bans }
+        let logins = Set(changes.filter(changesLogins).map(\.record.tenant))
+        let restricted = logins.union(access.map(\.tenant))
         var tenants = Set(restricted.compactMap { $0 })
         let failure = describe("the rules and bans of the cluster") {
             guard restricted.contains(nil) else { return nil }
@@ -31,7 +33,10 @@ struct LossSurvey {
         return found
             + tenants.sorted().compactMap { tenant in
                 describe("tenant '\(tenant)'") {
-                    try AccessLoss(change: cluster.narrowed(to: tenant), client: client) {
+                    try AccessLoss(
+                        change: cluster.narrowed(to: tenant),
+                        changesLogins: logins.contains(tenant), client: client
+                    ) {
                         warn("tenant '\(tenant)': \($0)")
                     }.first()
                 }
@@ -49,16 +54,15 @@ struct LossSurvey {
         }
     }
 
-    /// Whether the change can take the permission to receive or publish a stored message away.
-    private func mayRestrict(_ step: ImportPlan.Step) -> Bool {
+    /// Whether the change can invalidate the login of a delayed message.
+    private func changesLogins(_ step: ImportPlan.Step) -> Bool {
         func followsRelease6(_ model: ClusterModel) -> Bool {
             model.tenants.settings(for: step.record.tenant ?? .standard).followsRelease6
         }
         return switch step.record.kind {
-        case .rules, .bans: true
         case .users: step.action == .replaced && followsRelease6(after)
         case .tenants: followsRelease6(after) && !followsRelease6(before)
-        case .streams, .groups, .sinks, .sources, .keys, .balancer, .voters: false
+        case .rules, .bans, .streams, .groups, .sinks, .sources, .keys, .balancer, .voters: false
         }
     }
 
