@@ -154,6 +154,10 @@ class ImportCheckTests(harness.ClusterTest):
         self.fill("team")
         self.store(rules("team", "deny subscribe in client=one"))
         self.assert_loses("for group", rules("team", "deny subscribe in"))
+        self.assert_loses("for group", rules("team", "deny subscribe $share/g/in"))
+        self.store(rules("team", "deny subscribe $queue/g/in"),
+                   {"kind": "groups", "tenant": "team", "name": "g", "definition": {"filter": "#"}})
+        self.assert_loses("for group", tenant("team", QueuePrefix="named"))
 
     def test_delayed_messages_stay_allowed(self):
         self.fill("later", 1, "$delayed/3600/in")

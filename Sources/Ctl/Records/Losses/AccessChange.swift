@@ -64,6 +64,7 @@ struct AccessChange {
         }
     }
 
+    var deniesPrefixes: Bool { new.values.contains(where: \.deniesBehindPrefix) }
     var restrictsPublishers: Bool { addsBans || !publishing.isEmpty }
 
     func trial(of client: ClientIdentity) -> Trial {

@@ -21,8 +21,10 @@ struct AccessLoss {
         {
             return loss
         }
-        guard !change.reading.isEmpty else { return nil }
-        return try sessionLoss() ?? search(APIPath("groups"), loss(inGroup:))
+        if !change.reading.isEmpty, let loss = try sessionLoss() { return loss }
+        let renamesGroups = change.after.namesQueues(of: change.tenant, unlike: change.before)
+        guard !change.reading.isEmpty || renamesGroups && change.deniesPrefixes else { return nil }
+        return try search(APIPath("groups"), loss(inGroup:))
     }
 
     private func search(_ path: APIPath, _ find: (JSONValue) throws -> String?) throws -> String? {
@@ -85,32 +87,43 @@ struct AccessLoss {
         guard group.amount("queuedMessages") > 0, let name = group["name"]?.text else { return nil }
         let members = try client.allItems(
             APIPath("subscribers").with(["tenant": change.tenant.text, "filter": name]))
-        let syntax = TopicSyntax(
-            change.tenant, change.after.tenants.settings(for: change.tenant), change.after.records)
-        let filter = try syntax.parse(filter: Array(name.utf8))
+        func parsed(_ model: ClusterModel) -> ParsedTopic {
+            TopicSyntax(change.tenant, model.tenants.settings(for: change.tenant), model.records)
+                .parse(sharedName: Array(name.utf8))
+        }
+        let filter = parsed(change.after)
+        let kinds = (old: parsed(change.before).kind, new: filter.kind)
         let readers = members.map(identities)
-        guard restricts(Array(readers.joined()), filters: [filter.inner]),
+        let filters = change.deniesPrefixes ? nil : [filter.inner]
+        guard kinds.old != kinds.new || restricts(Array(readers.joined()), filters: filters),
             readers.joined().contains(where: {
                 change.trial(of: $0).new.allows(.subscribe, filter, qos: 1)
             })
         else { return nil }
-        return try loss(in: APIPath("groups", name, "queue"), "group '\(name)'", readers: readers)
+        return try loss(
+            in: APIPath("groups", name, "queue"), "group '\(name)'", readers: readers,
+            through: kinds)
     }
 
     /// A message is lost if a reader loses the permission for it, and no other is sure to have it.
-    private func loss(in queue: APIPath, _ subject: String, readers: [[ClientIdentity]]) throws
-        -> String?
-    {
+    private func loss(
+        in queue: APIPath, _ subject: String, readers: [[ClientIdentity]],
+        through kinds: (old: ParsedTopic.Kind, new: ParsedTopic.Kind) = (.plain, .plain)
+    ) throws -> String? {
         let trials = readers.map { $0.map(change.trial) }
         return try search(queue) { message in
-            let topic = ParsedTopic(Array((message["topic"]?.text ?? "").utf8))
-            func allows(_ trial: RuleTrial) -> Bool {
-                trial.allows(.receive, topic, qos: UInt8(clamping: message.amount("qos")))
+            let topic = Array((message["topic"]?.text ?? "").utf8)
+            let qos = UInt8(clamping: message.amount("qos"))
+            func allowed(_ trial: AccessChange.Trial) -> Bool {
+                trial.old.allows(.receive, ParsedTopic(topic, kinds.old), qos: qos)
             }
-            guard !trials.contains(where: { $0.allSatisfy { allows($0.new) } }),
-                trials.joined().contains(where: { allows($0.old) && !allows($0.new) })
+            func allows(_ trial: AccessChange.Trial) -> Bool {
+                trial.new.allows(.receive, ParsedTopic(topic, kinds.new), qos: qos)
+            }
+            guard !trials.contains(where: { $0.allSatisfy(allows) }),
+                trials.joined().contains(where: { allowed($0) && !allows($0) })
             else { return nil }
-            return "the new rules can drop queued messages, such as one on "
+            return "the rules can drop queued messages, such as one on "
                 + "'\(message.cell("topic"))' for \(subject)"
         }
     }

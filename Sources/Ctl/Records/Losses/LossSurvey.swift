@@ -17,7 +17,7 @@ struct LossSurvey {
         var found = changes.compactMap { step in
             describe(step.place) { try loss(of: step) }
         }
-        let access = changes.map(\.record).filter { $0.kind == .rules || $0.kind == .bans }
+        let access = changes.map(\.record).filter(changesAccess)
         let logins = Set(changes.filter(changesLogins).map(\.record.tenant))
         let restricted = logins.union(access.map(\.tenant))
         var tenants = Set(restricted.compactMap { $0 })
@@ -52,6 +52,11 @@ struct LossSurvey {
             let cause = (error as? CtlError)?.text ?? "\(error)"
             return "\(subject()): the affected messages cannot be checked: \(cause)"
         }
+    }
+
+    private func changesAccess(_ record: ExportedRecord) -> Bool {
+        guard record.kind == .tenants else { return [.rules, .bans].contains(record.kind) }
+        return after.namesQueues(of: record.tenant ?? .standard, unlike: before)
     }
 
     /// Whether the change can invalidate the login of a delayed message.
