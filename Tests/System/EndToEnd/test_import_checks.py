@@ -211,6 +211,13 @@ class ImportCheckTests(harness.ClusterTest):
         self.assert_loses("the-last", rules("many", "deny subscribe rare\nallow subscribe rare"))
         self.assert_loses("for session", rules("many", "") | {"text": f"default deny\n{kept}"})
 
+    def test_a_group_keeps_the_clean_member_that_holds_its_backlog(self):
+        self.store({"kind": "groups", "tenant": "shift", "name": "g", "definition": {"filter": "in"}})
+        self.client("shift", "one").subscribe("$share/g/in")
+        self.fill("shift")
+        self.assert_loses("MQTT5Enabled.*group", tenant("shift", MQTT5Enabled=False))
+        self.store(tenant("shift", MQTT4Enabled=False, ForceTransient=True))
+
     def test_the_dry_run_refuses_what_the_cluster_would(self):
         self.store(stream("fixed", partitions=2), sink("fixed"))
         self.assertIn("Nothing was changed", self.run_import(text_of(stream("fixed"))).stdout)
