@@ -73,6 +73,9 @@ enum ExportFile {
                 "\(path) does not begin like a file of 'apus ctl export'; for the export of one "
                     + "kind, use its own command, such as 'apus ctl users import'")
         }
+        guard !starts.contains(where: { $0["version"]?.text != nil }) else {
+            throw CtlError(.usage, "\(path): 'version' must be a number; remove its quotes")
+        }
         guard starts.allSatisfy({ $0["version"] == start["version"] }) else {
             throw CtlError(
                 .usage,

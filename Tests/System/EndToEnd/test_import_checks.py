@@ -266,6 +266,7 @@ class ImportCheckTests(harness.ClusterTest):
         done = self.run_import(edited.replace("\n", "\r\n"), "--dry-run")
         self.assertIn("tenants 'first'\n  tenants 'second'", done.stdout)
         self.assertIn("move that line to the end", done.stderr)
+        self.assertIn("remove its quotes", self.run_import(whole.replace(":1}", ':"1"}'), code=64).stderr)
         cut = whole.replace(END, "")
         for text in (cut, cut + whole, whole + cut, whole[:-3], edited[:-1], text_of(tenant("a") | {"users": []})):
             self.run_import(text, code=64)
