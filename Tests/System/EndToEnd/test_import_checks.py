@@ -190,8 +190,9 @@ class ImportCheckTests(harness.ClusterTest):
 
     def test_a_delayed_message_does_not_block_the_ban_of_another_address(self):
         self.fill("timer", 1, "$delayed/3600/in")
-        done = self.run_import(text_of({"kind": "bans", "tenant": "timer", "address": "192.0.2.1"}))
-        self.assertIn("does not report their addresses", done.stderr)
+        ban = {"kind": "bans", "tenant": "timer"}
+        self.store(ban | {"address": "192.0.2.1"})
+        self.assert_loses("a ban can drop delayed", ban | {"network": "127.0.0.0/8"})
 
     def test_rules_read_only_the_queues_that_they_restrict(self):
         password = self.node.ctl("users", "generate", "many/all").stdout.strip()

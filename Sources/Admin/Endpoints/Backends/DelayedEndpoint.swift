@@ -62,6 +62,7 @@ enum DelayedEndpoint {
             body.id = $0.id.description
             body.dueAt = $0.dueAt.milliseconds
             body.user = $0.user?.text
+            body.address = $0.address
             return body
         }
         return .json(

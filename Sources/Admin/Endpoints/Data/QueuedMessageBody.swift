@@ -5,7 +5,7 @@ struct QueuedMessageBody: Encodable {
     /// Set for a delayed message.
     var id: String?
     var dueAt: UInt64?
-    var user: String?
+    var user, address: String?
     let topic, publisher: String
     let qos: UInt8
     let retain, payloadTruncated: Bool

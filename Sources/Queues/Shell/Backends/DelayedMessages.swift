@@ -36,7 +36,10 @@ package struct DelayedMessages {
         /// All delayed messages of the shards that were asked.
         package var total = 0
         package var items:
-            [(id: ID, dueAt: WallTime, user: [UInt8]?, message: AdminQueuedMessage)] = []
+            [(
+                id: ID, dueAt: WallTime, user: [UInt8]?, address: String?,
+                message: AdminQueuedMessage
+            )] = []
         package var next: ID?
     }
 
@@ -94,7 +97,7 @@ package struct DelayedMessages {
                     wanted.topic == nil || wanted.topic == queued.message.topic
                 else { continue }
                 let id = ID(inShard: inShard, shard: shard)
-                result.items.append((id, id.dueAt(offset), user, queued))
+                result.items.append((id, id.dueAt(offset), user, address(in: envelope), queued))
             }
         }
         let next = nexts.min { $0.precedes($1, offset) }
@@ -104,6 +107,16 @@ package struct DelayedMessages {
         return Page(
             total: result.total, items: Array(known.prefix(limit)),
             next: known.dropFirst(limit).first?.id ?? next)
+    }
+
+    /// The publisher's IP address, to which bans and rules apply when the message is due.
+    private func address(in stored: [UInt8]) -> String? {
+        let envelope = MessageEnvelope(stored)
+        guard let identity = envelope.identity, let node = envelope.node else { return nil }
+        let client = identity.withRawSpan {
+            try? ClientIdentity($0, tenant: tenant, clientID: "", on: node)
+        }
+        return client?.address?.description
     }
 
     /// The milliseconds from range time to wall time. It is rounded, so that successive pages merge
