@@ -97,6 +97,22 @@ struct WakeUpPolicyTests {
         }
     }
 
+    @Test("backends that send at random times keep the automatic interval")
+    func randomCommands() {
+        var fleet = Fleet()
+        var random = SeededRandom(seed: 1)
+        let intervals = (0..<60).map { _ in
+            fleet.run { policy, _, now in
+                for _ in 0..<3 {
+                    let backend = Int32.random(in: 5_000..<5_006, using: &random)
+                    policy.recordPublishes(1, from: backend, isDirect: false, at: now)
+                }
+            }
+        }
+        // The first estimate of a rate is rough, and may cost one `holdTime`.
+        #expect(intervals.count { $0 == automatic } >= 49)
+    }
+
     @Test("a backend that does not wait hides no client that does", arguments: [5_001, 5_064])
     func backendBesideLimitedPublisher(index: Int) {
         var fleet = Fleet()

@@ -23,6 +23,62 @@ struct QuickSeries {
     }
 }
 
+/// Compares what one quick publisher sends under an interval with its rate without one.
+///
+/// It sums the deviations (CUSUM) instead of comparing windows. So it finds a client that has lost
+/// much of its rate quickly, and tolerates one that sends at random times.
+private struct PublishRate {
+    /// Publishes that followed others quickly, and the sum of their gaps.
+    private struct Sample {
+        var publishes = 0.0
+        var nanoseconds = 0.0
+    }
+
+    /// Fewer reads in a window give no rate.
+    private static var readsMin: Int { 8 }
+    /// The rate is an average over about this many reads.
+    private static var rememberedReads: Double { 512 }
+    private static var ratioMin: Double { 0.8 }
+    /// A much higher rate means that the client does something else now, which may be slowed.
+    private static var ratioMax: Double { 1.5 }
+    /// Random arrivals hardly ever leave those ratios by this many publishes.
+    private static var deviationMax: Double { 32 }
+
+    private var reads = 0
+    private var window = Sample()
+    private var withoutInterval = Sample()
+    /// The publishes below `ratioMin`, and those above `ratioMax`.
+    private var deficit = 0.0
+    private var surplus = 0.0
+
+    /// Records a read that came `gap` nanoseconds after the last. Returns whether the rate differs.
+    mutating func record(_ count: Double, after gap: Double) -> Bool {
+        reads &+= 1
+        window.publishes += count
+        window.nanoseconds += gap
+        let rate = withoutInterval.publishes / max(1, withoutInterval.nanoseconds)
+        deficit = max(0, deficit + Self.ratioMin * rate * gap - count)
+        surplus = max(0, surplus + count - Self.ratioMax * rate * gap)
+        // The publishes of one gap may take several reads.
+        return max(deficit, surplus) > Self.deviationMax + rate * Double(WakeUpPolicy.quickGapMax)
+    }
+
+    mutating func endWindow(wasFree: Bool) {
+        let hasRate = reads >= Self.readsMin && window.nanoseconds > 0
+        if wasFree, hasRate {
+            let kept = max(0, 1 - Double(reads) / Self.rememberedReads)
+            withoutInterval.publishes = kept * withoutInterval.publishes + window.publishes
+            withoutInterval.nanoseconds = kept * withoutInterval.nanoseconds + window.nanoseconds
+        }
+        if wasFree || !hasRate {
+            deficit = 0
+            surplus = 0
+        }
+        reads = 0
+        window = Sample()
+    }
+}
+
 /// Finds out whether the automatic interval slows a quick publisher, by comparing its rates with
 /// and without the interval. The pattern of its packets cannot show what a client waits for.
 ///
@@ -33,25 +89,17 @@ struct QuickPublishers {
         var search = QuickSeries()
         var index: Int32 = -1
         var lastRead = Instant.zero
-        /// The reads of this window that followed another quickly, their publishes, and their gaps.
-        var reads = 0
-        var publishes = 0
-        var nanoseconds: UInt64 = 0
-        /// Publishes per nanosecond without an interval, or 0 if that is unknown.
-        var freeRate = 0.0
+        var rate = PublishRate()
     }
 
     /// The publishers that are watched at a time. A power of two.
     private static var slotCount: Int { 64 }
-    /// Fewer reads in a window give no rate.
-    private static var readsMin: Int { 8 }
-    /// A much higher rate means that the client does something else now, which may be slowed.
-    private static var unchangedRatios: ClosedRange<Double> { 0.85...1.5 }
 
     /// By session index modulo `slotCount`.
     private var slots = [Slot](repeating: Slot(), count: slotCount)
 
-    /// Records a read with `count` publishes. Returns true for a quick client that was not watched.
+    /// Records a read with `count` publishes. Returns true for a quick client that is new, or whose
+    /// rate differs from the one that it had without an interval.
     @inline(never)
     mutating func record(_ count: Int, from index: Int32, at now: Instant) -> Bool {
         Self.record(count, from: index, at: now, in: &slots[Int(index) & (Self.slotCount - 1)])
@@ -67,31 +115,12 @@ struct QuickPublishers {
         }
         let gap = now.nanoseconds(since: slot.lastRead)
         slot.lastRead = now
-        if gap <= WakeUpPolicy.quickGapMax {
-            slot.reads &+= 1
-            slot.publishes &+= count
-            slot.nanoseconds &+= gap
-        }
-        return false
+        guard gap <= WakeUpPolicy.quickGapMax else { return false }
+        return slot.rate.record(Double(count), after: Double(gap))
     }
 
-    /// Returns whether every client has kept its rate. `wasFree` means that no worker had an
-    /// interval in this window.
-    mutating func endWindow(wasFree: Bool) -> Bool {
-        var areUnchanged = true
-        for at in slots.indices where slots[at].reads > 0 {
-            let slot = slots[at]
-            slots[at].reads = 0
-            slots[at].publishes = 0
-            slots[at].nanoseconds = 0
-            guard slot.reads >= Self.readsMin, slot.nanoseconds > 0 else { continue }
-            let rate = Double(slot.publishes) / Double(slot.nanoseconds)
-            if wasFree {
-                slots[at].freeRate = rate
-            } else if !Self.unchangedRatios.contains(rate / slot.freeRate) {
-                areUnchanged = false
-            }
-        }
-        return areUnchanged
+    /// `wasFree` means that no worker had an interval in this window.
+    mutating func endWindow(wasFree: Bool) {
+        for at in slots.indices { slots[at].rate.endWindow(wasFree: wasFree) }
     }
 }

@@ -106,8 +106,8 @@ package struct WakeUpPolicy {
     /// Ends the window, and chooses the interval for the next one.
     package mutating func review(at now: Instant, _ load: NodeLoad) {
         let wasFree = !isNodeGathering && now >= load.gatheringEnd
-        let isSlowed = !publishers.endWindow(wasFree: wasFree) && isNodeGathering
-        if hasUrgentClient || isSlowed { load.requireLowLatency(until: now + Self.holdTime) }
+        publishers.endWindow(wasFree: wasFree)
+        if hasUrgentClient { load.requireLowLatency(until: now + Self.holdTime) }
         let passed = now - windowStart
         // An idle worker has no turn in which a window could end.
         let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && passed < Self.window * 2
