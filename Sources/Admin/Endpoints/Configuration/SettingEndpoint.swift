@@ -12,7 +12,10 @@ enum SettingEndpoint {
         ("Protocol", [3, 2, 1, 13, 25, 8, 108, 17, 24, 4]),
         ("Connections", [109, 111, 107, 104, 35, 140, 141, 190, 191, 192]),
         ("Sessions", [33, 34, 6, 112, 113, 110]),
-        ("Queues and slow subscribers", [101, 36, 102, 151, 103, 37, 152, 153, 150, 106, 26, 181]),
+        (
+            "Queues and slow subscribers",
+            [101, 36, 102, 151, 103, 37, 152, 153, 150, 106, 26, 181, 206]
+        ),
         ("Topics and subscriptions", [16, 15, 14, 10, 11, 19, 29, 114, 115, 117, 118, 119, 120]),
         ("Shared subscriptions", [12, 105, 18, 30, 116, 130]),
         ("Retained messages", [9, 38, 124, 125, 126, 127, 128, 129]),
