@@ -14,7 +14,10 @@ struct MosquittoUsers {
     private static let hashPrefixes = ["$6$", "$7$", "$argon2id$"]
     /// Finding an empty password takes one hash for each user. The search may end early, because
     /// `authentication.refuseEmptyPassword` keeps the other such accounts closed.
-    private static let searchTimeMax = Duration.seconds(1)
+    /// This many iterations of PBKDF2 take about two seconds.
+    private static let searchIterationsMax = 2_000_000
+    /// The iterations of PBKDF2 that take about as long as one hash with Argon2.
+    private static let argon2Iterations = 50_000
 
     private(set) var file: [UInt8] = []
     private(set) var count = 0
@@ -61,11 +64,11 @@ struct MosquittoUsers {
         -> Source
     {
         let lines = try TextFile.entries(source.bytes, path: source.path)
-        let deadline = ContinuousClock.now + searchTimeMax
+        var iterationsLeft = searchIterationsMax
         let kept = lines.filter { line in
             // The caller reports a malformed line.
             guard let (name, hash) = line.text.cut(at: ":"),
-                let flaw = flaw(of: hash.trimmed, searchingUntil: deadline)
+                let flaw = flaw(of: hash.trimmed, &iterationsLeft)
             else { return true }
             shutOut.add(
                 "\(source.path): the user \(name.trimmed.quotedForJSON) is left out, because "
@@ -78,11 +81,16 @@ struct MosquittoUsers {
         return Source(path: source.path, bytes: kept.flatMap { ($0.text + "\n").utf8 })
     }
 
-    private static func flaw(of hash: String, searchingUntil deadline: ContinuousClock.Instant)
-        -> String?
-    {
+    private static func flaw(of hash: String, _ iterationsLeft: inout Int) -> String? {
         guard hashPrefixes.contains(where: hash.hasPrefix) else { return "hash of its kind" }
-        guard ContinuousClock.now < deadline else { return nil }
+        guard iterationsLeft > 0 else { return nil }
+        iterationsLeft -= iterations(of: hash)
         return PasswordEntry(text: hash)?.verify([]) == true ? "empty password" : nil
+    }
+
+    private static func iterations(of hash: String) -> Int {
+        if hash.hasPrefix("$argon2id$") { return argon2Iterations }
+        guard hash.hasPrefix("$7$") else { return 1 }
+        return max(1, Int(hash.dropFirst(3).prefix { $0 != "$" }) ?? 1)
     }
 }
