@@ -167,9 +167,9 @@ enum Serve {
             [": ", " (UDP): "].contains { failure.contains(" on \(listener.address)\($0)") }
         }
         let option = "listeners.\(listener?.name ?? "NAME").address"
-        if failure.hasSuffix("Address already in use") {
+        if failure.contains("Address already in use") {
             return "; stop the program that uses it, or change \(option)"
         }
-        return failure.hasSuffix("Cannot assign requested address") ? "; change \(option)" : ""
+        return failure.contains("Cannot assign requested address") ? "; change \(option)" : ""
     }
 }
