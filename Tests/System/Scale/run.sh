@@ -17,6 +17,7 @@ sample() {
     anonymous=$(awk '/^RssAnon:/ { print $2 }' "/proc/$NODE/status")
     kernel=$(awk '/^(Slab|VmallocUsed|PageTables):/ { sum += $2 } END { print sum }' /proc/meminfo)
     echo "measured $1 $cpu $anonymous $kernel"
+    awk '/^Tcp: [0-9]/ { print "retransmitted segments:", $13 }' /proc/net/snmp
 }
 
 # Waits until the metrics that match a pattern have a sum.
