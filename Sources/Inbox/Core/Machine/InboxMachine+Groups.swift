@@ -307,8 +307,9 @@ extension InboxMachine {
         guard let leases = sessions[index].pointee.leases else { return }
         let extras = extras(index)
         let queue = sessions[index].pointee.queue
-        // A group that keeps messages without members always expects one more member.
-        let expected = sessions[index].pointee.declaration?.keepsWithoutMembers == true ? 1 : 0
+        // A member that is absent may be allowed to read them.
+        let keepsAlways = sessions[index].pointee.declaration?.keepsWithoutMembers == true
+        let expected = keepsAlways || awaitsMembers(index) || hasKeptBacklog(index) ? 1 : 0
         var rest = leases.takeUnreadable(memberCount: extras.group.members.count + expected) {
             extras.group.taker(of: $0)
         }[...]
