@@ -136,7 +136,8 @@ final class ReasonChecker {
                 && (scenario.has(.denyTopic)
                     || scenario.has(.changeLogins) && limitsQueues(of: workload))
         case .expired:
-            // A sink counts the gap of a restored stream as one message.
+            // Readers and sinks count the gap of a restored stream as one message.
+            if workload == .streams, scenario.has(.restore) { return true }
             if workload == .sinks, scenario.has(.restore), scenario.has(.sinkReadsStream) {
                 return true
             }

@@ -82,7 +82,9 @@ final class AbsentStreamReader {
     }
 
     func verify(_ journal: inout Journal) {
-        let delivered = UInt64(client.received.count - (shown?.received ?? 0))
+        // The notice of a restored stream's gap has no payload, and is no part of the backlog.
+        let messages = client.received.dropFirst(shown?.received ?? 0)
+        let delivered = UInt64(messages.count { !journal.hasRestore || !$0.payload.isEmpty })
         guard shown?.backlog != delivered else { return }
         let backlog = shown?.backlog.map { "\($0)" } ?? "unknown"
         journal.fail("\(client.clientID): its backlog was \(backlog), but it got \(delivered)")
