@@ -16,6 +16,8 @@ final class DeclaredGroup {
     var keptBacklogEnd: UInt64 = 0
     /// The entry that a `GroupRemoveCommand` last missed. The leader pages it in. Not stored.
     var missedSequence: UInt64 = 0
+    /// Until this range time, a member that Apus has disconnected may return. Not stored.
+    var absenceEnd: UInt64 = 0
 
     init() {}
 

@@ -15,11 +15,18 @@ extension InboxMachine {
 
     func awaitsMembers(_ index: Int32) -> Bool { sessions[index].pointee.expiryDeadline != nil }
 
+    /// Unlike the wait of the whole group, this lasts although other members are connected.
+    func expectsAnotherMember(_ index: Int32) -> Bool {
+        sessions[index].pointee.declaration?.keepsWithoutMembers == true || awaitsMembers(index)
+            || time.milliseconds < extras(index).group.declared?.absenceEnd ?? 0
+    }
+
     /// Call it before the member is removed.
     func awaitReturn(of member: [UInt8], to index: Int32, _ output: MachineOutput) {
         guard endsWithMembers(index), extras(index).group.hasMember(member) else { return }
         sessions[index].pointee.expirySeconds = InboxLimits.groupAbsenceSeconds
         startExpiryInterval(index, isClosedByStop: true)
+        extras(index).group.declared?.absenceEnd = sessions[index].pointee.expiresAt
         putMeta(index, output)
         schedule(index)
     }

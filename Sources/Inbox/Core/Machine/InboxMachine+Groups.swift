@@ -308,8 +308,7 @@ extension InboxMachine {
         let extras = extras(index)
         let queue = sessions[index].pointee.queue
         // A member that is absent may be allowed to read them.
-        let keepsAlways = sessions[index].pointee.declaration?.keepsWithoutMembers == true
-        let expected = keepsAlways || awaitsMembers(index) || hasKeptBacklog(index) ? 1 : 0
+        let expected = expectsAnotherMember(index) ? 1 : 0
         var rest = leases.takeUnreadable(memberCount: extras.group.members.count + expected) {
             extras.group.taker(of: $0)
         }[...]
