@@ -16,10 +16,11 @@ final class DeclaredGroup {
     var keptBacklogEnd: UInt64 = 0
     /// The entry that a `GroupRemoveCommand` last missed. The leader pages it in. Not stored.
     var missedSequence: UInt64 = 0
-    /// Until this range time, a member that Apus has disconnected may return. Not stored.
-    var absenceEnd: UInt64 = 0
+    /// Until this range time, a member that Apus has disconnected may return. It is not stored,
+    /// so it is nil in a group that was loaded.
+    var absenceEnd: UInt64?
 
-    init() {}
+    init() { absenceEnd = 0 }
 
     func replace(with new: GroupDeclaration, nextSequence: UInt64, at time: WallTime) {
         if new.strategy != declaration.strategy, barriers.last != nextSequence {

@@ -17,8 +17,17 @@ extension InboxMachine {
 
     /// Unlike the wait of the whole group, this lasts although other members are connected.
     func expectsAnotherMember(_ index: Int32) -> Bool {
-        sessions[index].pointee.declaration?.keepsWithoutMembers == true || awaitsMembers(index)
-            || time.milliseconds < extras(index).group.declared?.absenceEnd ?? 0
+        guard endsWithMembers(index), let declared = extras(index).group.declared else {
+            return sessions[index].pointee.declaration?.keepsWithoutMembers == true
+        }
+        // A replica that was loaded cannot know who is absent, so it waits for the whole time.
+        let end =
+            declared.absenceEnd
+            ?? time.advanced(bySeconds: UInt64(InboxLimits.groupAbsenceSeconds)).milliseconds
+        let isExpected = time.milliseconds < end
+        declared.absenceEnd = isExpected ? end : 0
+        if !isExpected, end != 0 { sessions[index].pointee.leases?.membersChanged() }
+        return isExpected
     }
 
     /// Call it before the member is removed.
