@@ -26,7 +26,7 @@ extension InboxMachine {
             ?? time.advanced(bySeconds: UInt64(InboxLimits.groupAbsenceSeconds)).milliseconds
         let isExpected = time.milliseconds < end
         declared.absenceEnd = isExpected ? end : 0
-        if !isExpected, end != 0 { sessions[index].pointee.leases?.membersChanged() }
+        if !isExpected, end != 0 { sessions[index].pointee.leases?.examineRefusals() }
         return isExpected
     }
 

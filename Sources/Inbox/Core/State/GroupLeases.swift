@@ -280,7 +280,7 @@ final class GroupLeases {
     }
 
     /// After a member has gone, the others may all have refused entries that were waiting for it.
-    private func examineRefusals() {
+    func examineRefusals() {
         guard isRestricted else { return }
         unexamined = members.first?.refused.sorted() ?? []
         accessChanged()
