@@ -1,10 +1,10 @@
 """Assembles the guest's disk on the host, where that is fast and packages can be downloaded.
 
     /               Debian 13 with Docker and containerd, and conda-forge's Compose and Kubernetes
-    /work           the files of the folder Guest
-    /work/base      Debian 12 with the packages that the Dockerfile installs
-    /work/clone     the parts of this repository that the tests use, with .build/stage
-    /work/release   the container files of the last release, with its program
+    /test           the files of the folder Guest
+    /test/base      Debian 12 with the packages that the Dockerfile installs
+    /test/clone     the parts of this repository that the tests use, with .build/stage
+    /test/release   the container files of the last release, with its program
 """
 
 import hashlib
@@ -86,7 +86,7 @@ def write(disk, prebuilt, released_program):
     run("cp", "-al", debian("trixie", GUEST_PACKAGES), root)
     run("cp", "-lL", *(CACHE / "tools/bin" / name for name in TOOLS), root / "usr/local/bin")
     run("cp", "-lL", CACHE / "tools/bin/docker-compose", root / "usr/libexec/docker/cli-plugins")
-    work = shutil.copytree(Path(__file__).with_name("Guest"), root / "work")
+    work = shutil.copytree(Path(__file__).with_name("Guest"), root / "test")
     run("cp", "-al", base_image(), work / "base")
     add_clone(work / "clone", prebuilt)
     if released_program:

@@ -33,7 +33,7 @@ for cpu in $(seq 0 $(($(nproc) - 1))); do
     renice -n -20 -p "$(grep -lx "ksoftirqd/$cpu" /proc/[0-9]*/comm | cut -d / -f 3)"
 done
 ulimit -n {descriptors}
-cd /work
+cd /test
 LD_LIBRARY_PATH={libraries} sh run.sh
 poweroff -f
 """
@@ -51,7 +51,7 @@ mount -t devpts devpts /dev/pts
 mount -t tmpfs run /run
 mount --make-rshared /
 ulimit -n 1048576
-cd /work
+cd /test
 sh run.sh "$@"
 busybox poweroff -f
 """
@@ -126,7 +126,7 @@ def guest(machine, memory, boot, skips_idle_time):
 
 
 def write_disk(root, disk):
-    """Makes a disk of a Debian root that has the packages busybox-static, kmod and mount, and a folder /work."""
+    """Makes a disk of a Debian root that has the packages busybox-static, kmod and mount, and a folder /test."""
     shutil.copytree(MODULES, root / "usr/lib/modules", dirs_exist_ok=True)
     (version,) = MODULES.iterdir()
     subprocess.run(["chroot", root, "depmod", version.name], check=True)
@@ -146,7 +146,7 @@ def libraries(folder):
 def pack(folder, connections):
     """Writes the guest's root file system, which it keeps in memory, and returns the archive's path."""
     root, archive = folder.with_name("root"), folder.with_name("root.cpio")
-    shutil.copytree(folder, root / "work")
+    shutil.copytree(folder, root / "test")
     for name in ("bin", "dev", "proc", "sys", "tmp"):
         (root / name).mkdir()
     shutil.copy(shutil.which("busybox"), root / "bin")

@@ -13,7 +13,7 @@ def docker():
     with daemon("dockerd"):
         wait_for("docker version")
         if attempt("docker image inspect apus").returncode:
-            shell("tar -c -C /work/base . | docker import - debian:bookworm-slim")
+            shell("tar -c -C /test/base . | docker import - debian:bookworm-slim")
             shell(printed("--build-arg"))
         yield
 

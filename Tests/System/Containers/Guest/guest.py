@@ -6,11 +6,11 @@ import subprocess
 import time
 from pathlib import Path
 
-WORK = Path("/work")
-CLONE = WORK / "clone"
+TEST_FOLDER = Path("/test")
+CLONE = TEST_FOLDER / "clone"
 PATIENCE_SECONDS = 300
 
-if Path(__file__).resolve().parent != WORK:
+if Path(__file__).resolve().parent != TEST_FOLDER:
     raise ImportError("these tests change the whole machine, so they run only in the guest of `make container-test`")
 
 

@@ -12,18 +12,18 @@ import subprocess
 import sys
 from pathlib import Path
 
-from guest import PATIENCE_SECONDS, WORK, shell, wait_until
+from guest import PATIENCE_SECONDS, TEST_FOLDER, shell, wait_until
 from mqtt_client import Client, Message
 
 # Nothing syncs this copy of the acknowledgements, so it shows whether a cut loses the page cache.
-UNSYNCED = WORK / "unsynced"
+UNSYNCED = TEST_FOLDER / "unsynced"
 
 
 def start_node():
-    shell("""for folder in dev proc run sys; do mount --bind /$folder /work/base/$folder; done
-             mount --bind .build/stage/bin /work/base/usr/local/bin; mount --bind /srv /work/base/srv""")
+    shell("""for folder in dev proc run sys; do mount --bind /$folder /test/base/$folder; done
+             mount --bind .build/stage/bin /test/base/usr/local/bin; mount --bind /srv /test/base/srv""")
     with open("/var/log/apus.log", "w") as log:
-        node = subprocess.Popen("chroot /work/base apus serve --data /srv/data --ready-file /run/ready".split(),
+        node = subprocess.Popen("chroot /test/base apus serve --data /srv/data --ready-file /run/ready".split(),
                                 stdout=log, stderr=log)
     wait_until(lambda: Path("/run/ready").exists() or node.poll() is not None, "the node is ready")
     assert node.poll() is None, f"the node exited with {node.returncode}"

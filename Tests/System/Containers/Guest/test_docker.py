@@ -123,7 +123,7 @@ class ImageTest(ContainerCase):
         self.assertFalse((VOLUME / "admin.key").exists())
 
     def test_volume_of_the_last_release_keeps_its_messages_and_its_key(self):
-        shell("cd /work/release; "
+        shell("cd /test/release; "
               "docker build -f Packaging/container/Dockerfile --build-context build=build -t apus:released .")
         start(image="apus:released")
         self.store(b"old")
