@@ -61,7 +61,7 @@ struct DeliveryForecast {
 
     /// By publishing group: the fewest deliveries that one of its messages has in `group`.
     private func fanOut(to group: Int, connected: Int, _ routes: StreamRoutes) -> [Int] {
-        // The broker may queue for the offline members of an earlier run.
+        // The broker may queue for offline members whose sessions it still has.
         let mayHaveSessions = scenario.keepsSessions && !plan.groups[group].cleanStart
         if routes.isShared[group], mayHaveSessions, connected < plan.groups[group].count {
             return []
