@@ -149,6 +149,26 @@ struct HostileTests {
         }
     }
 
+    @Test("silent connections give their descriptors back when clients need them")
+    func loanReturned() throws {
+        let (room, lent) = (Guarded(100), Guarded(0))
+        var limits = RequestLimits()
+        limits.descriptorRoom = { room.withLock { $0 } }
+        limits.reportDescriptors = { count in lent.withLock { $0 = count } }
+        let rig = try AdminRig(requestLimits: limits) {
+            $0.connectionsMax = 4
+            $0.idleTime = .seconds(3_600)
+        }
+        let silent = (0..<50).map { _ in HTTPConnection(port: rig.httpPort) }
+        #expect(Patience.waits { lent.withLock { $0 } == 50 })
+        for (left, kept) in [(40, 20), (0, 0)] {
+            room.withLock { $0 = left }
+            #expect(Patience.waits { rig.state.evictedConnectionCount == 50 - kept - 4 })
+            #expect(lent.withLock { $0 } == kept)
+        }
+        withExtendedLifetime(silent) {}
+    }
+
     @Test("new connections with long incomplete heads count towards the limit")
     func longHeads() throws {
         let rig = try AdminRig { $0.connectionsMax = 4 }

@@ -14,7 +14,8 @@ import NIOCore
 ///
 /// New, queued and parked connections count towards neither of the first two limits. A connection
 /// is parked while it has an entry in the `RequestTable`. That table also bounds the new ones,
-/// which clients open by the hundred before they write to any. Further ones begin as idle.
+/// which clients open by the hundred before they write to any. Further ones begin as idle, and the
+/// oldest become idle when MQTT clients need their descriptors.
 final class OpenConnections: Sendable {
     private struct Entry {
         let channel: any Channel
@@ -23,6 +24,10 @@ final class OpenConnections: Sendable {
         /// Nil while a request is being handled.
         var idleSince: NIODeadline?
         var isInputClosed = false
+
+        func isIdleLonger(than other: Entry) -> Bool {
+            idleSince ?? .distantFuture < other.idleSince ?? .distantFuture
+        }
     }
 
     private struct Parked {
@@ -42,6 +47,7 @@ final class OpenConnections: Sendable {
         /// Set while the listener does not accept.
         var pausedListener: (any Channel)?
         var nextLogTime = NIODeadline.distantPast
+        var isLoanReviewScheduled = false
 
         /// Removes the connection that has been idle longest, of the peer with the most idle ones.
         mutating func evict(sparing spared: ObjectIdentifier) -> Entry? {
@@ -50,7 +56,7 @@ final class OpenConnections: Sendable {
             for entry in idle.values { counts[entry.peer, default: 0] += 1 }
             let most = counts.values.max()
             let oldest = idle.filter { counts[$0.value.peer] == most }.min {
-                $0.value.idleSince ?? .distantFuture < $1.value.idleSince ?? .distantFuture
+                $0.value.isIdleLonger(than: $1.value)
             }
             return oldest.flatMap { entries.removeValue(forKey: $0.key) }
         }
@@ -79,6 +85,8 @@ final class OpenConnections: Sendable {
     }
 
     private static let logInterval = TimeAmount.seconds(10)
+    /// An eighth of the clients' descriptors is never lent, and must last for this time.
+    private static let loanReviewInterval = TimeAmount.milliseconds(20)
 
     private let state = Guarded(State())
     private let options: AdminOptions
@@ -113,6 +121,7 @@ final class OpenConnections: Sendable {
         }
         channel.closeFuture.whenComplete { _ in self.remove(key) }
         evict(above: options.connectionsMax, sparing: key)
+        scheduleLoanReview(on: channel.eventLoop)
     }
 
     private func takeNew(_ key: ObjectIdentifier, from state: inout State) -> Entry? {
@@ -122,8 +131,9 @@ final class OpenConnections: Sendable {
     }
 
     /// Makes a connection idle if it is still new after more than `newConnectionBytes`.
-    func inputExceeded(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
+    func inputExceeded(_ channel: any Channel) { makeIdleIfNew(ObjectIdentifier(channel)) }
+
+    private func makeIdleIfNew(_ key: ObjectIdentifier) {
         let wasNew = state.withLock { state in
             guard let entry = takeNew(key, from: &state) else { return false }
             state.entries[key] = entry
@@ -226,6 +236,28 @@ final class OpenConnections: Sendable {
     private func resumeAccepting() {
         let listener = state.withLock { $0.hasRoom(options) ? $0.pausedListener.take() : nil }
         listener?.read()
+    }
+
+    /// The timer runs only while there are new connections.
+    private func scheduleLoanReview(on eventLoop: any EventLoop) {
+        let isDue = state.withLock {
+            !$0.new.isEmpty && !exchange(&$0.isLoanReviewScheduled, with: true)
+        }
+        guard isDue else { return }
+        eventLoop.scheduleTask(in: Self.loanReviewInterval) {
+            self.state.withLock { $0.isLoanReviewScheduled = false }
+            self.returnNeededDescriptors()
+            self.scheduleLoanReview(on: eventLoop)
+        }
+    }
+
+    private func returnNeededDescriptors() {
+        guard admin.requests.hasTooManyNewConnections else { return }
+        let oldestFirst = state.withLock { $0.new }.sorted { $0.value.isIdleLonger(than: $1.value) }
+        for (key, _) in oldestFirst {
+            makeIdleIfNew(key)
+            guard admin.requests.hasTooManyNewConnections else { return }
+        }
     }
 
     private func evict(above limit: Int, sparing key: ObjectIdentifier) {

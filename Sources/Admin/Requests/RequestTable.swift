@@ -59,6 +59,12 @@ final class RequestTable: Sendable {
 
         var descriptors: Int { count.total + newConnections }
 
+        /// Nobody has authenticated them, so they get half of the free descriptors, rounded up.
+        func newConnectionsMax(room: Int) -> Int {
+            let free = max(0, room - count.total)
+            return free - free / 2
+        }
+
         /// Removes an entry from the totals, and returns it.
         mutating func take(_ id: UInt64) -> Entry? {
             let entry = entries.removeValue(forKey: id)
@@ -100,12 +106,11 @@ final class RequestTable: Sendable {
         return min(max(room, limits.entriesMin), limits.entriesMax)
     }
 
-    /// Lends a descriptor to a connection that has sent nothing yet, if there is room. Nobody has
-    /// authenticated these connections, so they get at most half of the free descriptors.
+    /// Lends a descriptor to a connection that has sent nothing yet, if there is room.
     func addNewConnection(bytes: Int) -> Bool {
         let room = limits.descriptorRoom()
         return state.withLock { state in
-            guard state.newConnections < room - state.descriptors,
+            guard state.newConnections < state.newConnectionsMax(room: room),
                 state.newConnectionBytes + bytes <= limits.newConnectionBytesMax
             else { return false }
             state.newConnections += 1
@@ -113,6 +118,12 @@ final class RequestTable: Sendable {
             limits.reportDescriptors(state.descriptors)
             return true
         }
+    }
+
+    /// True if MQTT clients or entries have taken the room that the new connections were given.
+    var hasTooManyNewConnections: Bool {
+        let room = limits.descriptorRoom()
+        return state.withLock { $0.newConnections > $0.newConnectionsMax(room: room) }
     }
 
     func removeNewConnection(bytes: Int) {
