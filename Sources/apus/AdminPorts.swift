@@ -44,6 +44,7 @@ final class AdminPorts: NodeService {
         var limits = RequestLimits()
         limits.descriptorRoom = { loan.room }
         limits.reportDescriptors = { loan.setCount($0) }
+        limits.reportRecallableDescriptors = { loan.setRecallableCount($0) }
         return limits
     }
 

@@ -154,7 +154,7 @@ struct HostileTests {
         let (room, lent) = (Guarded(100), Guarded(0))
         var limits = RequestLimits()
         limits.descriptorRoom = { room.withLock { $0 } }
-        limits.reportDescriptors = { count in lent.withLock { $0 = count } }
+        limits.reportRecallableDescriptors = { count in lent.withLock { $0 = count } }
         let rig = try AdminRig(requestLimits: limits) {
             $0.connectionsMax = 4
             $0.idleTime = .seconds(3_600)

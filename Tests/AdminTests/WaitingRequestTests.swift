@@ -61,6 +61,8 @@ struct WaitingRequestTests {
         }
         let device = rig.client("device")
         device.subscribe("ask")
+        let silent = (0..<8).map { _ in HTTPConnection(port: rig.httpPort) }
+        defer { withExtendedLifetime(silent) {} }
         var waiting = (0..<12).map { _ in ask(rig, device) }
         #expect(status(rig, tenant: "default") == 503)
         #expect(status(rig, tenant: "other") == 504)

@@ -15,7 +15,7 @@ import NIOCore
 /// New, queued and parked connections count towards neither of the first two limits. A connection
 /// is parked while it has an entry in the `RequestTable`. That table also bounds the new ones,
 /// which clients open by the hundred before they write to any. Further ones begin as idle, and the
-/// oldest become idle when MQTT clients need their descriptors.
+/// oldest become idle when MQTT clients or the table's entries need their descriptors.
 final class OpenConnections: Sendable {
     private struct Entry {
         let channel: any Channel
@@ -85,7 +85,7 @@ final class OpenConnections: Sendable {
     }
 
     private static let logInterval = TimeAmount.seconds(10)
-    /// An eighth of the clients' descriptors is never lent, and must last for this time.
+    /// MQTT clients may wait this long for a descriptor that a new connection has borrowed.
     private static let loanReviewInterval = TimeAmount.milliseconds(20)
 
     private let state = Guarded(State())

@@ -22,6 +22,8 @@ package struct RequestLimits: Sendable {
     /// How many descriptors the entries may take from MQTT clients, and where to report their use.
     package var descriptorRoom: @Sendable () -> Int = { .max }
     package var reportDescriptors: @Sendable (Int) -> Void = { _ in }
+    /// Where to report the descriptors of new connections, which give way to clients and entries.
+    package var reportRecallableDescriptors: @Sendable (Int) -> Void = { _ in }
 
     package init() {}
 }

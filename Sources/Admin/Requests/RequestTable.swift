@@ -57,8 +57,6 @@ final class RequestTable: Sendable {
         var newConnections = 0
         var newConnectionBytes = 0
 
-        var descriptors: Int { count.total + newConnections }
-
         /// Nobody has authenticated them, so they get half of the free descriptors, rounded up.
         func newConnectionsMax(room: Int) -> Int {
             let free = max(0, room - count.total)
@@ -102,8 +100,7 @@ final class RequestTable: Sendable {
     var openCount: Int { state.withLock { $0.openCount } }
 
     private var entryCapacity: Int {
-        let room = limits.descriptorRoom() - state.withLock { $0.newConnections }
-        return min(max(room, limits.entriesMin), limits.entriesMax)
+        min(max(limits.descriptorRoom(), limits.entriesMin), limits.entriesMax)
     }
 
     /// Lends a descriptor to a connection that has sent nothing yet, if there is room.
@@ -115,7 +112,7 @@ final class RequestTable: Sendable {
             else { return false }
             state.newConnections += 1
             state.newConnectionBytes += bytes
-            limits.reportDescriptors(state.descriptors)
+            limits.reportRecallableDescriptors(state.newConnections)
             return true
         }
     }
@@ -130,7 +127,7 @@ final class RequestTable: Sendable {
         state.withLock { state in
             state.newConnections -= 1
             state.newConnectionBytes -= bytes
-            limits.reportDescriptors(state.descriptors)
+            limits.reportRecallableDescriptors(state.newConnections)
         }
     }
 
@@ -144,7 +141,7 @@ final class RequestTable: Sendable {
             guard state.count.hasRoom(for: owner, capacity: capacity) else { return nil }
             state.lastID += 1
             state.put(Entry(owner: owner, requestCapacity: bytesMax), state.lastID)
-            limits.reportDescriptors(state.descriptors)
+            limits.reportDescriptors(state.count.total)
             return state.lastID
         }
         return id.map { WaitingRequest($0, of: owner, in: self) }
@@ -199,7 +196,7 @@ final class RequestTable: Sendable {
     func remove(_ id: UInt64) {
         state.withLock { state in
             _ = state.take(id)
-            limits.reportDescriptors(state.descriptors)
+            limits.reportDescriptors(state.count.total)
         }
     }
 

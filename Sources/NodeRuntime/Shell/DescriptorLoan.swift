@@ -21,4 +21,7 @@ package struct DescriptorLoan: Sendable {
     }
 
     package func setCount(_ count: Int) { load.setLentDescriptors(count) }
+
+    /// Records further descriptors, which the service returns soon after `room` has shrunk.
+    package func setRecallableCount(_ count: Int) { load.setRecallableDescriptors(count) }
 }

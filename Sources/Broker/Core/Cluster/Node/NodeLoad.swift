@@ -61,9 +61,12 @@ package final class NodeLoad: Sendable {
         case workersWithCause
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
-        case lentDescriptors
+        case lentDescriptors, recallableDescriptors
         case lowLatencyEnd, gatheringEnd
     }
+
+    /// How long accepting pauses after each client while descriptors are being recalled.
+    private static let recallPause = Duration.milliseconds(10)
 
     private let cells = AtomicCells(count: Cell.allCases.count)
     private let connects = SharedBucket()
@@ -92,11 +95,22 @@ package final class NodeLoad: Sendable {
 
     package var lentDescriptors: Int { Int(cells.load(Cell.lentDescriptors.rawValue)) }
 
+    /// Records how many further ones are used by connections that give way to clients. No client is
+    /// refused because of them.
+    package func setRecallableDescriptors(_ count: Int) {
+        cells.publish(Cell.recallableDescriptors.rawValue, UInt64(count))
+    }
+
     package func leave() { cells.subtract(Cell.accepted.rawValue, 1) }
 
-    /// Counts a new connection against the connect rate. Returns how long to pause accepting.
+    /// Counts a new connection against the connect rate. Returns how long to pause accepting, for
+    /// that rate or because the next client would take a descriptor of the node's reserve.
     package func pauseAfterConnect(_ limits: NodeLimits, now: Instant) -> Duration {
-        connects.force(1, TokenRate(perSecond: limits.connectRate), now: now)
+        let pause = connects.force(1, TokenRate(perSecond: limits.connectRate), now: now)
+        let recallable = Int(cells.load(Cell.recallableDescriptors.rawValue))
+        guard recallable > 0, connections + lentDescriptors + recallable >= limits.descriptors
+        else { return pause }
+        return max(pause, Self.recallPause)
     }
 
     /// Counts a new client. Returns false if the node's client limit is reached.
