@@ -363,8 +363,7 @@ package final class ClusterRun {
             if node.process == nil { net.start(node) }
         }
         for _ in 0..<1_000 where isMovingHomes { turn() }
-        // Only now are all ranges visible: a range's only replica may have been on a node that was
-        // down, or between two workers.
+        // A range's only replica may have been on a node that was down, or between two workers.
         members.settle(net)
     }
 

@@ -55,7 +55,8 @@ struct MembersDriver {
     /// Gives every range a replica set that tolerates the loss of one node.
     mutating func settle(_ net: ClusterNet) {
         isSettling = nodes.count > 2
-        for range in replicas(net).keys.sorted() where nodes.count > 2 {
+        // A range is not visible while its only node replays the split that created it.
+        for range in Set(replicas(net).keys).union(requests.keys).sorted() where nodes.count > 2 {
             let count = nodes.count == 3 ? 3 : 3 + random.below(nodes.count - 2)
             requests[range] = Array(nodes.shuffled(using: &random).prefix(count)).sorted()
         }
