@@ -109,6 +109,7 @@ package final class Rig {
     var latencies: [Int: Duration] = [:]
     /// The link over which one node's cluster loop receives, if it is thin.
     var thinLink: ThinLink?
+    private(set) var restoreCount = 0
     /// When the last block of a slow link arrives.
     private var slowUntil = Instant.zero
     /// The workers whose links to a newly started process open late. They learn of that process
@@ -374,6 +375,7 @@ package final class Rig {
         let time = nodes[0].clock?.clusterTime(at: now) ?? wallTime
         let backup = RigBackup(disks[0], version: nodes[0].clockVersion, time: time)
         let id = NodeID(id(of: 0).rawValue + 1)
+        restoreCount += 1
         disks[0] = RigDisk(id, [], seed: random.next())
         disks[0].clockRecord = ClockRecord(restoring: backup.position.time, at: wallTime(of: 0))
         settings.initialMembers = [id: Self.address(of: id)]

@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 
 private let tenant = WorkloadKind.streams.tenant
@@ -23,6 +24,8 @@ final class SimulatedStreamReader {
     private var noticed: Set<Int> = []
     /// The stream has trimmed nothing until then.
     private let intactUntil: Instant
+    /// The restores before it subscribed. A partition that was empty in one has no earlier offsets.
+    private var earlierRestores = 0
     private var position: String?
     private var checkedCount = 0
     private var request: UInt16?
@@ -67,16 +70,27 @@ final class SimulatedStreamReader {
     /// `ends` has the next offset of each partition.
     func verify(ends: [UInt64], _ journal: inout Journal) {
         for (partition, end) in ends.enumerated() where !noticed.contains(partition) {
-            guard let last = offsets[partition], last + 1 != end else { continue }
+            guard let last = offset(in: partition, before: end), last + 1 != end else { continue }
             journal.fail(
                 "\(client.clientID): no gap follows \(partition)-\(last), before \(end)"
             )
         }
     }
 
+    /// The last offset that it has read. If there is none, `next` may be the first of a restore.
+    private func offset(in partition: Int, before next: UInt64) -> UInt64? {
+        let isFirstOfRestore =
+            next > 0 && StreamOffset.recoveries(before: next) <= earlierRestores
+            && StreamOffset.recoveries(before: next - 1) < StreamOffset.recoveries(before: next)
+        return offsets[partition] == 0 && isFirstOfRestore ? next - 1 : offsets[partition]
+    }
+
     private func subscribe() {
         guard let request else {
-            if position == nil { offsets = offsets.map { _ in nil } }
+            if position == nil {
+                offsets = offsets.map { _ in nil }
+                earlierRestores = rig.restoreCount
+            }
             let start = position.flatMap { isStored ? nil : "after=\($0)" } ?? "earliest"
             return request = client.subscribe(
                 ["$replay/\(stream)/\(start)/+/\(filter)", Self.newsTopic],
@@ -93,7 +107,7 @@ final class SimulatedStreamReader {
         let (partition, new) = (Int(fields[0]) ?? 0, UInt64(fields[1]) ?? 0)
         let (followsGap, isNotice) = (fields.last == "gap", fields[2] == "0")
         let wasNoticed = noticed.remove(partition) != nil
-        if let last = offsets[partition] {
+        if let last = offset(in: partition, before: followsGap ? 0 : new) {
             let hasHole = new > last + (isNotice ? 0 : 1)
             if new <= last || followsGap && !hasHole || hasHole && !followsGap && !wasNoticed {
                 journal.fail(
