@@ -361,12 +361,12 @@ package final class Rig {
         isMoving = true
     }
 
-    /// Whether the process that is starting on `node` is the first of that node that a loop meets.
-    /// The loop's mail is then for no earlier process, and `LinkMachine.meet` keeps it.
+    /// Whether a loop has met no process of `node` yet. Its mail is then for no earlier process,
+    /// and `LinkMachine.meet` keeps it.
     private func makesFirstContact(_ loop: Int, with node: Int) -> Bool {
         let own = self.node(of: loop)
         return loop < rigWorkers.count && own != node && !dead.contains(own)
-            && canShakeHands(own, node) && !rigWorkers[loop].worker.knowsEpoch(of: id(of: node))
+            && !rigWorkers[loop].worker.knowsEpoch(of: id(of: node))
     }
 
     /// Gives the only node, which must be dead, a new identity and a disk that is restored from its
@@ -814,6 +814,7 @@ package final class Rig {
     }
 
     private func carry(_ sendBuffer: SendBuffer, from address: WorkerAddress, _ sender: Int) {
+        dropMailForEndedProcesses(from: sender)
         guard sendBuffer.mayHaveMail || !options.mimicsShell else { return }
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
             if let receiver = index(of: block.address), !isForEndedProcess(sender, receiver) {
@@ -837,10 +838,20 @@ package final class Rig {
         sendBuffer.settled()
     }
 
+    /// Mail from before a first contact is lost if that contact was with an ended process.
+    private func dropMailForEndedProcesses(from sender: Int) {
+        guard nodes.indices.contains(where: { !nodes[$0].unmet.isEmpty }) else { return }
+        for receiver in mail.indices where isForEndedProcess(sender, receiver) {
+            mail[receiver].drop(from: sender)
+        }
+    }
+
     /// Whether the sender does not know that the receiver has restarted. Its link drops such mail.
     private func isForEndedProcess(_ sender: Int, _ receiver: Int) -> Bool {
         let (from, to) = (node(of: sender), node(of: receiver))
-        guard nodes[to].unmet.contains(from) else { return false }
+        guard nodes[to].unmet.contains(from), !makesFirstContact(sender, with: to) else {
+            return false
+        }
         let worker = sender < rigWorkers.count ? sender : from * options.workers
         return rigWorkers[worker].worker.host.nodeRegistry[id(of: to)]?.epoch != disks[to].epoch
     }
