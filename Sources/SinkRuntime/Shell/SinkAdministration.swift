@@ -83,12 +83,12 @@ package struct SinkAdministration {
         throws(QueueError) -> (record: StoredConnector, revision: UInt64)
     {
         var own = stored
-        var phase = stored.record.handover?.phase
+        var handover = stored.record.handover
         var end = deadline
         // It stays true when a handover that has waited begins with its first phase.
         var hasSwitched = false
-        while phase != nil, channel.now < end, !channel.isClosed {
-            if phase == .finishing {
+        while handover != nil, channel.now < end, !channel.isClosed {
+            if handover?.hasSwitched == true {
                 hasSwitched = true
                 end = min(end, channel.now + SinkLimits.handoverTime)
             }
@@ -96,12 +96,12 @@ package struct SinkAdministration {
             guard let current = channel.configuration.snapshot.connector(role, own.record.name),
                 !current.record.isDeleted
             else { break }
-            phase = current.record.handover?.phase
+            handover = current.record.handover
             if current.record.definition == own.record.definition {
                 own = (current.record, current.revision)
             }
         }
-        guard hasSwitched || phase == nil || phase == .finishing else {
+        guard hasSwitched || handover?.hasSwitched != false else {
             throw .notInForce(own.record.subject)
         }
         return own

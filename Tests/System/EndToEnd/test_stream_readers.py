@@ -206,6 +206,32 @@ class SinkTests(ReaderTest):
         self.node.api("POST", "/sinks/undone/resume")
         wait_until(lambda: len(set(web.messages())) == 54)
 
+    def test_a_sink_needs_no_stream_for_new_messages_once_from_is_removed_again(self):
+        web = Web()
+        web.start()
+        self.addCleanup(web.stop)
+        self.define("brief", partitions=4)
+        sink = {"topics": ["brief/#"], "http": {"url": web.url}, "partitions": 3}
+        self.assertEqual(self.node.api("PUT", "/sinks/brief", sink).status, 201)
+        self.assertEqual(self.node.api("POST", "/sinks/brief/pause").status, 200)
+        for number, definition in enumerate([sink | {"from": {"stream": "brief", "start": "latest"}}, sink]):
+            self.publish("brief/a", [number])
+            self.assertEqual(self.node.api("PUT", "/sinks/brief", definition).status, 200)
+        self.assertEqual(self.node.api("PUT", "/streams/brief", {"topics": ["brief/other"]}).status, 200)
+        self.publish("brief/a", [2])
+        self.node.api("POST", "/sinks/brief/resume")
+        wait_until(lambda: len(web.messages()) >= 3)
+        self.assertEqual(web.messages(), [("brief/a", str(number)) for number in range(3)])
+
+    def test_a_sink_that_waits_to_return_to_its_stream_follows_the_topics_of_the_stream(self):
+        web, sink = self.start_sink("widened")
+        for definition in sink, {"http": sink["http"], "from": {"stream": "widened", "start": "latest"}}:
+            self.assertEqual(self.node.api("PUT", "/sinks/widened", definition).status, 200)
+        self.assertEqual(self.node.api("PUT", "/streams/widened", {"topics": ["widened/#", "added"]}).status, 200)
+        wait_until(lambda: self.publish("added", ["new"]) or self.sink("widened")["backlog"] > 50)
+        self.node.api("POST", "/sinks/widened/resume")
+        wait_until(lambda: ("added", "new") in web.messages())
+
     def test_a_stream_stays_until_a_sink_that_leaves_it_has_sent_its_backlog(self):
         web, sink = self.start_sink("needed")
         self.define("next", topics=["needed/#"])

@@ -9,12 +9,13 @@ import Base
 /// Between the starts and the ends, a message may reach both the stream and a queue. The old
 /// source skips a message only if it has found its copy in the new one. No partition begins with
 /// the new source before all have finished the old one, because the two divide topics differently.
-/// For the same reason, a further change of the source waits for the end: see `interimFilters`.
+/// For the same reason, a return to the stream waits for the end: see `interimFilters`. A return to
+/// the subscriptions does not, because the stream may not keep the messages: see `undoneStarts`.
 ///
 /// ```
-///   phase u8 | flags u8 (1 leaves, 2 has interim filters) | stream s16 | number u64 | filters |
-///   four times: count u8, u64 ... | [ interim filters ]
-///   filters: count u32, filter s16 ...
+///   phase u8 | flags u8 (1 leaves, 2 has interim filters, 4 undoes) | stream s16 | number u64 |
+///   filters | four lists | [ interim filters ] | [ two lists of the undone handover ]
+///   filters: count u32, filter s16 ...        list: count u8, u64 ...
 /// ```
 package struct SinkHandover: Equatable, Sendable {
     /// What the partitions do.
@@ -40,10 +41,18 @@ package struct SinkHandover: Equatable, Sendable {
     /// The newest sequence number of each queue. Empty until it is noted.
     package var queueStarts: [UInt64] = []
     package var queueEnds: [UInt64] = []
-    /// Set while the definition asks for the opposite change, which begins when this one has ended.
-    /// Until then, the sink keeps its new source, with these filters. For a stream, an empty list
-    /// means all topics.
+    /// Set while the definition asks for the opposite change. Until that begins, the sink keeps its
+    /// new source, with these filters. For a stream, an empty list means all topics.
     package var interimFilters: [[UInt8]]?
+    /// The starts and ends in the stream of an unfinished move to it, which this handover undoes.
+    /// The queues then begin with messages of the earlier subscriptions, which are sent first.
+    package var undoneStarts: [UInt64] = []
+    package var undoneEnds: [UInt64] = []
+
+    /// Whether the opposite change begins as soon as this one has noted its ends.
+    package var isBeingUndone: Bool { !leavesStream && interimFilters != nil }
+    /// Whether the sink gets all new messages that its definition asks for.
+    package var hasSwitched: Bool { phase == .finishing && !isBeingUndone }
 
     package init(_ stream: StoredStream, leavingWith filters: [[UInt8]]?) {
         leavesStream = filters != nil
@@ -68,16 +77,22 @@ package struct SinkHandover: Equatable, Sendable {
 
     var encoded: [UInt8] {
         var writer = ByteWriter(capacity: 128)
-        writer.append([phase.rawValue, (leavesStream ? 1 : 0) | (interimFilters == nil ? 0 : 2)])
+        let flags: UInt8 = (leavesStream ? 1 : 0) | (interimFilters == nil ? 0 : 2)
+        writer.append([phase.rawValue, flags | (undoneStarts.isEmpty ? 0 : 4)])
         writer.append(lengthPrefixed16: Array(streamName.utf8))
         writer.append(bigEndian: streamNumber)
         Self.append(filters, to: &writer)
-        for list in [streamStarts, streamEnds, queueStarts, queueEnds] {
+        Self.append(lists: [streamStarts, streamEnds, queueStarts, queueEnds], to: &writer)
+        if let interimFilters { Self.append(interimFilters, to: &writer) }
+        if !undoneStarts.isEmpty { Self.append(lists: [undoneStarts, undoneEnds], to: &writer) }
+        return writer.array
+    }
+
+    private static func append(lists: [[UInt64]], to writer: inout ByteWriter) {
+        for list in lists {
             writer.append(UInt8(list.count))
             for number in list { writer.append(bigEndian: number) }
         }
-        if let interimFilters { Self.append(interimFilters, to: &writer) }
-        return writer.array
     }
 
     private static func append(_ filters: [[UInt8]], to writer: inout ByteWriter) {
@@ -100,6 +115,9 @@ package struct SinkHandover: Equatable, Sendable {
         queueStarts = try Self.list(bytes, &reader)
         queueEnds = try Self.list(bytes, &reader)
         if flags & 2 != 0 { interimFilters = try Self.filters(bytes, &reader) }
+        guard flags & 4 != 0 else { return }
+        undoneStarts = try Self.list(bytes, &reader)
+        undoneEnds = try Self.list(bytes, &reader)
     }
 
     private static func filters(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)

@@ -30,8 +30,7 @@ extension ConnectorDefinition {
         return record
     }
 
-    /// The handover of the record that stores this definition. If it replaces an unfinished one,
-    /// the queues and the position stay, so nothing is lost, but the order may change.
+    /// The handover of the record that stores this definition.
     package func handover(replacing old: StoredConnector?, in all: StoredConfiguration)
         -> SinkHandover?
     {
@@ -47,7 +46,7 @@ extension ConnectorDefinition {
         return Self.handover(from: before, to: sink, in: all)
     }
 
-    /// The handover that has waited for the end of the one in `record`.
+    /// The handover that has waited for the one in `record`.
     package static func handover(after record: StoredConnector, in all: StoredConfiguration)
         throws(QueueError) -> SinkHandover?
     {
@@ -55,7 +54,23 @@ extension ConnectorDefinition {
             let before = try ConnectorDefinition(running: record).sink,
             let sink = try ConnectorDefinition(record).sink
         else { return nil }
-        return handover(from: before, to: sink, in: all)
+        var next = handover(from: before, to: sink, in: all)
+        if let undone = record.handover, undone.isBeingUndone {
+            next?.undoneStarts = undone.streamStarts
+            next?.undoneEnds = undone.streamEnds
+        }
+        return next
+    }
+
+    /// The `interimFilters` that `record` needs now. They follow the topics of the stream.
+    package static func interimFilters(of record: StoredConnector, in all: StoredConfiguration)
+        throws(QueueError) -> [[UInt8]]?
+    {
+        guard let stored = record.handover?.interimFilters,
+            let before = try ConnectorDefinition(running: record).sink,
+            let sink = try ConnectorDefinition(record).sink
+        else { return nil }
+        return interimFilters(from: before, to: sink, in: all) ?? stored
     }
 
     /// Exactly one of the two definitions has `from`.
@@ -68,19 +83,14 @@ extension ConnectorDefinition {
         }
     }
 
-    /// The filters with which the source of `before` gets all messages of `sink`. Nil if there are
-    /// none: waiting would then lose messages.
+    /// The filters of the source of `before` while the change to `sink` waits. Nil if the stream is
+    /// missing. A sink that leaves its stream keeps its filters, because it waits only briefly.
     private static func interimFilters(
         from before: SinkDefinition, to sink: SinkDefinition, in all: StoredConfiguration
     ) -> [[UInt8]]? {
         let reader = SinkPosition(sink.source == nil ? before : sink, partition: 0)
         guard let kept = reader.stream(in: all)?.topics.map({ Array($0.utf8) }) else { return nil }
-        guard sink.source == nil else {
-            return reader.filters.isEmpty ? kept : TopicCoverage.overlap(reader.filters, kept)
-        }
-        let wanted = sink.topics.map { Array($0.utf8) }
-        guard TopicCoverage.covers(kept, all: wanted) else { return nil }
-        // The earlier filters stay, because their unread messages are a part of the backlog.
-        return reader.filters + wanted.filter { !TopicCoverage.covers(reader.filters, all: [$0]) }
+        guard sink.source != nil else { return reader.filters }
+        return reader.filters.isEmpty ? kept : TopicCoverage.overlap(reader.filters, kept)
     }
 }

@@ -62,11 +62,14 @@ struct HandoverCoordinator {
             next.queueEnds = try progress().map(\.newestSequence)
             next.phase = .finishing
         case .finishing:
-            guard try isFinished(stream) else { break }
-            // The next handover changes no subscriptions before it has noted its starts.
-            if handover.interimFilters != nil, try !isInForce() { break }
-            return try ConnectorDefinition.handover(
-                after: record, in: channel.configuration.snapshot)
+            let all = channel.configuration.snapshot
+            if !handover.isBeingUndone {
+                next.interimFilters = try ConnectorDefinition.interimFilters(of: record, in: all)
+                guard next == handover, try isFinished(stream) else { break }
+                // The next handover changes no subscriptions before it has noted its starts.
+                if handover.interimFilters != nil, try !isInForce() { break }
+            }
+            return try ConnectorDefinition.handover(after: record, in: all)
         }
         return next
     }

@@ -37,14 +37,15 @@ struct HandoverCopies {
     private var spans: [StreamSpan] = []
     private var queues: [(queue: ManagedQueue, next: UInt64, last: UInt64)] = []
 
+    /// With `isUndone`, these are the copies of the earlier handover that this one undoes.
     init(
-        _ handover: SinkHandover, _ stream: StoredStream, _ position: SinkPosition,
+        _ handover: SinkHandover, isUndone: Bool, _ stream: StoredStream, _ position: SinkPosition,
         _ run: PartitionRun
     ) {
         self.run = run
         self.position = position
         self.stream = stream
-        if handover.leavesStream {
+        if handover.leavesStream, !isUndone {
             queues = run.record.queues.enumerated().map {
                 (
                     ManagedQueue($1, run.channel), handover.queueStarts[$0] + 1,
@@ -52,9 +53,11 @@ struct HandoverCopies {
                 )
             }
         } else {
-            spans = handover.streamStarts.enumerated().map {
-                StreamSpan(partition: $0, offset: $1, end: handover.streamEnds[$0])
-            }
+            let bounds =
+                isUndone
+                ? zip(handover.undoneStarts, handover.undoneEnds)
+                : zip(handover.streamStarts, handover.streamEnds)
+            spans = bounds.enumerated().map { StreamSpan(partition: $0, offset: $1.0, end: $1.1) }
         }
     }
 

@@ -19,6 +19,9 @@ final class HandoverGate {
     private var skipped: [QueueReceipt] = []
     private var copies: HandoverCopies?
     private var remainder: StreamRemainder?
+    /// The partitions that may still have messages from before an undone handover. Those divide the
+    /// topics differently from the stream, so the `remainder` waits for all of them.
+    private var undonePartitions: Range<Int>
     /// The number of messages that the machine has.
     private var unfinished = 0
     /// The machine needs ascending receipts, so `shift` is added to them. It changes only while the
@@ -37,6 +40,7 @@ final class HandoverGate {
         guard let handover = run.record.handover else { return nil }
         self.run = run
         position = SinkPosition(sink, partition: run.partition, during: handover)
+        undonePartitions = 0..<(handover.undoneStarts.isEmpty ? 0 : run.record.partitions)
     }
 
     /// Whether no more messages come until some are finished.
@@ -102,20 +106,25 @@ final class HandoverGate {
         guard let stream = handover.stream(of: run.record.tenant, in: configuration) else {
             return []
         }
-        if copies == nil { copies = HandoverCopies(handover, stream, position, run) }
+        let isUndone = !undonePartitions.isEmpty
+        if copies == nil {
+            copies = HandoverCopies(handover, isUndone: isUndone, stream, position, run)
+        }
         if try copies?.load() == true {
             deadline = .zero
             return []
         }
-        guard handover.leavesStream else { return takeHeldWithoutCopies() }
+        guard handover.leavesStream else { return skipCopies(exchange(&held, with: [])) }
         if remainder == nil {
             let last = handover.queueStarts[run.partition]
-            let fed = Array(held.prefix { $0.receipt.sequence <= last })
-            held.removeFirst(fed.count)
-            guard fed.isEmpty, unfinished == 0 else { return fed }
+            var old = Array(held.prefix { $0.receipt.sequence <= last })
+            held.removeFirst(old.count)
+            if isUndone { old = skipCopies(old) }
+            guard old.isEmpty, unfinished == 0 else { return old }
             guard try run.queue.progress()?.oldestSequence ?? 0 > last else {
                 return awaitOldEntries()
             }
+            guard !isUndone else { return try awaitUndonePartitions(handover) }
             remainder = try StreamRemainder(handover, stream, position, run)
         }
         let messages = try remainder?.next(window: window) { copies?.take($0) == true }
@@ -136,8 +145,21 @@ final class HandoverGate {
         return pause(until: now + ManagementLimits.waitSlice)
     }
 
-    private func takeHeldWithoutCopies() -> [Entry] {
-        exchange(&held, with: []).filter { entry in
+    private func awaitUndonePartitions(_ handover: SinkHandover) throws(QueueError) -> [Entry] {
+        while let partition = undonePartitions.first {
+            let queue = ManagedQueue(run.record.queues[partition], run.channel)
+            guard try queue.progress()?.oldestSequence ?? 0 > handover.queueStarts[partition] else {
+                return pause(until: run.channel.now + SinkLimits.reviewRetry)
+            }
+            undonePartitions.removeFirst()
+        }
+        copies = nil
+        deadline = .zero
+        return []
+    }
+
+    private func skipCopies(_ entries: [Entry]) -> [Entry] {
+        entries.filter { entry in
             guard copies?.take(entry.message) == true else { return true }
             skipped.append(entry.receipt)
             return false
