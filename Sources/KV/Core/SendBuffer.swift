@@ -194,7 +194,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     package var isLocal: Bool {
         self == .routePatch || self == .rangeMap || self == .entriesCovered
             || self == .replicaOpened || self == .snapshotUnused || self == .replicaStopped
-            || self == .routeLease || self == .nodeRegistry
+            || self == .routeLease || self == .nodeRegistry || self == .inboxDropped
     }
 }
 

@@ -291,7 +291,9 @@ extension InboxMachine {
     func reportDropped(
         _ index: Int32, _ reason: InboxDropReason, _ count: Int, _ output: MachineOutput
     ) {
-        guard count > 0 || reason.endsSession, leaderTerm != nil else { return }
+        // The next leader applies the entries of earlier terms before it leads, and reports nothing.
+        let isLateDrop = isOwnEntry && count > 0 && reason != .nodeLost
+        guard count > 0 || reason.endsSession, leaderTerm != nil || isLateDrop else { return }
         let name = name(index)
         output.sendBuffer.send(.inboxDropped, to: options.home) { writer in
             writer.append(InboxLimits.formatVersion)

@@ -73,6 +73,8 @@ package final class InboxMachine: RangeMachine {
 
     /// The current term while this replica is the leader, otherwise nil. Not replicated.
     var leaderTerm: UInt64?
+    /// Whether this replica proposed the entry that it is applying, also if it no longer leads.
+    var isOwnEntry = false
     /// Leader only: when its owner resync began, until that is complete.
     var resyncStart: WallTime?
     var owners: OwnerTable
@@ -339,6 +341,7 @@ package final class InboxMachine: RangeMachine {
         bodies.finishLoading()
         time = max(time, position.time)
         version = position.version
+        isOwnEntry = position.term == owners.earlyPushes.ledTerm
     }
 
     /// Discards the state of a record that only a leader keeps.
