@@ -139,7 +139,8 @@ grep -vP '^\d+\tsimulate' "$copy/wanted" >"$copy/tested"
 grep -P '^\d+\tsimulate' "$copy/wanted" >"$copy/simulated"
 
 # The modules of all mutants, so that a kept build serves any choice of them.
-modules="$(cut -f 2 "$copy/mutants" | tr ' ' '\n' | grep -oE '^([A-Z][A-Za-z]*|simulate[a-z-]*)' | sort -u | xargs)"
+modules="$(cut -f 2 "$copy/mutants" | sed -E 's/^(simulate[a-z-]*) .*/\1/' | tr ' ' '\n' |
+    grep -oE '^([A-Z][A-Za-z]*|simulate[a-z-]*)' | sort -u | xargs)"
 echo "building $modules"
 (cd "$copy/tree" && APUS_TESTS="$modules" make -o deps build-tests >"$copy/build.log" 2>&1) || {
     grep -m 5 -A 3 'error:' "$copy/build.log"
