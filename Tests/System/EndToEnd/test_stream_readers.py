@@ -228,7 +228,7 @@ class SinkTests(ReaderTest):
         for definition in sink, {"http": sink["http"], "from": {"stream": "widened", "start": "latest"}}:
             self.assertEqual(self.node.api("PUT", "/sinks/widened", definition).status, 200)
         self.assertEqual(self.node.api("PUT", "/streams/widened", {"topics": ["widened/#", "added"]}).status, 200)
-        wait_until(lambda: self.publish("added", ["new"]) or self.sink("widened")["backlog"] > 50)
+        self.publish("added", ["new"])
         self.node.api("POST", "/sinks/widened/resume")
         wait_until(lambda: ("added", "new") in web.messages())
 

@@ -92,7 +92,10 @@ enum StreamEndpoint {
         }
         let isLimited = request.caller.tenant != nil && otherTenantHasKey(than: tenant, request)
         let (status, isNew) = try await run(request) {
-            try $0.put(record, if: condition, isTenantsRequest: isLimited)
+            let result = try $0.put(record, if: condition, isTenantsRequest: isLimited)
+            try SinkAdministration(role: .sink, channel: $0.channel)
+                .awaitInterimFilters(for: record)
+            return result
         }
         return .versioned(json(status), status.revision, status: isNew ? .created : .ok)
     }

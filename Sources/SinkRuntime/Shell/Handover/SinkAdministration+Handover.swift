@@ -2,8 +2,34 @@ import Policy
 import Queues
 
 /// During a handover, a part of a sink's backlog is only in the stream, also if the definition no
-/// longer names that stream. These checks keep a request from discarding it.
+/// longer names that stream. These functions keep a request from making the sink miss messages.
 extension SinkAdministration {
+    /// Returns when the sinks that wait to return to this stream have subscribed to its topics.
+    package func awaitInterimFilters(for stream: StoredStream) throws(QueueError) {
+        for sink in channel.configuration.snapshot.connectors.map(\.record)
+        where sink.tenant == stream.tenant && sink.handover?.streamName == stream.name {
+            try awaitInterimFilters(ofSink: sink.name)
+        }
+    }
+
+    private func awaitInterimFilters(ofSink name: String) throws(QueueError) {
+        while true {
+            let all = try channel.currentConfiguration()
+            guard let stored = all.connector(.sink, name), !stored.record.isDeleted,
+                let filters = stored.record.handover?.interimFilters
+            else { return }
+            if try ConnectorDefinition.interimFilters(of: stored.record, in: all) == filters,
+                (try? status(of: [stored]))?.first?.isInForce == true
+            {
+                return
+            }
+            guard channel.now < deadline, !channel.isClosed else {
+                throw .notInForce(stored.record.subject)
+            }
+            channel.runtime.wait(for: ManagementLimits.waitSlice)
+        }
+    }
+
     /// Fails if a sink that changes its source still needs this stream.
     package func requireNoHandoverBacklog(in stream: StoredStream) throws(QueueError) {
         let all = try channel.currentConfiguration()
