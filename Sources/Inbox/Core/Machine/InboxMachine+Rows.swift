@@ -291,7 +291,7 @@ extension InboxMachine {
     func reportDropped(
         _ index: Int32, _ reason: InboxDropReason, _ count: Int, _ output: MachineOutput
     ) {
-        // The next leader applies the entries of earlier terms before it leads, and reports nothing.
+        // The next leader applies entries of earlier terms before it leads, and reports nothing.
         let isLateDrop = isOwnEntry && count > 0 && reason != .nodeLost
         guard count > 0 || reason.endsSession, leaderTerm != nil || isLateDrop else { return }
         let name = name(index)
