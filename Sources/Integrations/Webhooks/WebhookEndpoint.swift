@@ -138,7 +138,7 @@ final class WebhookEndpoint: Sendable {
 
     /// Posts a batch until it is accepted or rejected, or `webhooks.retryTime` has passed.
     private func deliver(_ batch: ArraySlice<EncodedPlatformEvent>) async -> Attempt {
-        let items = batch.map(\.json).joined(separator: [UInt8(ascii: ",")])
+        let items = Array(batch.map(\.json).joined(separator: [UInt8(ascii: ",")]))
         let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
         let digits = String(hexEncoding: SecureRandom.bytes(16))
         let id = "msg_" + digits

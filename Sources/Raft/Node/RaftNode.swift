@@ -18,7 +18,7 @@ import Base
 ///         +--- responses <---- peers <---- send <---- persist <-------+---> apply -> advance()
 /// ```
 package struct RaftNode: ~Copyable {
-    package let options: RaftOptions
+    package private(set) var options: RaftOptions
     package internal(set) var term: UInt64 = 0
     /// The replica that this one voted for in the current term.
     var vote = ReplicaID.none
@@ -65,7 +65,7 @@ package struct RaftNode: ~Copyable {
 
     var lastSoftState: SoftState
     var lastHardState = HardState()
-    let lines: LineSink
+    private(set) var lines: LineSink
 
     /// Creates a replica from the state persisted in `stable`.
     package init(_ options: RaftOptions, reading stable: any RaftLogReader, lines: LineSink = .none)

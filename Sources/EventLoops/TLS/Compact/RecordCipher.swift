@@ -62,7 +62,7 @@ package final class RecordCipher {
         guard suite.isTLS13 else {
             return Opened(type: record[0], content: UnsafeRawBufferPointer(rebasing: plain))
         }
-        let end = plain.lastIndex { $0 != 0 } ?? plain.startIndex
+        let end: Int = plain.lastIndex(where: { $0 != 0 }) ?? plain.startIndex
         return Opened(type: plain[end], content: UnsafeRawBufferPointer(rebasing: plain[..<end]))
     }
 

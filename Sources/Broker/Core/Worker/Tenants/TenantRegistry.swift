@@ -12,12 +12,12 @@ struct TenantRegistry: ~Copyable {
     private var cache = TenantCache()
     /// The UTF-8 bytes of each tenant's name, by slot.
     private var names: [[UInt8]] = []
-    private let store: TenantStore
-    private let accounts: TenantAccountTable
-    private let gate: ResourceGate
-    private let load: NodeLoad
+    private var store: TenantStore
+    private var accounts: TenantAccountTable
+    private var gate: ResourceGate
+    private var load: NodeLoad
     /// The usage that this worker's range replicas have counted since `publishUsage`.
-    private let ledger: UsageLedger
+    private var ledger: UsageLedger
     /// By name. Like an account, an entry is never removed.
     private var usages: [[UInt8]: WorkerUsage] = [:]
     var replicaMemory = ReplicaMemory()
