@@ -49,13 +49,6 @@ struct ClusterModel {
 
     func limit(_ name: String) -> Int { constraints?[name]?.integer ?? .max }
 
-    /// Whether rules about `$queue/NAME` apply to the tenant's declared groups only in this model.
-    func namesQueues(of tenant: TenantName, unlike other: ClusterModel) -> Bool {
-        let (own, others) = (tenants.settings(for: tenant), other.tenants.settings(for: tenant))
-        return own.extendedTopics && own.namesQueues
-            && !(others.extendedTopics && others.namesQueues)
-    }
-
     /// Adds a record that the cluster has, even if it exceeds a quota.
     mutating func add(existing record: any StoredRecord) {
         if let change = try? StoredChange.put(record) { _ = apply(change, record) }

@@ -12,7 +12,8 @@ struct ImportCommand: CtlSubcommand {
         commandName: "import", abstract: "Store the configuration that 'export' has written.",
         discussion: """
             The whole file is checked first. Its records replace those of the same name, and \
-            no record is deleted. A change that destroys stored messages needs --accept-loss. \
+            no record is deleted. A change that destroys stored messages needs --accept-loss, \
+            but rules and bans always apply. \
             An API key is never replaced, and the numbers of voters change only with \
             '--only voters'. After a failure, repeat the command.
             """)

@@ -23,6 +23,7 @@ struct ImportWarnings {
         }
         // A real import gets the node's own warnings about users and rules.
         warnings += unknownTenants(changes.filter { isDryRun || $0.record.kind != .users })
+        warnings += revocations(changes)
         for step in changes {
             if Self.hasCombiningAccent(step.record.json),
                 !Self.hasCombiningAccent(step.old ?? .null)
@@ -37,11 +38,34 @@ struct ImportWarnings {
             let response = try client.send(
                 .post, APIPath("rules", "check").with(["tenant": rules.tenant?.text]),
                 body: ["text": .text(rules.text), "format": .text(rules.format.rawValue)])
-            warnings += (response["warnings"]?.list ?? []).map {
-                "\(step.place): \($0.cell("text"))"
+            warnings += (response["warnings"]?.list ?? []).map { remark in
+                let line = remark["line"]?.integer.map { "line \($0) " } ?? ""
+                return "\(step.place): \(line)\(remark.cell("text"))"
             }
         }
         return warnings
+    }
+
+    /// A node checks a queued message again at its delivery, and a delayed one when it is due.
+    private func revocations(_ changes: [ImportPlan.Step]) -> [String] {
+        func settings(_ step: ImportPlan.Step, _ model: ClusterModel) -> TenantSettings {
+            model.tenants.settings(for: step.record.tenant ?? .standard)
+        }
+        let texts = changes.compactMap { step -> String? in
+            let (old, new) = (settings(step, rehearsal.before), settings(step, rehearsal.after))
+            return switch step.record.kind {
+            case .rules: "the new rules also drop the queued and delayed messages that they deny"
+            case .bans: "a new ban also drops the delayed messages of the clients that it bans"
+            case .tenants where new.namesQueues && !old.namesQueues:
+                "with QueuePrefix named, rules about $queue/NAME also drop queued messages"
+            case .users where step.action == .replaced && new.followsRelease6,
+                .tenants where new.followsRelease6 && !old.followsRelease6:
+                "with CompatibleWithRelease6, a changed password drops its user's delayed messages"
+            case .tenants, .users, .streams, .groups, .sinks, .sources, .keys, .balancer, .voters:
+                nil
+            }
+        }
+        return Set(texts).sorted()
     }
 
     /// Any name is a valid tenant, so the rules of a misspelt one would protect nobody.

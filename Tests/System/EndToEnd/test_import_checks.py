@@ -155,10 +155,6 @@ class ImportCheckTests(harness.ClusterTest):
         self.assert_loses("dropOldest", tenant("fleet", SessionInboxSize=5, SlowConsumerPolicy="dropOldest"))
         self.assert_loses("ForceTransient", tenant("fleet", ForceTransient=True))
         self.assert_warns("MaxSessionExpirySeconds", tenant("fleet", MaxSessionExpirySeconds=1))
-        self.assert_loses("session 'pump'", rules("fleet", "deny subscribe in"))
-        for place in ("listener=tcp", "network=192.0.2.0/24"):
-            self.assert_warns("may drop queued", rules("fleet", f"deny subscribe in {place}"))
-        self.assert_loses("session 'pump'", rules(None, "deny subscribe in client=pump"))
         self.store(tenant("fleet", SessionInboxSize=50, SlowConsumerPolicy="dropOldest"))
         self.store(tenant("fleet", SessionInboxSize=5, QoS0DropOldest=True), rules("fleet", "deny subscribe other"),
                    {"kind": "bans", "tenant": "fleet", "user": "pump"})
@@ -170,25 +166,19 @@ class ImportCheckTests(harness.ClusterTest):
         self.fill("week")
         self.store(tenant("week", MaxSessionExpirySeconds=7 * 86400))
 
-    def test_a_message_of_a_group_needs_one_member_that_may_read_it(self):
-        for name in ("one", "two"):
-            self.sleeper("team", name, "$share/g/#")
+    def test_a_rule_that_denies_queued_messages_applies_with_a_warning(self):
+        self.sleeper("team", "one", "in")
+        self.sleeper("team", "member", "$share/g/in")
         self.fill("team")
-        self.store(rules("team", "deny subscribe in client=one"))
-        self.assert_loses("for group", rules("team", "deny subscribe in"))
-        self.assert_loses("for group", rules("team", "deny subscribe $share/g/in"))
-        self.store(rules("team", "deny subscribe $queue/g/in"),
-                   {"kind": "groups", "tenant": "team", "name": "g", "definition": {"filter": "#"}})
-        self.assert_loses("for group", tenant("team", QueuePrefix="named"))
+        self.assertIn("also drop the queued", self.run_import(text_of(rules("team", "deny subscribe in"))).stderr)
+        self.assertEqual(self.client("team", "two").subscribe("in"), 0x87)
+        self.assert_warns("QueuePrefix named", tenant("team", QueuePrefix="named"))
 
-    def test_delayed_messages_stay_allowed(self):
+    def test_a_ban_of_the_publisher_of_a_delayed_message_applies_with_a_warning(self):
         self.fill("later", 1, "$delayed/3600/in")
-        ban = {"kind": "bans", "tenant": "later", "user": "meter"}
-        self.assert_loses("a ban can drop delayed", ban)
-        self.assert_loses("rules can drop delayed", rules("later", "deny publish in"))
-        self.assert_loses("rules can drop delayed", rules("later", "deny publish in network=127.0.0.0/8"))
-        self.assert_warns("may drop delayed", rules("later", "deny publish in listener=other"))
-        self.store(ban | {"user": "other"}, rules("later", "deny publish other\ndeny publish in network=192.0.2.0/24"))
+        done = self.run_import(text_of({"kind": "bans", "tenant": "later", "user": "meter"}))
+        self.assertIn("also drops the delayed", done.stderr)
+        self.assertEqual([ban["user"] for ban in self.node.api("GET", "/bans?tenant=later").json["items"]], ["meter"])
 
     def test_a_group_keeps_the_persistent_members_that_hold_its_backlog(self):
         self.sleeper("crew", "one", "$share/g/in")
@@ -211,30 +201,6 @@ class ImportCheckTests(harness.ClusterTest):
         self.assertIn("Nothing was changed", self.run_import(text_of(user | {"name": "u1"})).stdout)
         for record in small:
             self.assert_refused("TotalStoredRecordBytes", tenant("crowd", TotalStoredRecordBytes=100_000), record)
-
-    def test_a_delayed_message_does_not_block_the_ban_of_another_address(self):
-        self.fill("timer", 1, "$delayed/3600/in")
-        ban = {"kind": "bans", "tenant": "timer"}
-        self.store(ban | {"address": "192.0.2.1"})
-        self.assert_loses("a ban can drop delayed", ban | {"network": "127.0.0.0/8"})
-
-    def test_rules_read_only_the_queues_that_they_restrict(self):
-        password = self.node.ctl("users", "generate", "many/all").stdout.strip()
-        for number in range(150):
-            client = self.connect(self.node, f"c{number}", user="many/all", password=password, clean=False, version=4)
-            client.subscribe("in")
-            client.disconnect()
-        self.sleeper("many", "the-last", "rare")
-        self.fill("many", 1)
-        self.client("many", "other").publish("rare", PAYLOAD)
-        kept = "allow subscribe rare\ndeny subscribe rare"
-        self.store(rules("many", kept))
-        for line in ("allow subscribe a", "deny publish in", "deny subscribe a client=c7"):
-            self.assertLess(self.requests(rules("many", f"{line}\n{kept}")), 20)
-        self.assertLess(self.requests(rules("many", "deny subscribe other/%c")), 120)
-        self.assert_loses("the-last", rules("many", "deny subscribe rare"))
-        self.assert_loses("the-last", rules("many", "deny subscribe rare\nallow subscribe rare"))
-        self.assert_loses("for session", rules("many", "") | {"text": f"default deny\n{kept}"})
 
     def test_a_group_keeps_the_clean_member_that_holds_its_backlog(self):
         self.store({"kind": "groups", "tenant": "shift", "name": "g", "definition": {"filter": "in"}})

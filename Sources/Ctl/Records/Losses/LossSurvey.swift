@@ -6,73 +6,22 @@ import Policy
 ///
 /// It reads a queue only if a change tightens something that applies to it. A change that may be
 /// harmless causes a warning. If a tighter limit cannot be checked, it counts as a loss.
+/// Rules, bans and passwords never count, because revoking access must always work.
 struct LossSurvey {
     let before, after: ClusterModel
     let client: APIClient
     /// May get the same warning many times.
     let warn: (String) -> Void
 
-    /// At most one sentence for each change, and one for the access of each tenant.
+    /// At most one sentence for each change.
     func losses(of changes: [ImportPlan.Step]) -> [String] {
-        let found = changes.compactMap { step in
-            describe(step.place, failure: { $0 }) { try loss(of: step) }
-        }
-        // A rule or a ban may be urgent while a part of the cluster is down.
-        func warning(_ text: String) -> String? {
-            warn(text)
-            return nil
-        }
-        let access = changes.map(\.record).filter(changesAccess)
-        let logins = Set(changes.filter(changesLogins).map(\.record.tenant))
-        let restricted = logins.union(access.map(\.tenant))
-        var tenants = Set(restricted.compactMap { $0 })
-        _ = describe("the rules and bans of the cluster", failure: warning) {
-            guard restricted.contains(nil) else { return nil }
-            tenants.formUnion(
-                try client.allItems(APIPath("tenants")).compactMap { TenantName($0.cell("name")) })
-            return nil
-        }
-        guard !tenants.isEmpty else { return found }
-        let cluster = AccessChange(from: before, to: after)
-        return found
-            + tenants.sorted().compactMap { tenant in
-                describe("tenant '\(tenant)'", failure: warning) {
-                    try AccessLoss(
-                        change: cluster.narrowed(to: tenant),
-                        changesLogins: logins.contains(tenant), client: client
-                    ) {
-                        warn("tenant '\(tenant)': \($0)")
-                    }.first()
-                }
+        changes.compactMap { step in
+            do {
+                return try loss(of: step).map { "\(step.place): \($0)" }
+            } catch {
+                let cause = (error as? CtlError)?.text ?? "\(error)"
+                return "\(step.place): the affected messages cannot be checked: \(cause)"
             }
-    }
-
-    private func describe(
-        _ subject: @autoclosure () -> String, failure: (String) -> String?,
-        _ find: () throws -> String?
-    ) -> String? {
-        do {
-            return try find().map { "\(subject()): \($0)" }
-        } catch {
-            let cause = (error as? CtlError)?.text ?? "\(error)"
-            return failure("\(subject()): the affected messages cannot be checked: \(cause)")
-        }
-    }
-
-    private func changesAccess(_ record: ExportedRecord) -> Bool {
-        guard record.kind == .tenants else { return [.rules, .bans].contains(record.kind) }
-        return after.namesQueues(of: record.tenant ?? .standard, unlike: before)
-    }
-
-    /// Whether the change can invalidate the login of a delayed message.
-    private func changesLogins(_ step: ImportPlan.Step) -> Bool {
-        func followsRelease6(_ model: ClusterModel) -> Bool {
-            model.tenants.settings(for: step.record.tenant ?? .standard).followsRelease6
-        }
-        return switch step.record.kind {
-        case .users: step.action == .replaced && followsRelease6(after)
-        case .tenants: followsRelease6(after) && !followsRelease6(before)
-        case .rules, .bans, .streams, .groups, .sinks, .sources, .keys, .balancer, .voters: false
         }
     }
 
