@@ -42,6 +42,30 @@ class DeniedMessageTests(harness.ClusterTest):
         self.set_rules("undone", "", 1)
         self.expect("t/other", 20)
 
+    def use_acl(self, tenant, text):
+        """Returns a publisher. The device is offline, and has subscribed to `t/#`."""
+        self.user = f"{tenant}/ann"
+        with self.node.connect("device-0", user=self.user, clean=False) as device:
+            self.assertEqual(device.subscribe("t/#"), 1)
+        body = {"text": f"user {tenant}/backend\ntopic write #\nuser {self.user}\n{text}", "format": "mosquitto"}
+        self.assertLess(self.node.api("PUT", f"/rules?tenant={tenant}", body).status, 300)
+        for node in self.nodes:
+            with node.connect(user=f"{tenant}/stranger") as probe:
+                harness.wait_until(lambda probe=probe: probe.publish("x") == 0x87)
+        return self.connect(self.node, user=f"{tenant}/backend")
+
+    def test_what_an_acl_file_routinely_filters_takes_no_room(self):
+        publisher = self.use_acl("routine", "topic read t/own\n")
+        self.burst(publisher, "t/other", 50)
+        self.burst(publisher, "t/own", 5)
+        self.assertEqual(self.node.api("GET", "/sessions/device-0?tenant=routine").json["queuedMessages"], 5)
+        self.expect("t/own", 5)
+
+    def test_messages_arrive_after_a_wrong_denial_in_an_acl_file_is_undone(self):
+        self.burst(self.use_acl("mistake", "topic read t/#\ntopic deny t/other\n"), "t/other", 20)
+        self.set_rules("mistake", "", 1)
+        self.expect("t/other", 20)
+
     def test_denied_messages_leave_the_whole_queue_to_the_others(self):
         publisher = self.sleep_and_deny("spare")
         self.burst(publisher, "t/other", 150)

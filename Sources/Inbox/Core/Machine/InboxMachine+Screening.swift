@@ -27,15 +27,15 @@ package enum ReadVerdict: UInt8 {
 /// Keeps what a session may not read from filling its queue. Rules are not part of a range's state,
 /// so the leader writes its verdicts into the command, and all replicas follow them.
 ///
-/// A client may return with another login, and a wrong rule may be undone. A denied message is
-/// therefore still queued while it fits, and its tenant has half of its space left. It does not
-/// count when later messages are admitted, so a queue can reach twice its limits.
+/// An offline client may return with another login, and a wrong rule may be undone. A denied
+/// message can therefore still be queued while it fits. It does not count when later messages are
+/// admitted, so a queue can reach twice its limits.
 extension InboxMachine {
-    /// Does nothing unless the command is an insert. `judge` gets the topic and the QoS.
-    /// `tenantHasRoom` is called only after a denial.
+    /// Does nothing unless the command is an insert. `judge` gets the topic and the QoS. With
+    /// `mayWait`, a denied message is queued in spare room.
     package func screen(
-        _ command: UnsafeMutableRawBufferPointer, tenantHasRoom: () -> Bool,
-        by judge: (QueueReader, UnsafeRawBufferPointer, UInt8) -> ReadVerdict
+        _ command: UnsafeMutableRawBufferPointer,
+        by judge: (QueueReader, UnsafeRawBufferPointer, UInt8) -> (ReadVerdict, mayWait: Bool)
     ) {
         var fields = FieldReader(UnsafeRawBufferPointer(command))
         guard fields.u8() == InboxLimits.formatVersion,
@@ -54,12 +54,12 @@ extension InboxMachine {
                 }
                 topic = topic ?? head.topic
                 guard let topic else { return }
-                let verdict = judge(reader, topic, receiver.options.qos)
+                let (verdict, mayWait) = judge(reader, topic, receiver.options.qos)
                 guard verdict != .allowed else { continue }
                 // The options precede the subscription identifiers and their count.
                 let options = fields.offset - receiver.subscriptionIDs.count - 2
                 command[options] |=
-                    tenantHasRoom() ? lenientBits(verdict, index, head.terms) : verdict.rawValue
+                    mayWait ? lenientBits(verdict, index, head.terms) : verdict.rawValue
             }
         }
     }

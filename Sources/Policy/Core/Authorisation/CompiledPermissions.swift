@@ -185,6 +185,18 @@ public final class CompiledPermissions: Sendable {
         return indexed.receiveVerdict(topic, kind: kind, client) ?? isDefaultAllow
     }
 
+    /// Whether withholding the message is the normal work of rules in mosquitto's format: the
+    /// client may read other topics, and no rule names this one. Such rules grant every
+    /// subscription, so a fleet may subscribe to all of its commands, and each device get its own.
+    package func filtersRoutinely(
+        _ topic: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
+    ) -> Bool {
+        if let outer { return outer.filtersRoutinely(topic, qos: qos, client) }
+        guard format == .mosquitto, !isDefaultAllow else { return false }
+        if let indexed { return indexed.receiveVerdict(topic, kind: 1 << qos, client) == nil }
+        return !subscribeRules.isEmpty && receiveRows.verdict(topic, kind: 1 << qos, client) == nil
+    }
+
     /// Authorizes a subscription. `filter` excludes the `$share` prefix and the group name.
     ///
     /// mosquitto's format grants every subscription and checks each delivery. The exception is a

@@ -54,18 +54,23 @@ struct QueueScreen {
         readerCount = 0
     }
 
+    /// A denied message may wait only if the denial can be a mistake that ends before the
+    /// delivery. A connected client's message would be dropped at its delivery at once.
     mutating func verdict(
         for session: QueueReader, topic: UnsafeRawBufferPointer, qos: UInt8, _ port: UnownedPort
-    ) -> ReadVerdict {
+    ) -> (ReadVerdict, mayWait: Bool) {
         let reader = reader(session, port)
-        guard let rules = reader.rules else { return .allowed }
-        let isAllowed = (reader.name ?? []).withUnsafeBytes { name in
+        guard let rules = reader.rules else { return (.allowed, false) }
+        return (reader.name ?? []).withUnsafeBytes { name in
             let identity = AccessIdentity(
                 client: session.clientID, user: reader.name == nil ? session.user : name,
                 tenant: session.tenant, safe: reader.safe)
-            return rules.allowsReceive(RawSpan(_unsafeBytes: topic), qos: qos, identity)
+            let topic = RawSpan(_unsafeBytes: topic)
+            if rules.allowsReceive(topic, qos: qos, identity) { return (.allowed, false) }
+            let verdict: ReadVerdict = rules.format == .mosquitto ? .filtered : .denied
+            if session.isConnected { return (verdict, false) }
+            return (verdict, !rules.filtersRoutinely(topic, qos: qos, identity))
         }
-        return isAllowed ? .allowed : rules.format == .mosquitto ? .filtered : .denied
     }
 
     private mutating func reader(_ session: QueueReader, _ port: UnownedPort) -> Reader {

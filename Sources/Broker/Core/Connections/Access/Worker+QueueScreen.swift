@@ -24,16 +24,14 @@ extension Worker {
         // A command has one tenant, which is looked up at the first denial.
         var tenant: TenantSlot?
         var hasRoom = true
-        inbox.screen(command) {
-            hasRoom
-        } by: { session, topic, qos in
-            let verdict = queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
-            guard verdict != .allowed else { return verdict }
+        inbox.screen(command) { session, topic, qos in
+            let result = queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
+            guard result.mayWait else { return result }
             if tenant == nil, let name = TenantName(bytes: RawSpan(_unsafeBytes: session.tenant)) {
                 tenant = tenants.register(name)
                 hasRoom = backlogAllowance(tenant).hasHalfLeft
             }
-            return verdict
+            return (result.0, hasRoom)
         }
     }
 
