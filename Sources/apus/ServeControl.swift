@@ -135,7 +135,7 @@ final class ServeControl: @unchecked Sendable {
         let results = assembly.reload(fresh, node)
         admin.monitor.reloaded(fresh, results)
         admin.set(fresh.log)
-        if let notice = restartNotice(fresh) {
+        for notice in [restartNotice(fresh)].compactMap({ $0 }) + assembly.access.postponedLogins {
             log.write(.notice, notice)
             warnings.append(notice)
         }

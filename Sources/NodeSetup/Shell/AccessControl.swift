@@ -114,6 +114,9 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     /// Warnings about the files of the last successful load, for the log.
     package var warnings: [String] { parts.withLock { $0.warnings } }
 
+    /// Names the listeners whose new login methods wait for a restart.
+    package var postponedLogins: [String] { parts.withLock { $0.open.notices } }
+
     /// A view of the parts that are in force now.
     package var inspector: AccessInspector {
         var inspector = AccessInspector(store: store)

@@ -51,6 +51,23 @@ class ReloadTests(ListenerTest):
         self.reload({"public": self.plain})
         self.connect("nobody")
 
+    def test_new_methods_wait_for_the_options_that_belong_with_them(self):
+        self.start({"public": self.plain}, authentication={"order": ["store"]})
+        for option in [{"tenant": "guests"}, {"proxyProtocol": True, "trustedNetworks": ["127.0.0.1/32"]}]:
+            for own, order in [({"authentication": ["anonymous"]}, ["store"]), ({}, ["anonymous"])]:
+                response = self.reload({"public": self.plain | option | own}, authentication={"order": order})
+                self.assertIn("listener public keeps its login methods (store)", response.text)
+                self.assertNotEqual(self.node.login(listener="public"), 0)
+                self.connect("ann")
+        self.assertNotIn("keeps its login", self.reload({"public": self.plain}).text)
+        self.connect("nobody")
+
+    def test_anonymous_clients_can_be_shut_out_while_an_option_awaits_a_restart(self):
+        self.start({"public": self.plain}, authentication={"order": ["store", "anonymous"]})
+        response = self.reload({"public": self.plain | {"tenant": "acme"}}, authentication={"order": ["store"]})
+        self.assertNotIn("keeps its login", response.text)
+        self.assertNotEqual(self.node.login(listener="public"), 0)
+
     def test_a_removed_listener_without_restrictions_serves_until_the_restart(self):
         self.start({"public": self.plain})
         self.assertEqual(self.reload({"public": "off"}).status, 200)

@@ -15,6 +15,7 @@ extension Configuration {
         for listener in listeners where !listener.authentication.isEmpty {
             all[listener.name] = authentication
             all[listener.name]?.order = listener.authentication
+            all[listener.name]?.anonymous = listener.anonymous ?? authentication.anonymous
         }
         return all
     }

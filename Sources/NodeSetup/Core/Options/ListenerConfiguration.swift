@@ -65,6 +65,9 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var tenant = ""
     /// The login methods. If empty, `authentication.order` applies.
     package var authentication: [Configuration.AuthenticationMethod] = []
+    /// Not an option. `OpenListeners` sets it to replace `authentication.anonymous`, which counts
+    /// only if the listener has methods of its own.
+    var anonymous: Configuration.AnonymousAccess?
     package var backlog = 4_096
     // For these limits, 0 means unlimited.
     package var connections = 0

@@ -4,23 +4,43 @@ import Policy
 /// names and addresses, even if a reloaded configuration renames, moves or removes them.
 ///
 /// Invariant: a port gains anonymous clients or loses `deny` rules only if the configuration
-/// still describes its address.
+/// still describes its address. It gains a login method only if the configuration also has the
+/// `loginOptions` with which the port was opened.
 struct OpenListeners {
+    /// The options that need a restart, and decide with the login methods who gets in as whom.
+    private static let loginOptions = OptionTable.listenerRows.filter {
+        [
+            "kind", "tenant", "clientCertificate", "proxyProtocol", "proxyCertificate",
+            "trustedNetworks", "trustedForwarders", "origins",
+        ].contains($0.name)
+    }
+
     private struct Entry {
         /// As at the start, but with the login methods that are in force.
         var listener: ListenerConfiguration
         /// Its name in the last configuration that had its address.
         var configuredName: String
         var isConfigured = true
+        /// The changed `loginOptions` for which other configured methods wait.
+        var awaitedOptions: [String] = []
     }
 
     private var entries: [Entry]
-    /// `authentication.order` of the last configuration.
-    private var standardOrder: [Configuration.AuthenticationMethod]
+    /// `authentication` of the last configuration.
+    private var standard: Configuration.Authentication
 
     init(_ configuration: Configuration) {
         entries = configuration.clientListeners.map { Entry(listener: $0, configuredName: $0.name) }
-        standardOrder = configuration.authentication.order
+        standard = configuration.authentication
+    }
+
+    /// One sentence for each listener whose new login methods wait for a restart.
+    var notices: [String] {
+        entries.filter { !$0.awaitedOptions.isEmpty }.map { entry in
+            let methods = entry.listener.authentication.map(\.rawValue).joined(separator: ", ")
+            return "listener \(entry.listener.name) keeps its login methods (\(methods)) until a "
+                + "restart applies its new \(entry.awaitedOptions.joined(separator: ", "))"
+        }
     }
 
     mutating func reload(_ configuration: Configuration) {
@@ -29,14 +49,51 @@ struct OpenListeners {
             let open = entries[index].listener
             let successor = configured.first { $0.hasSocket(of: open) }
             entries[index].isConfigured = successor != nil
+            entries[index].awaitedOptions = []
             if let successor {
-                entries[index].configuredName = successor.name
-                entries[index].listener.authentication = successor.authentication
+                entries[index] = following(entries[index], successor, in: configuration)
             } else {
                 entries[index].listener.authentication = methods(ofLeftover: open, configuration)
+                entries[index].listener.anonymous = narrowerAccess(of: open, configuration)
             }
         }
-        standardOrder = configuration.authentication.order
+        standard = configuration.authentication
+    }
+
+    /// Gives a port the methods of its successor, unless they rely on options that it lacks. It
+    /// then only loses `anonymous`, because operators turn that off urgently.
+    private func following(
+        _ old: Entry, _ successor: ListenerConfiguration, in configuration: Configuration
+    ) -> Entry {
+        var entry = old
+        entry.configuredName = successor.name
+        entry.listener.authentication = successor.authentication
+        entry.listener.anonymous = nil
+        let awaited = Self.loginOptions.filter { $0.read(old.listener) != $0.read(successor) }
+        guard !awaited.isEmpty else { return entry }
+        let wanted = configuration.authentication(of: successor)
+        let current = order(of: old.listener)
+        let tightened = current.filter { $0 != .anonymous || wanted.order.contains(.anonymous) }
+        let access = narrowerAccess(of: old.listener, configuration)
+        entry.listener.authentication = tightened.isEmpty ? current : tightened
+        entry.listener.anonymous = access
+        if entry.listener.authentication != wanted.order
+            || wanted.order.contains(.anonymous) && access != wanted.anonymous
+        {
+            entry.awaitedOptions = awaited.map(\.name)
+        }
+        return entry
+    }
+
+    private func order(of open: ListenerConfiguration) -> [Configuration.AuthenticationMethod] {
+        open.authentication.isEmpty ? standard.order : open.authentication
+    }
+
+    private func narrowerAccess(of open: ListenerConfiguration, _ configuration: Configuration)
+        -> Configuration.AnonymousAccess
+    {
+        let current = open.anonymous ?? standard.anonymous
+        return current == .loopback ? current : configuration.authentication.anonymous
     }
 
     /// The methods of a port that the configuration no longer describes. It admits anonymous
@@ -46,9 +103,7 @@ struct OpenListeners {
     {
         let moved = configuration.clientListeners.first { $0.name == open.name }
         let new = moved.map(configuration.authentication(of:)) ?? configuration.authentication
-        if new.order.contains(.anonymous) {
-            return open.authentication.isEmpty ? standardOrder : open.authentication
-        }
+        if new.order.contains(.anonymous) { return order(of: open) }
         return moved?.authentication ?? open.authentication.filter { $0 != .anonymous }
     }
 
