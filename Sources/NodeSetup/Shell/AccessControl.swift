@@ -24,6 +24,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var warnings: [String]
         var external: ExternalAccess
         var rules: AccessTable?
+        var deniedPublish: DeniedPublish
         var listeners: [String]
         var open: OpenListeners
         var renames: ListenerRenames
@@ -41,6 +42,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
                 rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
             external = files.external
             rules = files.rules
+            deniedPublish = written.authorisation.deniedPublish
             listeners = configuration.clientListenerNames
             let file: any Authoriser = files.rules.map(FileAuthoriser.init) ?? OpenAuthoriser()
             authoriser = StoredRulesAuthoriser(within: file, store: store)
@@ -124,6 +126,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         parts.withLock { parts in
             inspector.rule = parts.rule
             inspector.fileRules = parts.rules
+            inspector.deniedPublish = parts.deniedPublish
             inspector.listeners = parts.listeners
             inspector.listenerRenames = parts.renames
             inspector.fileBans = parts.bans

@@ -180,6 +180,7 @@ package struct Configuration: Equatable, Sendable {
         /// The path of the rule file. If empty, everything is allowed.
         package var file = ""
         package var format = AccessFormat.apus
+        package var deniedPublish = DeniedPublish.auto
         package var http = CallbackConfiguration()
     }
 

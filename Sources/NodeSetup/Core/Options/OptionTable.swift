@@ -196,6 +196,11 @@ package enum OptionTable {
             "authorisation.format", \.authorisation.format, .reload,
             "Format of `authorisation.file`. `mosquitto` reads an `acl_file` with mosquitto's "
                 + "semantics."),
+        .choice(
+            "authorisation.deniedPublish", \.authorisation.deniedPublish, .reload,
+            "What follows a denied publish in MQTT 3.x or with QoS 0. `drop` acknowledges it, and "
+                + "keeps the connection. `auto` is `drop` for rules in mosquitto's format, and "
+                + "otherwise `disconnect`."),
     ]
 
     private static let tenancyRows: [OptionRow<Configuration>] = [

@@ -10,6 +10,7 @@ package struct AccessInspector: Sendable {
     /// Whether `anonymous` is the only method, so that a client may claim most names.
     package var isAnonymousOnly = false
     package var fileRules: AccessTable?
+    package var deniedPublish = DeniedPublish.auto
     /// The names of the node's listeners for clients.
     package var listeners: [String] = []
     package var listenerRenames = ListenerRenames()
@@ -95,7 +96,7 @@ package struct AccessInspector: Sendable {
         var named = cause
         named.text += fileRules == nil ? "; see" : "; see also"
         named.text += " " + sources.joined(separator: ", and ")
-        if fileRules == nil { named.options = [] }
+        if fileRules == nil { named.options.removeFirst() }
         return named
     }
 

@@ -24,6 +24,8 @@ struct AuthorizationTracker {
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
     var ruleBudget = RuleBudget()
+    /// Read again with the rules, because asking the node takes a lock.
+    var deniedPublish = DeniedPublish.auto
 
     init(rulesEpoch: UInt64) { self.rulesEpoch = rulesEpoch }
 

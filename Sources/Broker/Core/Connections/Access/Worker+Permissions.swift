@@ -101,9 +101,9 @@ extension Worker {
         return access.isAsked ? queryPublishPermission(name, packet, session) : nil
     }
 
-    /// Whether a denied PUBLISH is dropped without closing the connection, as mosquitto does.
+    /// Whether a denied PUBLISH is dropped without closing the connection.
     func dropsDeniedPublish(_ session: SessionHandle) -> Bool {
-        session.pointee.access?.permissions?.format == .mosquitto
+        authorizations.deniedPublish.drops(under: session.pointee.access?.permissions?.format)
     }
 
     /// Whether the rules allow an action; an authorizer may have to be asked too. Turns on the

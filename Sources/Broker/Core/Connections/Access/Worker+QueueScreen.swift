@@ -7,7 +7,9 @@ import Policy
 extension Worker {
     /// Called at the start, and when the rules of these tenants have changed; nil stands for all.
     func reviewQueueScreen(for changed: [TenantName]?) {
-        let ruleFile = port.accessInspector?.fileRules?.fingerprint ?? 0
+        let inspector = port.accessInspector
+        authorizations.deniedPublish = inspector?.deniedPublish ?? .auto
+        let ruleFile = inspector?.fileRules?.fingerprint ?? 0
         if queueScreen.rulesChanged(for: changed, ruleFile: ruleFile), host.isClustered {
             sweep.tenants.formUnion((0..<tenants.count).map { TenantSlot(Int32($0)) })
             sweep.next = 0

@@ -410,7 +410,8 @@ extension Worker {
             ? .qos0Dropped : qos == .atLeastOnce ? .qos1Dropped : .qos2Dropped
         // A mosquitto ACL allows broad subscriptions and filters their messages at delivery, so
         // such a drop is routine.
-        let isRoutine = reason == .noSubPermission && dropsDeniedPublish(session)
+        let isRoutine =
+            reason == .noSubPermission && session.pointee.access?.permissions?.format == .mosquitto
         countDrop(
             reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash,
             isRoutine: isRoutine

@@ -217,7 +217,8 @@ extension Worker {
     /// Responds to a rejected PUBLISH. In MQTT 5.0, QoS 1 and 2 get an acknowledgement with the
     /// reason code. QoS 0, and features that CONNACK announced as unavailable, get DISCONNECT. In
     /// 3.x the connection is closed. A message to a reserved topic can have no receiver, so it is
-    /// dropped and the connection stays open even if the protocol cannot report the drop.
+    /// dropped and the connection stays open even if the protocol cannot report the drop. For a
+    /// denied message, the operator chooses; see `DeniedPublish`.
     func refusePublish(
         _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ refusal: PublishRefusal,
         _ session: SessionHandle
@@ -257,7 +258,9 @@ extension Worker {
             case .qosNotSupported, .retainNotSupported, .payloadFormatInvalid, .awaitsAuthorization:
                 .protocolViolation(statement: "\(refusal)")
             }
-        disconnect(session, refusal.reasonCode, .disconnect(event), because: refusal.cause)
+        var cause = refusal.cause
+        if refusal == .notAuthorized { cause.options.append("authorisation.deniedPublish") }
+        disconnect(session, refusal.reasonCode, .disconnect(event), because: cause)
     }
 
     /// Counts and reports, by tenant and reason, an incoming message that is dropped.
