@@ -4,6 +4,8 @@ import Base
 package final class LoginGrant: Equatable, Sendable {
     /// The maximum number of rules in one grant.
     package static let rulesMax = 1_024
+    /// The memory of a parsed and compiled rule, for each unit of `AccessRule.size`.
+    private static let bytesPerRuleSize = 190
 
     /// Identifies the key or callback that accepted the client. The login is revoked when a reload
     /// removes it from `ExternalAccess.sources`.
@@ -12,15 +14,19 @@ package final class LoginGrant: Equatable, Sendable {
     package let expiry: WallTime?
     /// Rules that must allow an action in addition to the operator's rules.
     package let rules: AccessTable?
+    /// The estimated memory of the rules that a connection has to itself.
+    package let bytesPerConnection: Int
 
     /// Each item of `rules` is one line of a rule file. Without a `default` line, the default is to
-    /// deny. `origin` names the rules in errors.
+    /// deny. `origin` names the rules in errors. `isShared` is for a grant that many logins get.
     package init(
-        source: UInt64, expiry: WallTime?, rules: [String]?, origin: String
+        source: UInt64, expiry: WallTime?, rules: [String]?, origin: String, isShared: Bool = false
     ) throws(PolicyFileError) {
         self.source = source
         self.expiry = expiry
         self.rules = if let rules { try Self.table(rules, origin: origin) } else { nil }
+        let size = isShared ? 0 : self.rules?.rules.reduce(0) { $0 + $1.size } ?? 0
+        bytesPerConnection = size * Self.bytesPerRuleSize
     }
 
     package static func == (left: LoginGrant, right: LoginGrant) -> Bool { left === right }

@@ -22,6 +22,8 @@ final class AccessState {
     }
     /// Without `permissions`: whether the authorizer has asked to be queried for each delivery.
     var asksDeliveries = false
+    /// What the tenant is charged for the rules of the login. It does not change after CONNECT.
+    var chargedBytes = 0
 
     init(
         _ permissions: CompiledPermissions?, isAsked: Bool, identity: ClientIdentity,

@@ -18,7 +18,13 @@ extension Worker {
     func loadPermissions(_ identity: ClientIdentity, _ session: SessionHandle) -> Bool {
         let tenant = tenants.nameBytes(of: session.pointee.tenant)
         func state(_ permissions: CompiledPermissions?, isAsked: Bool) -> AccessState {
-            AccessState(permissions, isAsked: isAsked, identity, session, tenant: tenant)
+            let state = AccessState(
+                permissions, isAsked: isAsked, identity, session, tenant: tenant)
+            state.chargedBytes =
+                session.pointee.flags.contains(.tenantCounted)
+                ? session.pointee.access?.chargedBytes ?? 0
+                : identity.login?.grant?.bytesPerConnection ?? 0
+            return state
         }
         switch port.permissions(for: identity) {
         case .everything:

@@ -199,8 +199,7 @@ struct TenantRegistry: ~Copyable {
         }
         session.pointee.flags.insert(.tenantCounted)
         cache[slot].pointee.account.add(tlsBytes, to: .tls)
-        load.charge(
-            Self.fixedBytes(session) + Self.socketBytes, .clients, to: cache[slot].pointee.account)
+        load.charge(Self.clientBytes(session), .clients, to: cache[slot].pointee.account)
         return nil
     }
 
@@ -210,13 +209,16 @@ struct TenantRegistry: ~Copyable {
         session.pointee.flags.remove(.tenantCounted)
         cache[session.pointee.tenant].pointee.account.add(-tlsBytes, to: .tls)
         load.charge(
-            -Self.fixedBytes(session) - Self.socketBytes, .clients,
-            to: cache[session.pointee.tenant].pointee.account)
+            -Self.clientBytes(session), .clients, to: cache[session.pointee.tenant].pointee.account)
         giveBack(.totalConnections, 1, session.pointee.tenant)
         giveBack(.totalSessionMemoryBytes, Self.fixedBytes(session), session.pointee.tenant)
     }
 
-    private static var socketBytes: Int { NodeLoad.kernelBytesPerConnection }
+    /// `fixedBytes`, the socket, and the rules of the login.
+    private static func clientBytes(_ session: SessionHandle) -> Int {
+        fixedBytes(session) + NodeLoad.kernelBytesPerConnection
+            + (session.pointee.access?.chargedBytes ?? 0)
+    }
 
     /// The memory of a session without its queue. It does not change after CONNECT.
     private static func fixedBytes(_ session: SessionHandle) -> Int {
