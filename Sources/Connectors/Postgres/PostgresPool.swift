@@ -7,14 +7,40 @@ import Sinks
 
 /// The connections of the login method `postgres`. Safe to use from several threads. It opens a
 /// connection only if none is idle, so it never has more than there are threads.
+///
+/// A thread closes idle connections. While logins use a standby because an earlier server of the
+/// list has failed, that thread also returns them to the earlier server once it is a primary.
 package final class PostgresPool: LoginDatabase {
+    /// A connection, and the index of its server.
+    private struct Link: Sendable {
+        let reader: PostgresReader
+        let server: Int
+        var usedAt = Deadline.now
+    }
+
+    private struct State {
+        /// The most recently used comes last, so that the others can become idle.
+        var idle: [Link] = []
+        /// The server that accepted the last connection. It is tried first.
+        var preferred = 0
+        /// Whether `preferred` is a standby, and not the first server.
+        var isOnFallback = false
+        var probedAt = Deadline.now
+        var hasThread = false
+    }
+
+    /// PgBouncer's default pool has 20 connections, which a few nodes could hold between them.
+    /// Logins wait for one until `timeout`, so the others must give theirs up within seconds.
+    private static let idleTimeMax = Duration.seconds(2)
+    private static let reviewInterval = Duration.seconds(1)
+    /// Each probe starts a process on the server.
+    private static let probeInterval = Duration.seconds(5)
+
     private let options: PostgresConfiguration
     private let peers: [RemoteAddress]
     private let statements: [String]
     private let call: apus_postgres
-    private let idle = Guarded<[PostgresReader]>([])
-    /// The index of the server that accepted the last connection. It is tried first.
-    private let preferred = Guarded(0)
+    private let state = Guarded(State())
 
     /// A `LoginDatabase.Factory`.
     package static func make(_ configuration: Configuration, statements: [String])
@@ -51,36 +77,38 @@ package final class PostgresPool: LoginDatabase {
     }
 
     package func run(_ parameters: [[[UInt8]?]]) throws(DatabaseFailure) -> [DatabaseRows] {
-        if let reader = idle.withLock({ $0.popLast() }) {
+        if let link = state.withLock({ $0.idle.popLast() }) {
             do {
-                return try run(parameters, on: reader)
+                return try run(parameters, on: link)
             } catch {
-                // The server may have closed the connection long ago.
+                // The server may have closed the connection meanwhile.
                 guard error.cause == .server(.aborted) else { throw error }
             }
         }
-        let reader: PostgresReader
+        let link: Link
         do {
-            reader = try open()
+            let (opened, isStandby) = try open(peers, from: state.withLock { $0.preferred })
+            link = opened
+            prefer(link.server, isStandby: isStandby)
         } catch {
             throw DatabaseFailure(.server(.unreachable), error.reason)
         }
-        return try run(parameters, on: reader)
+        return try run(parameters, on: link)
     }
 
-    private func run(_ parameters: [[[UInt8]?]], on reader: PostgresReader) throws(DatabaseFailure)
+    private func run(_ parameters: [[[UInt8]?]], on link: Link) throws(DatabaseFailure)
         -> [DatabaseRows]
     {
         let outcome: PostgresReader.Outcome
         do {
-            outcome = try reader.run(parameters)
+            outcome = try link.reader.run(parameters)
         } catch {
             let isTimeout = error.suspect == .size
             // If the server has vanished, each idle connection would cost another login.
-            if isTimeout { while idle.withLock({ $0.popLast() }) != nil {} }
+            if isTimeout { closeIdle { _ in true } }
             throw DatabaseFailure(.server(isTimeout ? .unavailable : .aborted), error.reason)
         }
-        idle.withLock { $0.append(reader) }
+        giveBack(link)
         return try outcome.mapError { DatabaseFailure(Self.cause(of: $0), $0.reason) }.get()
     }
 
@@ -94,14 +122,68 @@ package final class PostgresPool: LoginDatabase {
     }
 
     /// Reads the files again, so that a new password needs no reload.
-    private func open() throws(ConnectorFailure) -> PostgresReader {
-        let login = try PostgresLogin(options, call)
-        let (index, reader) = try login.connect(
-            to: peers, from: preferred.withLock { $0 }, timeout: options.timeout, Cancellation()
-        ) { connection throws(ConnectorFailure) in
-            try PostgresReader(call, connection, statements, timeout: options.timeout)
+    private func open(_ servers: [RemoteAddress], from first: Int) throws(ConnectorFailure)
+        -> (Link, isStandby: Bool)
+    {
+        let (index, opened) = try PostgresLogin(options, call).connect(
+            to: servers, from: first, timeout: options.timeout, Cancellation()
+        ) { connection throws(ConnectorFailure) -> (reader: PostgresReader, isStandby: Bool) in
+            let reader = try PostgresReader(call, connection, statements, timeout: options.timeout)
+            return (reader, peers.count > 1 ? try reader.isStandby() : false)
         }
-        preferred.withLock { $0 = index }
-        return reader
+        return (Link(reader: opened.reader, server: index), opened.isStandby)
+    }
+
+    private func prefer(_ server: Int, isStandby: Bool) {
+        state.withLock {
+            $0.preferred = server
+            $0.isOnFallback = isStandby && server > 0
+        }
+        closeIdle { $0.server != server }
+    }
+
+    // MARK: Idle connections
+
+    private func giveBack(_ link: Link) {
+        let needsThread = state.withLock { state in
+            guard link.server == state.preferred else { return false }
+            state.idle.append(Link(reader: link.reader, server: link.server))
+            return !exchange(&state.hasThread, with: true)
+        }
+        guard needsThread else { return }
+        let hasStarted = DetachedThread.start(name: "postgres-pool") { [weak self] in
+            repeat { BlockingPool.pause(Self.reviewInterval) } while self?.review() == true
+        }
+        if !hasStarted { state.withLock { $0.hasThread = false } }
+    }
+
+    /// Returns whether another review must follow.
+    private func review() -> Bool {
+        let now = Deadline.now
+        closeIdle { now - $0.usedAt >= Self.idleTimeMax }
+        let fallback = state.withLock { state -> Int? in
+            guard state.isOnFallback, now - state.probedAt >= Self.probeInterval else { return nil }
+            state.probedAt = now
+            return state.preferred
+        }
+        if let fallback { leave(fallback) }
+        return state.withLock {
+            $0.hasThread = !$0.idle.isEmpty || $0.isOnFallback
+            return $0.hasThread
+        }
+    }
+
+    private func leave(_ fallback: Int) {
+        let primary = (0..<fallback).first { (try? open([peers[$0]], from: 0))?.isStandby == false }
+        if let primary { prefer(primary, isStandby: false) }
+    }
+
+    /// Closing writes to the socket, so it happens outside the lock.
+    private func closeIdle(where isClosed: (Link) -> Bool) {
+        let before = state.withLock { state in
+            let kept = state.idle.filter { !isClosed($0) }
+            return exchange(&state.idle, with: kept)
+        }
+        withExtendedLifetime(before) {}
     }
 }

@@ -32,6 +32,14 @@ final class PostgresReader: @unchecked Sendable {
             "SELECT set_config('statement_timeout', '\(milliseconds)', \(!hasOwnSession))"
     }
 
+    /// Whether the server replays another server's changes, and so may be behind.
+    func isStandby() throws(ConnectorFailure) -> Bool {
+        connection.queue("SELECT pg_is_in_recovery()")
+        var value = ""
+        _ = try connection.finish { value = String(nullable: call.getvalue($0, 0, 0)) }
+        return value == "t"
+    }
+
     /// Throws if the connection is lost.
     func run(_ parameters: [[[UInt8]?]]) throws(ConnectorFailure) -> Outcome {
         let wasPrepared = isPrepared

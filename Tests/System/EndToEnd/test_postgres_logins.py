@@ -32,7 +32,7 @@ class PostgresLoginTests(ServiceTest):
         self.database.add_user("ann")
 
     def use(self, order=("postgres",), **changes):
-        method = self.database.method(self.cluster, **({"cacheTime": "0s"} | changes))
+        method = self.database.method(self.cluster, **changes)
         self.configure(authentication={"order": order, "postgres": method})
 
     def code(self, user="ann", password="secret"):
