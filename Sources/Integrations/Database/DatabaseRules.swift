@@ -12,30 +12,32 @@ enum DatabaseRules {
     /// PostgreSQL's text for Booleans, and EMQX's.
     private static let flags = ["t": "true", "f": "false"]
 
-    /// The columns are checked even if there is no row.
-    static func grant(_ result: DatabaseRows, _ options: PostgresConfiguration)
-        throws(DatabaseFailure) -> LoginGrant
-    {
+    /// The columns are checked even if there is no row. `skip` gets the topic of each `allow` row
+    /// that is left out.
+    static func grant(
+        _ result: DatabaseRows, _ options: PostgresConfiguration, isShared: Bool = false,
+        skip: (String) -> Void = { _ in }
+    ) throws(DatabaseFailure) -> LoginGrant {
         guard result.rows.count < rowsMax else {
             throw DatabaseFailure(.data, "\(option) returned more than \(rowsMax - 1) rows")
         }
-        let lines = try lines(result, options)
+        let lines = try lines(result, options, skip)
         do {
             return try LoginGrant(
                 source: PostgresConfiguration.source, expiry: nil, rules: lines,
-                origin: "the rules in the database")
+                origin: "the rules in the database", isShared: isShared)
         } catch {
             throw unreadable(error.description)
         }
     }
 
-    private static func lines(_ result: DatabaseRows, _ options: PostgresConfiguration)
-        throws(DatabaseFailure) -> [String]
-    {
+    private static func lines(
+        _ result: DatabaseRows, _ options: PostgresConfiguration, _ skip: (String) -> Void
+    ) throws(DatabaseFailure) -> [String] {
         if requiredColumns.allSatisfy(result.columns.contains) {
             let items = try items(result)
             do {
-                return try EMQXRules.lines(rows: items, unmatched: options.aclDefault)
+                return try EMQXRules.lines(rows: items, unmatched: options.aclDefault, skip: skip)
             } catch {
                 throw unreadable("the result " + error.text)
             }

@@ -29,6 +29,8 @@ final class DatabaseService: CallbackService {
         .failed("the parameters are longer than \(CallbackLimits.requestBytesMax) bytes"))
     /// The estimated memory of a parsed row, without its text.
     private static let rowBytes = 512
+    /// Each device of a fleet may have a mistyped row of its own, which would flood the log.
+    private static let skippedTopicsMax = 100
 
     let options: PostgresConfiguration
     /// `query`, and `rulesQuery` if it is set.
@@ -37,7 +39,9 @@ final class DatabaseService: CallbackService {
     private let grants = SharedGrants()
     private let threads: BlockingPool
     private let metrics: Guarded<DatabaseMetrics?>
-    private let now: @Sendable () -> Instant
+    private let environment: ExternalAccessLoader.Environment
+    /// The beginnings of the topics that `reportSkipped` has logged.
+    private let skippedTopics = Guarded<Set<String>>([])
 
     /// Returns `previous` if the options are the same, so that a reload opens no connections.
     static func load(
@@ -52,7 +56,7 @@ final class DatabaseService: CallbackService {
         // This also checks the files, which may have changed.
         let database = try environment.database(configuration, statements)
         if let previous, previous.options == options { return previous }
-        return DatabaseService(options, queries, database, metrics, now: environment.now)
+        return DatabaseService(options, queries, database, metrics, environment)
     }
 
     private static func parse(_ text: String) throws(PolicyFileError) -> LoginQuery {
@@ -67,13 +71,13 @@ final class DatabaseService: CallbackService {
 
     private init(
         _ options: PostgresConfiguration, _ queries: [LoginQuery], _ database: any LoginDatabase,
-        _ metrics: Guarded<DatabaseMetrics?>, now: @escaping @Sendable () -> Instant
+        _ metrics: Guarded<DatabaseMetrics?>, _ environment: ExternalAccessLoader.Environment
     ) {
         self.options = options
         self.queries = queries
         self.database = database
         self.metrics = metrics
-        self.now = now
+        self.environment = environment
         // Requests wait in their `Callback`. Here, only those from before a reload add up.
         threads = BlockingPool(
             threadCount: options.connections, queueLimit: CallbackLimits.waitingMax)
@@ -117,15 +121,27 @@ final class DatabaseService: CallbackService {
     }
 
     private func response(to body: [UInt8]) throws(DatabaseFailure) -> Response {
-        let askedAt = now()
+        let askedAt = environment.now()
         let results = try database.run(parameters(in: body))
         let user = try DatabaseUser(results[0], options)
         var response = Response(hash: user?.hash, askedAt: askedAt, bytes: results[0].bytes)
         if user?.isSuperuser == false, let rules = results.dropFirst().first {
-            response.grant = try grants.grant(rules, options)
+            response.grant = try grants.grant(rules, options, skip: reportSkipped)
             response.bytes += rules.bytes + (rules.rows.count + 1) * Self.rowBytes
         }
         return response
+    }
+
+    private func reportSkipped(_ topic: String) {
+        let shown = topic.excerpt
+        let isNew = skippedTopics.withLock {
+            $0.count < Self.skippedTopicsMax && $0.insert(shown).inserted
+        }
+        guard isNew else { return }
+        environment.warn(
+            "\(PostgresConfiguration.group).rulesQuery: a row that allows \(shown.escapedForLog) "
+                + "is ignored, because that is not a valid topic filter; a shared subscription "
+                + "needs only the filter after the group name")
     }
 
     /// An empty value is NULL, so that a client without a certificate matches no empty column.

@@ -17,15 +17,15 @@ struct SharedGrants: Sendable {
     private let entries = Guarded<[[UInt8]: Entry]>([:])
 
     /// `options` must be the same in every call.
-    func grant(_ result: DatabaseRows, _ options: PostgresConfiguration) throws(DatabaseFailure)
-        -> LoginGrant
+    func grant(_ result: DatabaseRows, _ options: PostgresConfiguration, skip: (String) -> Void)
+        throws(DatabaseFailure) -> LoginGrant
     {
         guard result.bytes >= Self.sharedBytesMin else {
-            return try DatabaseRules.grant(result, options)
+            return try DatabaseRules.grant(result, options, skip: skip)
         }
         let key = Self.digest(result)
         if let known = entries.withLock({ $0[key]?.grant }) { return known }
-        let grant = try DatabaseRules.grant(result, options)
+        let grant = try DatabaseRules.grant(result, options, isShared: true, skip: skip)
         entries.withLock {
             if $0.count == $0.capacity {
                 $0 = $0.filter { $0.value.grant != nil }

@@ -80,11 +80,20 @@ enum EMQXRules {
     }
 
     /// Translates the rows of a database, which have the same members. The caller bounds them.
+    ///
+    /// EMQX tolerates an invalid filter such as `$share/GROUP/#`. Leaving out a row that allows
+    /// one widens nothing, so its topic is only passed to `skip`.
     static func lines(
-        rows: [ExactJSON], unmatched: IdentityFields.ACLDefault
+        rows: [ExactJSON], unmatched: IdentityFields.ACLDefault, skip: (String) -> Void
     ) throws(Problem) -> [String] {
         var rules: [Rule] = []
         for row in rows {
+            if row["permission"]?.text == "allow", let topic = row["topic"]?.text,
+                let filter = try? unchecked(topic), FilterPattern(filter) == nil
+            {
+                skip(topic)
+                continue
+            }
             var ofRow: [Rule] = []
             try add(row, to: &ofRow)
             rules += ofRow
@@ -153,9 +162,11 @@ enum EMQXRules {
     ) throws(Problem) {
         var rule = model
         for topic in topics {
-            let isLiteral = topic.utf8.starts(with: "eq ".utf8)
-            rule.filter = try filter(topic.utf8.dropFirst(isLiteral ? 3 : 0), isLiteral: isLiteral)
-            rule.isExact = isLiteral && topic.utf8.contains(where: "+#".utf8.contains)
+            rule.filter = try unchecked(topic)
+            guard FilterPattern(rule.filter) != nil else {
+                throw Problem("has the invalid topic filter '\(rule.filter.prefix(64))'")
+            }
+            rule.isExact = isLiteral(topic) && topic.utf8.contains(where: "+#".utf8.contains)
             for action in actions where action == "subscribe" || !rule.isExact {
                 rule.action = action
                 rules.append(rule)
@@ -166,10 +177,12 @@ enum EMQXRules {
         }
     }
 
-    private static func filter(
-        _ topic: Substring.UTF8View, isLiteral: Bool
-    ) throws(Problem) -> String {
-        var (rest, bytes) = (topic, [UInt8]())
+    private static func isLiteral(_ topic: String) -> Bool { topic.utf8.starts(with: "eq ".utf8) }
+
+    /// The topic with Apus's placeholders. The result may not be a valid filter.
+    private static func unchecked(_ topic: String) throws(Problem) -> String {
+        let isLiteral = isLiteral(topic)
+        var (rest, bytes) = (topic.utf8.dropFirst(isLiteral ? 3 : 0), [UInt8]())
         while let byte = rest.first {
             guard !isLiteral, rest.starts(with: "${".utf8) else {
                 bytes += byte == UInt8(ascii: "%") ? [byte, byte] : [byte]
@@ -182,11 +195,7 @@ enum EMQXRules {
             bytes += known.value.utf8
             rest.removeFirst(known.key.utf8.count)
         }
-        let filter = String(decoding: bytes, as: UTF8.self)
-        guard FilterPattern(filter) != nil else {
-            throw Problem("has the invalid topic filter '\(filter.prefix(64))'")
-        }
-        return filter
+        return String(decoding: bytes, as: UTF8.self)
     }
 
     private static func qos(_ value: ExactJSON?) throws(Problem) -> String {

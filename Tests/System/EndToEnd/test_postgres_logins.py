@@ -174,6 +174,60 @@ class PostgresLoginTests(ServiceTest):
         self.assertEqual(self.code(), 0)
         self.assertNotIn(SECRET_HASH[:32], self.node.log)
 
+    def test_an_allow_row_with_an_invalid_filter_is_ignored_and_a_deny_row_refuses_the_login(self):
+        self.database.add_user("bob")
+        for topic in ("$share/ingest/devices/#", "", "a/#/b", "devices/#"):
+            self.database.add_rule("ann", "allow", "subscribe", topic)
+        self.database.add_rule("bob", "deny", "subscribe", "$share/ingest/#")
+        self.use(rulesQuery=RULES_QUERY)
+        backend = self.client("backend")
+        self.assertEqual([backend.subscribe("$share/ingest/devices/#"), backend.subscribe("a")], [1, NOT_AUTHORIZED])
+        self.assert_logged("a row that allows '$share/ingest/devices/#' is ignored")
+        self.assertEqual(self.code("bob"), UNAVAILABLE)
+
+    def test_a_reconnect_gets_the_current_rows(self):
+        self.database.add_rule("ann", "allow", "all", "old")
+        self.use(rulesQuery=RULES_QUERY)
+        self.assertEqual(self.client("pump").subscribe("old"), 1)
+        self.database.run("UPDATE mqtt_acl SET topic = 'new'")
+        pump = self.client("pump")
+        self.assertEqual([pump.subscribe("new"), pump.subscribe("old")], [1, NOT_AUTHORIZED])
+
+    def test_idle_connections_leave_the_pool(self):
+        self.use()
+        for _ in range(2):
+            self.assertEqual(self.code(), 0)
+            wait_until(lambda: self.database.login_connections() == 0, "the connection is closed")
+
+    def test_logins_return_from_a_standby_to_the_primary(self):
+        standby = self.enterContext(contextlib.closing(LoginDatabase()))
+        standby.start()
+        standby.reset()
+        standby.add_user("deleted")
+        standby.stop()
+        (standby.directory / "data/standby.signal").touch()
+        standby.start()
+        self.use(address=[self.database.address, standby.address])
+        self.database.stop()
+        try:
+            self.assertEqual(self.code("deleted"), 0)
+        finally:
+            self.database.start()
+        wait_until(lambda: self.code("deleted") == BAD_PASSWORD, "the primary is asked")
+
+    def test_an_alert_says_that_every_login_fails(self):
+        self.use(query=QUERY.replace("mqtt_user", "missing"))
+        self.node.restart()
+        self.assertEqual(self.code(), UNAVAILABLE)
+        wait_until(lambda: "ApusDatabaseLoginsFailing" in self.node.api("GET", "/cluster/alerts").text)
+
+    def test_check_and_the_log_name_the_methods_that_the_rows_do_not_restrict(self):
+        self.use(["store", "postgres"], rulesQuery=RULES_QUERY)
+        self.node.restart()
+        self.assert_logged("clients of store may use every topic")
+        self.assertIn("clients of store may use every topic", harness.apus("check", self.node.config).stderr)
+        self.assertNotIn("may use every topic", self.check(rulesQuery=RULES_QUERY).stderr)
+
     def test_the_cache_admits_only_the_same_password(self):
         def code(password):
             return self.node.login("cached", user="ann", password=password)

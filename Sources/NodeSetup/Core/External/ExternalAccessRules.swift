@@ -51,7 +51,7 @@ enum ExternalAccessRules {
         return urls.filter { isPlainAndRemote($0.1) }.map {
             "\($0.0) has no TLS, so anyone on the network path can read the requests and forge "
                 + "the responses; use https"
-        } + PostgresRules.warnings(configuration.authentication.postgres)
+        } + PostgresRules.warnings(configuration)
     }
 
     private static func isPlainAndRemote(_ url: String) -> Bool {

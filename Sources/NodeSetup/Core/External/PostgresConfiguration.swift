@@ -48,7 +48,7 @@ package struct PostgresConfiguration: Equatable, Sendable {
     package var iterations = 4_096
     package var saltEncoding = SaltEncoding.base64
     package var timeout = Duration.seconds(2)
-    package var cacheTime = Duration.seconds(30)
+    package var cacheTime = Duration.zero
     package var connections = 8
 
     package init() {}
@@ -122,7 +122,8 @@ package struct PostgresConfiguration: Equatable, Sendable {
             "Time limit for connecting to a server, and for the queries of a login."),
         .duration(
             "cacheTime", \.cacheTime, .zero...(.seconds(86_400)), .reload,
-            "How long a successful login can be repeated without a query. 0 disables the cache."),
+            "How long a successful login can be repeated without a query. 0 disables the cache. "
+                + "A client that logs in from the cache keeps those rules until it disconnects."),
         .integer(
             "connections", \.connections, 1...64, .reload,
             "Maximum number of connections to the database. Further logins wait."),

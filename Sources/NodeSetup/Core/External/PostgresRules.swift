@@ -1,5 +1,5 @@
 /// The checks of `authentication.postgres` that need no file and no server.
-enum PostgresRules {
+package enum PostgresRules {
     /// A problem with the name of its option, without the group.
     private typealias Finding = (name: String, text: String)
 
@@ -63,8 +63,13 @@ enum PostgresRules {
     }
 
     /// Warnings about options that are valid but probably unsafe.
-    static func warnings(_ options: PostgresConfiguration) -> [String] {
+    static func warnings(_ configuration: Configuration) -> [String] {
+        let options = configuration.authentication.postgres
         var warnings: [String] = []
+        let others = configuration.clientListeners.flatMap {
+            configuration.authentication(of: $0).order.filter { $0 != .postgres }.map(\.rawValue)
+        }
+        if !options.rulesQuery.isEmpty, !others.isEmpty { warnings.append(uncovered(others)) }
         if !options.usesTLS, !options.address.allSatisfy(isLocal) {
             warnings.append(
                 "\(group) has no TLS, so anyone on the network path can read and forge password "
@@ -86,6 +91,13 @@ enum PostgresRules {
                     + "choose the ID of another client")
         }
         return warnings
+    }
+
+    /// Says that the rows do not apply to the clients of these login methods.
+    package static func uncovered(_ methods: [String]) -> String {
+        "the rows of \(group).rulesQuery restrict only the method postgres; clients of "
+            + "\(Set(methods).sorted().joined(separator: ", ")) may use every topic that the rule "
+            + "file and the stored rules allow"
     }
 
     private static func isLocal(_ address: String) -> Bool {
