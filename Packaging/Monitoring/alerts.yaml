@@ -178,6 +178,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} discarded events for a webhook."
           action: Check the webhook's receiver.
+      - alert: ApusDatabaseLoginsFailing
+        expr: increase(apus_postgres_login_queries_failed_total[5m]) > 0.95 * increase(apus_postgres_login_queries_total[5m])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nearly every login query of {{ $labels.instance }} to PostgreSQL fails."
+          action: Read the reason in the log. Check the server, its pool and the role's rights.
 
   - name: apus-resources
     rules:

@@ -193,6 +193,23 @@ struct AlertRules {
         let samples = readings.first { $0.metric.name == "group_member_hung" }?.samples ?? []
         let hungGroups = Set(samples.filter { $0.value > 0 }.map { $0.labels })
         for reading in readings { check(reading, hungGroups: hungGroups) }
+        checkDatabaseLogins(readings)
+    }
+
+    private mutating func checkDatabaseLogins(_ readings: [ServiceMetricRegistry.Reading]) {
+        func count(_ suffix: String) -> UInt64 {
+            let name = "postgres_login_queries_" + suffix
+            return readings.first { $0.metric.name == name }?.samples.first?.value ?? 0
+        }
+        let (started, failed) = (count("total"), count("failed_total"))
+        let succeeded = started - min(started, failed + count("running"))
+        let hasFailed = tracker.hasRisen("failed logins", to: failed, within: 2)
+        let hasSucceeded = tracker.hasRisen("successful logins", to: succeeded, within: 2)
+        tracker.raise(
+            Alert(
+                "DatabaseLoginsFailing", "Every login query to PostgreSQL fails.",
+                "Read the reason in the log. Check the server, its pool and the role's rights."
+            ).critical, if: hasFailed && !hasSucceeded)
     }
 
     private mutating func check(_ reading: ServiceMetricRegistry.Reading, hungGroups: Set<[String]>)

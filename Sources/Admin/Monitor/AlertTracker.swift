@@ -17,9 +17,13 @@ struct AlertTracker {
 
     /// The alert is shown if the counter has risen within `minutes`.
     mutating func raise(_ alert: Alert, ifRisen value: UInt64, within minutes: Int = 5) {
-        if value > counters[alert.summary]?.value ?? 0 { counters[alert.summary] = (value, now) }
-        guard let roseAt = counters[alert.summary]?.roseAt else { return }
-        raise(alert, if: now - roseAt < .seconds(60 * minutes))
+        raise(alert, if: hasRisen(alert.summary, to: value, within: minutes))
+    }
+
+    /// Records the value of the counter `name`, and returns whether it has risen within `minutes`.
+    mutating func hasRisen(_ name: String, to value: UInt64, within minutes: Int) -> Bool {
+        if value > counters[name]?.value ?? 0 { counters[name] = (value, now) }
+        return counters[name].map { now - $0.roseAt < .seconds(60 * minutes) } ?? false
     }
 
     /// Ends an evaluation, and returns the alerts to show.

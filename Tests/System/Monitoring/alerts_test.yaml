@@ -123,6 +123,16 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_postgres_login_queries_total{job="bad", instance="bad"}', values: 0+10x20}
+      - {series: 'apus_postgres_login_queries_failed_total{job="bad", instance="bad"}', values: 0+10x20}
+      - {series: 'apus_postgres_login_queries_total{job="good", instance="good"}', values: 0+10x20}
+      - {series: 'apus_postgres_login_queries_failed_total{job="good", instance="good"}', values: 0+1x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusDatabaseLoginsFailing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_webhook_events_discarded_total{job="bad", instance="bad"}', values: 0+1x20}
       - {series: 'apus_webhook_events_discarded_total{job="good", instance="good"}', values: 3x20}
     promql_expr_test:
