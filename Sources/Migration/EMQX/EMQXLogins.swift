@@ -47,6 +47,8 @@ package struct EMQXLogins {
         // By default, EMQX asks the database at every login.
         set("cacheTime", "0s")
         try addAuthorization(root["authorization"], login: login)
+        let action = try root["authorization"]?.choice("deny_action", of: ["ignore", "disconnect"])
+        output.set("authorisation.deniedPublish", action == "disconnect" ? "disconnect" : "drop")
         output.note(
             "\(path): only logins and their rules are converted; for listeners, client "
                 + "certificates and other options, see Docs/Compare/FROM-EMQX.md")
@@ -90,7 +92,8 @@ package struct EMQXLogins {
             output.note(
                 other.line.error(
                     "this authenticator is not converted, so its clients cannot log in",
-                    "add its equivalent to authentication.order"))
+                    "add its equivalent to authentication.order, and give its clients stored "
+                        + "rules, because rows in PostgreSQL restrict only the method postgres"))
         }
         return chain[0]
     }
@@ -169,6 +172,7 @@ package struct EMQXLogins {
         if let file = sources.first, file["type"]?.text == "file" {
             requireRuleFile(file.line)
             sources.removeFirst()
+            if sources.first?["type"]?.text == "postgresql" { try checkFinalAllow(of: file) }
         }
         guard let source = sources.popFirst() else { return }
         guard source["type"]?.text == "postgresql" else {
@@ -197,6 +201,28 @@ package struct EMQXLogins {
                 section.line.error(
                     "what no row allows is denied", "if EMQX allows it, write no_match = allow"))
         }
+    }
+
+    /// EMQX asks the database about whatever its file does not decide. In Apus the file denies
+    /// that, so the rows could allow nothing.
+    private mutating func checkFinalAllow(of source: HOCONValue) throws {
+        let remedy = "end a copy of it with {allow, all}., which leaves the rest to the rows"
+        let named = source["path"]?.text ?? "acl.conf"
+        let folder = source.line.path.split(separator: "/", omittingEmptySubsequences: false)
+            .dropLast()
+        let beside = (folder + named.split(separator: "/").suffix(1)).joined(separator: "/")
+        for path in [beside, named] {
+            guard let bytes = try? PolicyFiles.bytes(path) else { continue }
+            guard (try? EMQXRuleFile(bytes, path: path, ignoresEq: false))?.allowsRest == false
+            else { return }
+            throw source.line.error(
+                "\(path.excerpt) does not end by allowing everything, so Apus would deny what only "
+                    + "the database allows", remedy + ", and put it beside this file")
+        }
+        output.note(
+            source.line.error(
+                "unless this file ends by allowing everything, Apus denies what only the database "
+                    + "allows", remedy))
     }
 
     /// A node does not start while the file is missing.

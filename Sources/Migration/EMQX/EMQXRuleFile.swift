@@ -9,6 +9,8 @@ package struct EMQXRuleFile {
     private static let everything = ["#", "+/#"]
 
     package private(set) var warnings = FileWarnings()
+    /// Whether the last rule allows whatever no other rule matches.
+    private(set) var allowsRest = false
     private var lines = ["default deny"]
     /// The first levels with `$` that some rule allows.
     private var dollarRoots: [String] = []
@@ -37,6 +39,8 @@ package struct EMQXRuleFile {
                 last.line.error(
                     "whatever no rule matches is denied",
                     "if EMQX has authorization.no_match = allow, end the file with {allow, all}."))
+        } else {
+            allowsRest = last.isAllowing
         }
         _ = try AccessFileDecoder.decode(Array(text.utf8), path: "the rules for \(path)")
     }

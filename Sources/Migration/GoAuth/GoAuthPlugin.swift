@@ -1,3 +1,4 @@
+import NodeSetup
 import Policy
 
 /// The backend `postgres` of mosquitto-go-auth, which becomes the login method of that name.
@@ -50,11 +51,15 @@ struct GoAuthPlugin {
         try first.writeConnection(to: &output)
         try first.writeTLS(files, to: &output)
         try first.writeQueries(to: &output)
+        let hasRows = first["pg_aclquery"] != nil
+        let others = listeners.flatMap(\.methods).filter { $0 != "postgres" }
+        if hasRows, !others.isEmpty { output.note(PostgresRules.uncovered(others)) }
         for name in first.list("backends") where name != "postgres" {
             output.shutOut.add(
                 first.plugin.line.error(
                     "the users and rules of the backend \(name.excerpt) are not carried over",
-                    "add a login method for them (Docs/Secure/LOGINS.md)"))
+                    "add a login method for them (Docs/Secure/LOGINS.md)"
+                        + (hasRows ? ", and rules, because the rows will not restrict them" : "")))
         }
     }
 

@@ -54,7 +54,6 @@ struct DynamicSecurityRules {
             noteOmissions(of: role, name.text)
         }
         if !source.defaults.unsubscribe { notes.add("clients may always unsubscribe") }
-        notes.add("a denied publish now disconnects a client that uses MQTT 3 or QoS 0")
     }
 
     /// The rule file without its default. `condition` is appended to each rule.

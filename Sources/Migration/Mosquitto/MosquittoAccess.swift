@@ -35,6 +35,8 @@ struct MosquittoAccess {
         let merged = try MosquittoRules(listeners, files, version: version, to: &output)
         let refusals = try writeUsers(files, dynamic: merged.passwords, to: &output)
         rules = try merged.write(refusals: refusals, to: &output)
+        // mosquitto never disconnects a client for a denied publish, whatever has denied it.
+        output.set("authorisation.deniedPublish", "drop")
         for listener in chosen { try noteDifferences(of: listener, files, to: &output) }
     }
 

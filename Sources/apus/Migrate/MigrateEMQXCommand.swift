@@ -8,6 +8,13 @@ struct MigrateEMQXCommand: FileConversion {
         abstract: "Print EMQX's acl.conf as a rule file, or its PostgreSQL logins as options.",
         discussion: "For EMQX's users, see 'apus ctl users import'.")
 
+    /// A rule file cannot set an option, and acl.conf does not have EMQX's `deny_action`.
+    private static let advice = """
+        # To keep a client connected after a denied publish, as EMQX does by default,
+        # set authorisation.deniedPublish: drop in apus.yaml.
+
+        """
+
     @Argument(help: "The acl.conf, or the configuration.", completion: .file()) var file: String
     @Flag(help: "Let clients that may read every topic subscribe to #, despite {eq, \"#\"}.")
     var ignoreEq = false
@@ -18,6 +25,6 @@ struct MigrateEMQXCommand: FileConversion {
             return (logins.text, logins.warnings)
         }
         let rules = try EMQXRuleFile(bytes, path: file, ignoresEq: ignoreEq)
-        return (rules.text, rules.warnings.messages)
+        return (rules.text + Self.advice, rules.warnings.messages)
     }
 }

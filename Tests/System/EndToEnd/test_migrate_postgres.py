@@ -85,6 +85,25 @@ class PostgresMigrationTests(MigrationTest):
             self.assertEqual(done.returncode, 1, text)
             self.assertNotIn("hunter2", done.stdout + done.stderr)
 
+    def convert_emqx(self, *lines, sources=""):
+        server = 'server = "localhost", database = postgres, username = apus'
+        return harness.apus("migrate", "emqx", self.cluster.write("emqx.conf", "\n".join([
+            f'authentication = [{{backend = postgresql, {server}, query = "{QUERY}"}}, {{backend = http}}]',
+            f'authorization.sources = [{sources}{{type = postgresql, {server}, query = "{RULES_QUERY}"}}]', *lines])))
+
+    def test_a_denied_publish_costs_what_it_did_in_emqx(self):
+        done = self.convert_emqx()
+        self.assertIn("deniedPublish: drop", done.stdout)
+        self.assertIn("restrict only the method postgres", done.stderr)
+        self.assertIn("deniedPublish: disconnect", self.convert_emqx("authorization.deny_action = disconnect").stdout)
+
+    def test_a_file_of_emqx_that_would_overrule_all_rows_is_refused(self):
+        source = '{type = file, path = "/opt/emqx/etc/first.conf"}, '
+        self.assertIn("unless this file ends by allowing everything", self.convert_emqx(sources=source).stderr)
+        for last, code in [("", 1), ("{deny, all}.", 1), ("{allow, all}.", 0)]:
+            self.cluster.write("first.conf", '{deny, all, subscribe, ["secret"]}.\n' + last)
+            self.assertEqual(self.convert_emqx(sources=source).returncode, code, last)
+
     def test_the_users_of_emqx_keep_their_rights_and_gain_none(self):
         self.database.add_user("site/ann", digest("saltsecret"))
         self.database.add_rule("site/ann", "allow", "subscribe", "down/${clientid}")
