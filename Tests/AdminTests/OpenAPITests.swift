@@ -228,7 +228,7 @@ struct OpenAPITests {
         Exchange("putRules", 201, json: #"{"text": "default allow"}"#),
         Exchange("putRules", 422, json: #"{"text": "nonsense"}"#),
         Exchange("listRules", 200), Exchange("showRules", 200), Exchange("deleteRules", 204),
-        Exchange("showRules", 404),
+        Exchange("showRules", 404), Exchange("showRuleFile", 404),
         Exchange("createBan", 201, json: #"{"client": "x", "durationSeconds": 60, "reason": "y"}"#),
         Exchange("createBan", 422, json: "{}"),
         Exchange("importBans", 200, json: #"{"bans": [{"network": "203.0.113.0/24"}]}"#),

@@ -52,8 +52,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             warnings =
                 files.passwords.warnings(with: configuration.authentication).messages
                 + files.bans.warnings.messages
-                + (files.rules?.warnings.messages ?? [])
-            warnings += files.rules?.listenerWarnings(written) ?? []
+                + (files.rules?.fileWarnings(written) ?? [])
         }
     }
 

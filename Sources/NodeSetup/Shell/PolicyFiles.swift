@@ -19,6 +19,7 @@ package enum PolicyFiles {
                 case .mosquitto: try MosquittoAccessDecoder.decode(text, path: path)
                 }
             table.fingerprint = max(UInt32(truncatingIfNeeded: BucketHash.hash(text)), 1)
+            table.source = (path, text)
             return table
         }
     }
@@ -35,10 +36,9 @@ package enum PolicyFiles {
             try? passwords(configuration.authentication.passwordFile)
                 .warnings(with: configuration.authentication),
             try? bans(configuration.authentication.banFile).warnings,
-            table?.warnings,
             try? APIKeyTable.read(configuration.admin.apiKeyFile).warnings,
         ]
-        return all.flatMap { $0?.messages ?? [] } + (table?.listenerWarnings(configuration) ?? [])
+        return all.flatMap { $0?.messages ?? [] } + (table?.fileWarnings(configuration) ?? [])
     }
 
     /// If the file is invalid because it belongs to another broker, the error says that.
@@ -65,10 +65,9 @@ package enum PolicyFiles {
 }
 
 extension AccessTable {
-    func listenerWarnings(_ configuration: Configuration) -> [String] {
+    func fileWarnings(_ configuration: Configuration) -> [String] {
         warnings(
-            ofListenersBesides: configuration.clientListenerNames,
-            path: configuration.authorisation.file)
+            path: configuration.authorisation.file, listeners: configuration.clientListenerNames)
     }
 }
 

@@ -102,6 +102,7 @@ CALLS = {
     "exportSubscriptions": Call("viewer", "tenant", 200),
     "importSubscriptions": Call("operator", "tenant", 200, {"subscriptions": []}),
     "listRules": Call("viewer", "cluster", 200),
+    "showRuleFile": Call("viewer", "cluster", 404),
     "showRules": Call("viewer", "tenant", 200),
     "putRules": Call("admin", "tenant", 200, {"text": "default allow\n"}),
     "deleteRules": Call("admin", "tenant", 404),

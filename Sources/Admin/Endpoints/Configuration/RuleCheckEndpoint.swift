@@ -37,9 +37,12 @@ enum RuleCheckEndpoint {
             }
             // A trial of the stored rules uses the compiled ones, and need not parse them again.
             let counted = draft == nil && question == nil ? try? stored?.record.table() : table
+            let warnings = table.map {
+                inspector.warnings(about: $0, of: tenant, seesCluster: caller.tenant == nil)
+            }
             return .fields([
                 "valid": .flag(true), "ruleCount": counted.map { .integer($0.rules.count) },
-                "warnings": .list(table.map(inspector.warnings)?.map(located) ?? []),
+                "warnings": .list(warnings?.map(located) ?? []),
                 "trial": question?.answer(draft: table),
             ])
         }

@@ -8,6 +8,7 @@ enum RuleEndpoint {
         Route("PUT", "/api/v1/rules", role: .admin, scope: .tenant, put),
         Route("DELETE", "/api/v1/rules", role: .admin, scope: .tenant, delete),
         Route("GET", "/api/v1/rules/sets", role: .viewer, scope: .cluster, list),
+        Route("GET", "/api/v1/rules/file", role: .viewer, scope: .cluster, showFile),
     ]
 
     /// Bounds the memory of one page, because each rule set is decoded.
@@ -51,12 +52,28 @@ enum RuleEndpoint {
     static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
         try request.allowQuery("tenant")
         let tenant = try request.tenantOrCluster()
-        guard let found = try request.storedConfiguration().rules(of: tenant) else {
-            throw .notFound(subject(tenant))
+        let stored = try request.storedConfiguration()
+        guard let found = stored.rules(of: tenant) else {
+            let other = tenant == nil ? TenantName.standard : nil
+            let places = [
+                stored.rules(of: other) == nil ? nil : "the rules of \(other.owner)",
+                request.inspector.fileRules == nil ? nil : "the node's rule file",
+            ].compactMap { $0 }.joined(separator: " and ")
+            let hint = places.isEmpty ? "" : "; see \(places)"
+            throw Problem(.notFound, "notFound", "\(subject(tenant)) not found\(hint)")
         }
         var view = View(found.record, found.revision)
         view.text = found.record.text
         return .versioned(view, found.revision)
+    }
+
+    static func showFile(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        try request.allowQuery()
+        guard let rules = request.inspector.fileRules, let source = rules.source else {
+            throw .notFound("the rule file (authorisation.file) of this node")
+        }
+        let text = String(decoding: SecretFile.utf8(source.text), as: UTF8.self)
+        return .json(["path": source.path, "format": rules.format.rawValue, "text": text])
     }
 
     static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
@@ -66,12 +83,13 @@ enum RuleEndpoint {
         var rules = StoredRules(tenant: tenant, format: try format(body.format), text: body.text)
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
-        let caller = request.caller
-        let (put, table) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
-            let table = try checkedTable(rules, caller)
-            return (try StoredChange.checkedPut(rules, if: condition), table)
+        let (caller, inspector) = (request.caller, request.inspector)
+        let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
+            let warnings = inspector.warnings(
+                about: try checkedTable(rules, caller), of: tenant,
+                seesCluster: caller.tenant == nil)
+            return (try StoredChange.checkedPut(rules, if: condition), warnings)
         }
-        let warnings = request.inspector.warnings(about: table)
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {
             throw .conditionFailed(subject(tenant))

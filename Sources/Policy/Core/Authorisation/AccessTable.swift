@@ -15,6 +15,8 @@ package struct AccessTable: Equatable, Sendable {
     var isOfOneTenant = false
     /// For a rule file: a hash of its text that is the same on every node, and not 0.
     package var fingerprint: UInt32 = 0
+    /// For a rule file: what the node has read, which the file may no longer hold.
+    package var source: (path: String, text: [UInt8])?
     /// Nil for a small table.
     private let index: RuleIndex?
 
@@ -53,6 +55,12 @@ package struct AccessTable: Equatable, Sendable {
     package var hasLiteralFilters: Bool { rules.contains(where: \.isLiteral) }
 
     package var namesListeners: Bool { rules.contains { !$0.listeners.isEmpty } }
+
+    /// All warnings for the author, on a node with these listeners. Slow for many rules.
+    package func warnings(path: String, listeners: [String]) -> [String] {
+        warnings.messages + warnings(ofListenersBesides: listeners, path: path)
+            + warningsOfOverruledRules(path: path)
+    }
 
     /// Finds the `listener=` conditions that may be misspelt, because none of a node's listeners
     /// matches. Other nodes may have other listeners, and a node without any cannot tell.

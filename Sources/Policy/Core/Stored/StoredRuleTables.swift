@@ -34,6 +34,12 @@ package struct StoredRuleTables: Sendable {
 
     package var isEmpty: Bool { entries.isEmpty }
 
+    /// The tenants that have rules of their own, in order, but with the standard tenant first.
+    var tenants: [TenantName] {
+        let others = entries.keys.compactMap { $0 }.filter { $0 != .standard }.sorted()
+        return (entries[.standard] == nil ? [] : [.standard]) + others
+    }
+
     /// The rules of a tenant, or with nil those of the whole cluster.
     package subscript(tenant: TenantName?) -> Entry? { entries[tenant] }
 }

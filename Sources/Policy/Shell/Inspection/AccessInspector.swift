@@ -102,9 +102,14 @@ package struct AccessInspector: Sendable {
 
     package var hasRules: Bool { fileRules != nil || !store.ruleTables.isEmpty }
 
-    /// What to tell the author of stored rules.
-    package func warnings(about table: AccessTable) -> [String] {
-        table.warnings.messages + table.warnings(ofListenersBesides: listeners, path: "rules")
+    /// What to tell the author of the stored rules of `owner`, or with nil of the cluster's. Slow.
+    /// A tenant's own key must not learn the topics of the other sets.
+    package func warnings(about table: AccessTable, of owner: TenantName?, seesCluster: Bool)
+        -> [String]
+    {
+        table.warnings(path: "rules", listeners: listeners)
+            + RuleSetReview(table, of: owner, self, store.ruleTables)
+            .warnings(mayQuoteOthers: seesCluster)
     }
 
     /// The rules that are in force for a client.

@@ -1,0 +1,62 @@
+import Base
+
+/// A client and a topic that an `allow` rule is meant for, to try against other rule sets.
+///
+/// Where the rule leaves a choice, the example has a name that no rule is likely to mention. A
+/// deliberate exception in another set therefore does not deny it.
+struct RuleExample {
+    private static let anyName = "example"
+
+    private let part: AccessRule
+    private let client: ClientIdentity
+    /// The rule's filter, with the client's names for the placeholders.
+    private let filter: [UInt8]
+
+    /// `part` is one of `AccessRule.parts`, from a table in `format`. Nil if it is about no plain
+    /// topic or no client of the tenant. Without a tenant, the rule chooses one.
+    init?(_ part: AccessRule, _ format: AccessFormat, tenant: TenantName?, _ node: AccessInspector)
+    {
+        func name(_ patterns: [AccessRule.NamePattern]) -> String? {
+            switch patterns.first {
+            case nil: nil
+            case .exact(let name): name.text
+            case .prefix(let start): start.text + Self.anyName
+            }
+        }
+        let client = node.identity(
+            login: name(part.users) ?? Self.anyName,
+            in: tenant ?? name(part.tenants).flatMap { TenantName($0) } ?? .standard,
+            clientID: name(part.clients) ?? Self.anyName, address: part.networks.first?.address,
+            listener: name(part.listeners) ?? node.listeners.first ?? "")
+        guard part.isAllowing, let pattern = part.filters.first, !pattern.namesPrefix,
+            tenant == nil || client.tenant == tenant,
+            let filter = client.withAccessIdentity(
+                format: format, { pattern.filter($0, gap: .nothing) })
+        else { return nil }
+        self.part = part
+        self.client = client
+        self.filter = filter
+    }
+
+    var tenant: TenantName { client.tenant }
+
+    /// For example: `publishing to 'news/#'`.
+    var action: String {
+        (part.actions == .publish ? "publishing to " : "subscribing to ")
+            + String(decoding: filter, as: UTF8.self).excerpt
+    }
+
+    /// What the sets decide together.
+    func decision(of tables: [RuleTrial.RuleSet: AccessTable]) -> RuleTrial.Decision {
+        var trial = RuleTrial(client)
+        trial.tables = tables
+        let qos = UInt8(part.qosMask.trailingZeroBitCount)
+        let topic = filter.flatMap { "+#".utf8.contains($0) ? Array(Self.anyName.utf8) : [$0] }
+        let steps: [(action: TopicAction, topic: [UInt8])] =
+            part.actions == .publish
+            ? [(.publish(retain: part.retain == true), topic)]
+            : [(.subscribe, filter), (.receive, topic)]
+        let denied = steps.first { !trial.allows($0.action, ParsedTopic($0.topic), qos: qos) }
+        return denied.map { trial.decide($0.action, ParsedTopic($0.topic), qos: qos) } ?? .init()
+    }
+}

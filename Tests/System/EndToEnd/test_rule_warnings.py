@@ -1,0 +1,85 @@
+"""The warnings about rules that an earlier line or another rule set overrules."""
+
+import json
+import unittest
+
+import harness
+
+PUMPS = "default deny\nallow publish pumps/%u/temperature\n"
+
+
+class RuleWarningTests(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(harness.Cluster())
+        self.node = self.cluster.start()[0]
+
+    def store(self, text, *arguments):
+        done = self.node.ctl("rules", "import", "-", *arguments, stdin=text)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stderr
+
+    def use_file(self, text, rule_format):
+        section = {"file": str(self.cluster.write("rules", text)), "format": rule_format}
+        self.node.config.write_text(json.dumps({"authorisation": section}))
+        self.assertEqual(self.node.api("POST", "/reload").status, 200)
+
+    def test_a_rule_that_earlier_lines_cover_is_named_with_the_first(self):
+        for first, second in [
+            ("allow publish,subscribe plant/#", "deny publish plant/+/commands user=guest"),
+            ("allow subscribe users/%u/#", "deny subscribe users/%u/secret"),
+            ("allow publish a/# network=10.0.0.0/8", "deny publish a/b network=10.1.0.0/16 qos=1"),
+            ("allow connect client=pump-*", "deny connect client=pump-7"),
+            ("deny publish #", "allow publish news user=editor"),
+        ]:
+            with self.subTest(second):
+                self.assertIn(":3: has no effect, because line 2", self.store(f"default deny\n{first}\n{second}\n"))
+
+    def test_an_exception_causes_no_warning(self):
+        for first, second in [
+            ("deny publish plant/+/commands user=guest", "allow publish,subscribe plant/#"),
+            ("allow publish plant/# user=ann", "deny publish plant/#"),
+            ("allow publish plant/# listener=tcp", "deny publish plant/a"),
+            ("allow subscribe a", "deny publish,subscribe a"),
+            ("allow subscribe #", "deny subscribe $share/archive/#"),
+            ("allow publish #", "deny publish $delayed/#"),
+        ]:
+            with self.subTest(second):
+                self.assertEqual(self.store(f"default deny\n{first}\n{second}\n"), "")
+
+    def test_check_names_an_overruled_line_of_the_rule_file(self):
+        self.use_file("default deny\nallow publish a/#\ndeny publish a/b\n", "apus")
+        self.assertIn("rules:3: has no effect", harness.apus("check", str(self.node.config)).stderr)
+
+    def test_a_second_set_is_told_what_it_overrules_and_what_overrules_it(self):
+        self.assertEqual(self.store(PUMPS), "")
+        warnings = self.store("default deny\nallow subscribe pumps/# user=dashboard\n", "--tenant", "default")
+        self.assertIn("further rule set beside the cluster's rules", warnings)
+        self.assertIn(":2: allows subscribing to 'pumps/#', but the default of the cluster's rules overrules", warnings)
+        self.assertIn("overrules line 2 of the cluster's rules", warnings)
+
+    def test_the_set_of_the_cluster_is_told_of_a_tenant_that_overrules_it(self):
+        self.store(PUMPS, "--tenant", "default")
+        self.assertIn("see the rules of tenant 'default'", self.node.ctl("rules", "show").stderr)
+        warnings = self.store(PUMPS + "allow publish news/# user=editor\n")
+        self.assertIn(":3: allows publishing to 'news/#', but the default of the rules of tenant 'default'", warnings)
+        self.assertNotIn(":2:", warnings)
+
+    def test_a_set_within_a_permissive_one_is_only_told_of_that_one(self):
+        self.store("default allow\ndeny publish pumps/+/secret\n")
+        self.assertEqual(len(self.store(PUMPS, "--tenant", "acme").splitlines()), 2)
+        self.assertNotIn("overrule", self.store(PUMPS + "allow publish pumps/#\n", "--tenant", "acme"))
+
+    def test_a_set_beside_a_rule_file_is_told_what_it_takes_away(self):
+        text = "user camera\ntopic write events/#\n"
+        self.use_file(text, "mosquitto")
+        self.assertEqual(self.node.api("GET", "/rules/file").json["text"], text)
+        warnings = self.store(PUMPS)
+        self.assertIn("denies publishing to 'events/#', and so overrules line 2 of the node's rule file", warnings)
+        self.assertIn("refuses broad subscriptions", warnings)
+
+    def test_the_key_of_a_tenant_learns_no_topic_of_the_cluster(self):
+        self.store("default deny\nallow publish hidden/#\n")
+        key = self.node.api("POST", "/keys", {"name": "own", "role": "admin", "tenant": "acme"}).json["key"]
+        response = self.node.api("PUT", "/rules", {"text": PUMPS}, key=key)
+        self.assertIn("overrules that", response.text)
+        self.assertNotIn("hidden", response.text)
