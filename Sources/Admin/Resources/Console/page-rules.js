@@ -1,6 +1,6 @@
 // Edits the access rules of a tenant or of the cluster, and tries them before they are saved.
 
-import { seesCluster } from "./access.js";
+import { loginOf, seesCluster } from "./access.js";
 import { getIfPresent, hasStatus } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { diffView } from "./diff.js";
@@ -8,16 +8,35 @@ import { el, fill } from "./dom.js";
 import { capitalized } from "./format.js";
 import { button, checkbox, form, input, qosSelect, submitButton, tenantInput } from "./forms.js";
 import { loading } from "./live.js";
+import { pageURL } from "./location.js";
 import { askForRule, ruleSyntax } from "./rule-builder.js";
 import { RuleDraft } from "./rule-draft.js";
 import { RuleEditor } from "./rule-editor.js";
 import { confirmChange, toast } from "./toast.js";
 import {
-  annotated, badge, card, disclosure, facts, grid, muted, notice, row, stack,
+  annotated, badge, card, codeBlock, disclosure, facts, grid, muted, notice, row, stack, withCode,
 } from "./widgets.js";
 
 const overtaken = "Somebody else has changed these rules since you began. Your draft is now "
   + "compared with their version, and saving it would replace theirs.";
+
+/** @param {PageContext} context */
+export const accessRulesPage = (context) => loading(openSetInForce(context));
+
+/**
+ * A second set could only take topics away, so the operator is led to the one that exists. Without
+ * any, the standard tenant gets the cluster's set, as in `apus ctl rules`.
+ * @param {PageContext} context
+ */
+async function openSetInForce({ tenant, query: { user }, signal }) {
+  const usesCluster = seesCluster() && !await getIfPresent("/rules", { tenant })
+    && (tenant === "default" || await getIfPresent("/rules", {}));
+  if (signal.aborted) return undefined;
+  location.replace(usesCluster
+    ? pageURL("cluster-rules", { user: user && loginOf({ tenant, name: user }) })
+    : pageURL("rules", { tenant, user }));
+  return undefined;
+}
 
 /** @param {PageContext} context */
 export const tenantRulesPage = (context) => loading(rulesView(context.tenant, context));
@@ -34,6 +53,8 @@ const ownerOf = ({ tenant }) => (tenant ? `tenant ${tenant}` : "all tenants");
  */
 async function rulesView(tenant, { query, signal, reload }) {
   const draft = new RuleDraft(tenant, await getIfPresent("/rules", { tenant }));
+  /** @type {RuleFile | undefined} */
+  const file = seesCluster() ? await getIfPresent("/rules/file", {}) : undefined;
   const [buttons, changes] = [row(), stack()];
   const trial = trialCard(draft, query);
   const editor = new RuleEditor(draft, () => {
@@ -43,7 +64,7 @@ async function rulesView(tenant, { query, signal, reload }) {
   /** @type {import("./forms.js").ButtonOptions} */
   const needs = { role: "admin", needsCluster: draft.stored?.locked };
   const add = button("Add rule",
-    () => askForRule(draft.text, query.user, (text) => editor.replace(text)), needs);
+    () => askForRule(draft, query.user, file, (text) => editor.replace(text)), needs);
   const discard = button("Discard changes", () => {
     draft.discard();
     reload();
@@ -55,7 +76,6 @@ async function rulesView(tenant, { query, signal, reload }) {
       && button("Delete rules", () => askToDelete(draft, reload), { ...needs, style: "danger" }));
 
   function draw() {
-    add.hidden = draft.format !== "apus";
     discard.hidden = !draft.isChanged;
     fill(changes, draft.isChanged
       && card({ title: "Unsaved changes" }, diffView(draft.storedText, draft.text)));
@@ -76,9 +96,25 @@ async function rulesView(tenant, { query, signal, reload }) {
       stack(
         card({ title: `Rules for ${ownerOf(draft)}`, actions: [editor.formatChooser, add] },
           editor.element, buttons, ruleSyntax()),
-        changes),
+        changes,
+        file && fileCard(file, !tenant && !draft.stored && editor)),
       trial.element),
   ];
+}
+
+/**
+ * @param {RuleFile} file
+ * @param {RuleEditor | false} editor the editor that may take over the file's rules
+ */
+function fileCard({ path, format, text }, editor) {
+  const copy = editor
+    && button("Copy to the draft", () => editor.replace(text, format), { role: "admin" });
+  return card({ title: "Rule file of this node", actions: copy },
+    el("p", {}, withCode("Stored rules cannot allow what this file denies. To allow more, edit the "
+      + "file on every node, and run `apus ctl node reload`.")),
+    editor && el("p", {}, withCode("To manage these rules here instead, copy them to the draft and "
+      + "save it. Then remove `authorisation.file` on every node, and reload.")),
+    facts({ Path: path, Format: format }), codeBlock(text));
 }
 
 /**

@@ -26,7 +26,7 @@ export function usersPage(context) {
     textColumn("Logs in as", loginOf),
     wordColumn("Password hash", (user) => user.algorithm),
     ["", (user) => [
-      linkButton("rules", { tenant: user.tenant, user: user.name }, "Access"),
+      linkButton("access", { tenant: user.tenant, user: user.name }, "Access"),
       button("Change password", () => askForPassword(user, context),
         { role: "admin", subject: loginOf(user) }),
       button("Delete", () => askToDelete(user, context),

@@ -18,7 +18,7 @@ import { overviewPage } from "./page-overview.js";
 import { queuesPage } from "./page-queues.js";
 import { rangesPage } from "./page-ranges.js";
 import { retainedPage } from "./page-retained.js";
-import { clusterRulesPage, tenantRulesPage } from "./page-rules.js";
+import { accessRulesPage, clusterRulesPage, tenantRulesPage } from "./page-rules.js";
 import { settingsPage } from "./page-settings.js";
 import { sinkPage, sinksPage } from "./page-sinks.js";
 import { streamPage, streamsPage } from "./page-streams.js";
@@ -45,6 +45,7 @@ import { whyPage } from "./page-why.js";
  * @property {string} [section] the heading above this and the following menu entries
  * @property {string} [parent] the menu entry that is marked while the page is open
  * @property {boolean} [isTab] true if the page is a tab beside its parent
+ * @property {boolean} [isForwarding] true if the page only opens one of its tabs
  */
 
 /** @type {Page[]} */
@@ -190,14 +191,19 @@ export const pages = [
     scope: "tenants", render: usersPage,
   },
   {
-    name: "rules", title: "Rules of a tenant", menuTitle: "Access rules", icon: "shield",
+    name: "access", title: "Access rules", icon: "shield", isForwarding: true,
     summary: "Who may publish and subscribe to which topics.",
-    scope: "tenant", render: tenantRulesPage,
+    scope: "tenant", render: accessRulesPage,
   },
   {
-    name: "cluster-rules", title: "Rules for all tenants", parent: "rules", isTab: true,
-    summary: "A tenant's own rules cannot allow what these deny.",
+    name: "cluster-rules", title: "Rules for all tenants", parent: "access", isTab: true,
+    summary: "Who may publish and subscribe to which topics. apus ctl rules uses this set too.",
     scope: "cluster", render: clusterRulesPage,
+  },
+  {
+    name: "rules", title: "Rules of a tenant", parent: "access", isTab: true,
+    summary: "A tenant's own rules cannot allow what the rules for all tenants deny.",
+    scope: "tenant", render: tenantRulesPage,
   },
   {
     name: "bans", title: "Bans", icon: "ban",

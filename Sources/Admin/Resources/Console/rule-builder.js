@@ -3,7 +3,7 @@
 import { openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
 import { input, select, valuesIn } from "./forms.js";
-import { codeBlock, disclosure, grid, stack, withCode } from "./widgets.js";
+import { codeBlock, disclosure, grid, notice, stack, withCode } from "./widgets.js";
 
 /** @param {string} word */
 const quoted = (word) => `"${word.replace(/["\\]/g, "\\$&")}"`;
@@ -18,27 +18,53 @@ function ruleOf({ effect, actions, filter, user, client, network }) {
   return [effect, actions, topic, ...conditions].filter(Boolean).join(" ");
 }
 
+/** @type {Record<string, string>} */
+const mosquittoAccess = { "publish,subscribe": "readwrite", publish: "write", subscribe: "read" };
+
+/**
+ * Undefined for a rule that mosquitto's format cannot express.
+ * @param {Values} values
+ */
+function mosquittoLinesOf({ effect, actions, filter, user, client, network }) {
+  const granted = mosquittoAccess[actions];
+  const access = effect === "allow" ? granted : granted === "readwrite" && "deny";
+  const users = user.split(",").map((name) => name.trim()).filter(Boolean);
+  if (!access || client.trim() || network.trim()) return undefined;
+  if (users.length === 0) return `pattern ${access} ${filter}`;
+  if (filter.includes("%c") || users.some((name) => name.endsWith("*"))) return undefined;
+  return users.map((name) => `user ${name}\ntopic ${access} ${filter.split("%u").join(name)}`)
+    .join("\n");
+}
+
+const mosquittoLimits = "In mosquitto's format, a rule names only whole user names, %c needs a "
+  + "rule for any user, and a denial covers both publish and subscribe.";
+
 /**
  * The first matching rule decides, so a denial goes before the other rules, and a permission after.
  * @param {string} text
  * @param {string} rule
+ * @param {boolean} hasFile whether a new set must leave the clients what a rule file allows
  */
-function withRule(text, rule) {
+function withRule(text, rule, hasFile) {
   const isDenial = rule.startsWith("deny");
-  const lines = (text.trimEnd() || `default ${isDenial ? "allow" : "deny"}`).split("\n");
+  const lines = (text.trimEnd() || `default ${isDenial || hasFile ? "allow" : "deny"}`).split("\n");
   const first = lines.findIndex((line) => /^\s*(allow|deny)\s/.test(line));
   lines.splice(isDenial && first >= 0 ? first : lines.length, 0, rule);
   return `${lines.join("\n")}\n`;
 }
 
 /**
- * @param {string} text the rules so far
+ * @param {{text: string, format: string}} draft the rules so far
  * @param {string | undefined} user the user to fill in
+ * @param {RuleFile | undefined} file
  * @param {(text: string) => void} onAdded
  */
-export function askForRule(text, user, onAdded) {
+export function askForRule({ text, format }, user, file, onAdded) {
+  const write = format === "mosquitto" ? mosquittoLinesOf : ruleOf;
   const preview = el("div", { class: "payload mono" });
   const fields = stack(
+    file && notice("warn", `The rule file ${file.path} also applies. A rule here cannot allow what `
+      + "that file denies."),
     grid("fields",
       select("Effect", "effect", [["allow", "Allow"], ["deny", "Deny"]]),
       select("Action", "actions", [["publish,subscribe", "publish and subscribe"],
@@ -50,11 +76,14 @@ export function askForRule(text, user, onAdded) {
       input("Client IDs", "client", { placeholder: "any" }, "Such as pump-*")),
     input("Networks", "network", { placeholder: "any" }, "Such as 10.0.0.0/8"),
     preview);
-  const showRule = () => fill(preview, ruleOf(valuesIn(fields)));
+  const showRule = () => fill(preview, write(valuesIn(fields)) ?? mosquittoLimits);
   fields.addEventListener("input", showRule);
   openDialog({ title: "Add a rule", action: "Add to draft" }, fields, async (values) => {
     if (values.actions !== "connect" && !values.filter) throw new Error("enter a topic filter");
-    onAdded(withRule(text, ruleOf(values)));
+    const rule = write(values);
+    if (!rule) throw new Error(mosquittoLimits);
+    onAdded(format === "mosquitto" ? `${`${text.trimEnd()}\n\n${rule}`.trimStart()}\n`
+      : withRule(text, rule, file !== undefined));
   });
   showRule();
 }

@@ -45,8 +45,12 @@ export class RuleEditor {
     this.check();
   }
 
-  /** @param {string} text */
-  replace(text) {
+  /**
+   * @param {string} text
+   * @param {string} format
+   */
+  replace(text, format = this.draft.format) {
+    this.formatChooser.value = format;
     this.area.value = text;
     this.edited();
   }

@@ -111,7 +111,8 @@ function menuEntries(current) {
 function tabs(current) {
   const first = current.parent ?? current.name;
   const group = pages.filter(mayOpen)
-    .filter(({ name, parent, isTab }) => name === first || (isTab && parent === first));
+    .filter(({ name, parent, isTab }) => name === first || (isTab && parent === first))
+    .filter(({ isForwarding }) => !isForwarding);
   return group.length > 1 && group.includes(current)
     && el("nav", { class: "tabs", "aria-label": "Related pages" }, group.map((page) =>
       el("a", { href: urlOf(page), "aria-current": page === current && "page" }, page.title)));

@@ -179,6 +179,7 @@ interface RuleSet {
   tenant?: string; text: string; format: string; byteCount: number; locked?: boolean;
   revision: number;
 }
+interface RuleFile { path: string; format: string; text: string }
 interface RuleRemark { line?: number; text: string }
 interface RuleDecision {
   action: string; allowed: boolean; allowedNow: boolean; partly: boolean; text: string;
