@@ -141,9 +141,9 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     package func reload(_ configuration: Configuration) throws(PolicyFileError) {
         tenants.replace { Self.table(configuration.tenancy, $0) }
         var open = parts.withLock { $0.open }
-        open.reload(configuration)
         let files: Files
         do {
+            try open.reload(configuration)
             files = try Files(configuration, loadExternal)
             try open.requireDenials(
                 of: parts.withLock { $0.rules }, in: files.rules,

@@ -68,6 +68,21 @@ class ReloadTests(ListenerTest):
         self.assertNotIn("keeps its login", response.text)
         self.assertNotEqual(self.node.login(listener="public"), 0)
 
+    def test_an_open_port_is_closed_although_an_option_awaits_a_restart(self):
+        self.start({"public": self.plain})
+        self.reload({"public": self.plain | {"tenant": "acme"}}, authentication={"order": ["store"]})
+        self.assertNotEqual(self.node.login(listener="public"), 0)
+        self.connect("ann")
+
+    def test_a_reload_fails_if_the_options_of_the_methods_that_must_stay_are_gone(self):
+        passwords = self.cluster.directory / "passwords"
+        self.assertEqual(harness.apus("passwd", passwords, "eve", stdin="secret\n").returncode, 0)
+        self.start({"public": self.plain}, authentication={"order": ["password"], "passwordFile": passwords})
+        response = self.reload({"public": self.plain | {"tenant": "acme"}}, authentication={"order": ["store"]})
+        self.assertGreaterEqual(response.status, 400)
+        self.assertIn("has no login method that is safe until a restart", response.text)
+        self.connect("eve")
+
     def test_a_removed_listener_without_restrictions_serves_until_the_restart(self):
         self.start({"public": self.plain})
         self.assertEqual(self.reload({"public": "off"}).status, 200)

@@ -43,7 +43,8 @@ struct OpenListeners {
         }
     }
 
-    mutating func reload(_ configuration: Configuration) {
+    /// Throws if a port that waits for a restart would be left without a login method.
+    mutating func reload(_ configuration: Configuration) throws(PolicyFileError) {
         let configured = configuration.clientListeners
         for index in entries.indices {
             let open = entries[index].listener
@@ -51,7 +52,7 @@ struct OpenListeners {
             entries[index].isConfigured = successor != nil
             entries[index].awaitedOptions = []
             if let successor {
-                entries[index] = following(entries[index], successor, in: configuration)
+                entries[index] = try following(entries[index], successor, in: configuration)
             } else {
                 entries[index].listener.authentication = methods(ofLeftover: open, configuration)
                 entries[index].listener.anonymous = narrowerAccess(of: open, configuration)
@@ -60,29 +61,59 @@ struct OpenListeners {
         standard = configuration.authentication
     }
 
-    /// Gives a port the methods of its successor, unless they rely on options that it lacks. It
-    /// then only loses `anonymous`, because operators turn that off urgently.
+    /// Gives a port the methods of its successor, unless they rely on options that it lacks.
     private func following(
         _ old: Entry, _ successor: ListenerConfiguration, in configuration: Configuration
-    ) -> Entry {
+    ) throws(PolicyFileError) -> Entry {
         var entry = old
         entry.configuredName = successor.name
         entry.listener.authentication = successor.authentication
         entry.listener.anonymous = nil
         let awaited = Self.loginOptions.filter { $0.read(old.listener) != $0.read(successor) }
+            .map(\.name)
         guard !awaited.isEmpty else { return entry }
         let wanted = configuration.authentication(of: successor)
-        let current = order(of: old.listener)
-        let tightened = current.filter { $0 != .anonymous || wanted.order.contains(.anonymous) }
+        guard let kept = keptMethods(of: old.listener, until: successor, configuration) else {
+            throw PolicyFileError(
+                path: "listeners.\(old.listener.name)",
+                problem: "has no login method that is safe until a restart applies its new "
+                    + awaited.joined(separator: ", "),
+                remedy: "restart the node; until then, all logins and rules stay as they were")
+        }
         let access = narrowerAccess(of: old.listener, configuration)
-        entry.listener.authentication = tightened.isEmpty ? current : tightened
+        entry.listener.authentication = kept
         entry.listener.anonymous = access
-        if entry.listener.authentication != wanted.order
-            || wanted.order.contains(.anonymous) && access != wanted.anonymous
-        {
-            entry.awaitedOptions = awaited.map(\.name)
+        if kept != wanted.order || kept.contains(.anonymous) && access != wanted.anonymous {
+            entry.awaitedOptions = awaited
         }
         return entry
+    }
+
+    /// The methods of a port that waits for a restart, or nil if none is usable and safe.
+    /// The end of `anonymous` never waits, because the new rules are not meant for strangers.
+    private func keptMethods(
+        of open: ListenerConfiguration, until successor: ListenerConfiguration,
+        _ configuration: Configuration
+    ) -> [Configuration.AuthenticationMethod]? {
+        let current = order(of: open)
+        let wanted = configuration.authentication(of: successor).order
+        // With required certificates, an anonymous client is no stranger.
+        let isCertified = open.certificateDemand == .required
+        let staysAnonymous =
+            wanted.contains(.anonymous) && (isCertified || successor.certificateDemand != .required)
+        guard current.contains(where: { $0 != .anonymous }) else {
+            if staysAnonymous || isCertified { return current }
+            return wanted.contains(.anonymous) ? nil : wanted
+        }
+        let kept = current.filter { method in
+            switch method {
+            case .store, .certificate: true
+            case .anonymous: staysAnonymous
+            case .password: !configuration.authentication.passwordFile.isEmpty
+            case .jwt, .http, .postgres: configuration.loginMethods.contains(method)
+            }
+        }
+        return kept.contains { $0 != .anonymous } ? kept : nil
     }
 
     private func order(of open: ListenerConfiguration) -> [Configuration.AuthenticationMethod] {
