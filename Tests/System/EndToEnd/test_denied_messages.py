@@ -66,6 +66,23 @@ class DeniedMessageTests(harness.ClusterTest):
         self.set_rules("mistake", "", 1)
         self.expect("t/other", 20)
 
+    def test_messages_arrive_after_a_user_has_returned_to_a_large_acl_file(self):
+        patterns = "".join(f"pattern write up/{number}/%c\n" for number in range(300))
+        self.burst(self.use_acl("large", patterns), "t/other", 20)
+        self.set_rules("large", "", 1)
+        self.expect("t/other", 20)
+
+    def test_messages_behind_the_backlog_of_a_silent_device_arrive_after_a_wrong_rule_is_undone(self):
+        self.user = "silent/ann"
+        device = self.connect(self.node, "device-0", user=self.user, clean=False, receive_maximum=1)
+        self.assertEqual(device.subscribe("t/#"), 1)
+        publisher = self.connect(self.node, user=self.user)
+        self.burst(publisher, "t/own", 30)
+        self.set_rules("silent", "deny subscribe t/other\n", 0x87)
+        self.burst(publisher, "t/other", 20)
+        self.set_rules("silent", "", 1)
+        self.assertEqual([device.receive().topic for _ in range(50)], ["t/own"] * 30 + ["t/other"] * 20)
+
     def test_denied_messages_leave_the_whole_queue_to_the_others(self):
         publisher = self.sleep_and_deny("spare")
         self.burst(publisher, "t/other", 150)

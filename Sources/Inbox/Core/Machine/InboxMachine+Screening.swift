@@ -10,6 +10,8 @@ package struct QueueReader {
     /// See `AttachCommand.login`.
     package let login: UnsafeRawBufferPointer
     package let isConnected: Bool
+    /// Whether a new message would wait behind others.
+    package let hasBacklog: Bool
 }
 
 /// Whether the access rules keep a message out of a queue. The raw values are `DeliveryOptions`.
@@ -99,7 +101,8 @@ extension InboxMachine {
         else { return nil }
         let reader = QueueReader(
             tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
-            login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0)
+            login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0,
+            hasBacklog: backlog(index).messages > 0)
         return (index, reader)
     }
 

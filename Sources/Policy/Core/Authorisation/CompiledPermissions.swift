@@ -193,7 +193,10 @@ public final class CompiledPermissions: Sendable {
     ) -> Bool {
         if let outer { return outer.filtersRoutinely(topic, qos: qos, client) }
         guard format == .mosquitto, !isDefaultAllow else { return false }
-        if let indexed { return indexed.receiveVerdict(topic, kind: 1 << qos, client) == nil }
+        if let indexed {
+            return indexed.hasSubscribeRules
+                && indexed.receiveVerdict(topic, kind: 1 << qos, client) == nil
+        }
         return !subscribeRules.isEmpty && receiveRows.verdict(topic, kind: 1 << qos, client) == nil
     }
 

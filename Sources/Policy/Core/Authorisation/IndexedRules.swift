@@ -17,6 +17,7 @@ final class IndexedRules: Sendable {
     let allowsConnect: Bool
     /// See `AccessRule.allowsByDefault`.
     let allowsByDefault: Bool
+    let hasSubscribeRules: Bool
 
     init(_ index: RuleIndex, groups: [Int]) {
         self.index = index
@@ -24,6 +25,7 @@ final class IndexedRules: Sendable {
         cost = groups.reduce(0) { $0 + index.groups[$1].cost }
         denied = groups.reduce([]) { $0.union(index.groups[$1].denied) }
         allowsByDefault = groups.contains { index.groups[$0].allowsByDefault }
+        hasSubscribeRules = groups.contains { index.groups[$0].hasSubscribeRules }
         let firstConnect = groups.compactMap { index.groups[$0].firstConnect }.min()
         allowsConnect = firstConnect.map { index.rules[$0].isAllowing } ?? true
     }

@@ -15,6 +15,7 @@ final class RuleIndex: Sendable {
         var overlap = PatternTrie.Tree()
         var firstConnect: Int?
         var allowsByDefault = false
+        var hasSubscribeRules = false
         var denied: AccessRule.Actions = []
         /// The sum of `AccessRule.size`.
         var size = 0
@@ -119,6 +120,7 @@ final class RuleIndex: Sendable {
         for number in numbers {
             group.size += rules[number].size
             if rules[number].allowsByDefault { group.allowsByDefault = true }
+            if rules[number].actions.contains(.subscribe) { group.hasSubscribeRules = true }
             if !rules[number].isAllowing { group.denied.formUnion(rules[number].actions) }
         }
         group.cost =

@@ -55,7 +55,7 @@ struct QueueScreen {
     }
 
     /// A denied message may wait only if the denial can be a mistake that ends before the
-    /// delivery. A connected client's message would be dropped at its delivery at once.
+    /// delivery. Without a backlog, a connected client's message is delivered at once.
     mutating func verdict(
         for session: QueueReader, topic: UnsafeRawBufferPointer, qos: UInt8, _ port: UnownedPort
     ) -> (ReadVerdict, mayWait: Bool) {
@@ -68,7 +68,7 @@ struct QueueScreen {
             let topic = RawSpan(_unsafeBytes: topic)
             if rules.allowsReceive(topic, qos: qos, identity) { return (.allowed, false) }
             let verdict: ReadVerdict = rules.format == .mosquitto ? .filtered : .denied
-            if session.isConnected { return (verdict, false) }
+            if session.isConnected, !session.hasBacklog { return (verdict, false) }
             return (verdict, !rules.filtersRoutinely(topic, qos: qos, identity))
         }
     }
