@@ -34,6 +34,17 @@ class RuleWarningTests(unittest.TestCase):
             with self.subTest(second):
                 self.assertIn(":3: has no effect, because line 2", self.store(f"default deny\n{first}\n{second}\n"))
 
+    def test_a_denial_that_fails_for_one_action_is_named(self):
+        text = "default deny\nallow publish plant/#\ndeny publish,subscribe plant/+/commands user=guest\n"
+        self.assertIn(":3: has only part of its effect, because line 2", self.store(text))
+
+    def test_a_set_with_many_filters_is_stored_and_its_last_rule_is_checked(self):
+        def rule(effect, number):
+            return f"{effect} publish " + " ".join(f"{effect}/{number}/{one}" for one in range(100)) + "\n"
+
+        text = "".join(rule(effect, number) for number in range(60) for effect in ("deny", "allow"))
+        self.assertIn(":122: has no effect", self.store(f"default deny\n{text}deny publish allow/7/7\n"))
+
     def test_an_exception_causes_no_warning(self):
         for first, second in [
             ("deny publish plant/+/commands user=guest", "allow publish,subscribe plant/#"),

@@ -46,17 +46,32 @@ struct RuleExample {
             + String(decoding: filter, as: UTF8.self).excerpt
     }
 
-    /// What the sets decide together.
+    /// Whether the sets allow it together.
+    func isAllowed(by tables: [RuleTrial.RuleSet: AccessTable]) -> Bool {
+        deniedStep(trial(tables)) == nil
+    }
+
+    /// Also finds the deciding line, which reads a whole set.
     func decision(of tables: [RuleTrial.RuleSet: AccessTable]) -> RuleTrial.Decision {
+        let trial = trial(tables)
+        return deniedStep(trial).map { trial.decide($0.action, ParsedTopic($0.topic), qos: qos) }
+            ?? RuleTrial.Decision()
+    }
+
+    private var qos: UInt8 { UInt8(part.qosMask.trailingZeroBitCount) }
+
+    private func trial(_ tables: [RuleTrial.RuleSet: AccessTable]) -> RuleTrial {
         var trial = RuleTrial(client)
         trial.tables = tables
-        let qos = UInt8(part.qosMask.trailingZeroBitCount)
+        return trial
+    }
+
+    private func deniedStep(_ trial: RuleTrial) -> (action: TopicAction, topic: [UInt8])? {
         let topic = filter.flatMap { "+#".utf8.contains($0) ? Array(Self.anyName.utf8) : [$0] }
         let steps: [(action: TopicAction, topic: [UInt8])] =
             part.actions == .publish
             ? [(.publish(retain: part.retain == true), topic)]
             : [(.subscribe, filter), (.receive, topic)]
-        let denied = steps.first { !trial.allows($0.action, ParsedTopic($0.topic), qos: qos) }
-        return denied.map { trial.decide($0.action, ParsedTopic($0.topic), qos: qos) } ?? .init()
+        return steps.first { !trial.allows($0.action, ParsedTopic($0.topic), qos: qos) }
     }
 }

@@ -77,8 +77,9 @@ package struct RuleSetReview {
         }
         let narrowing = PolicyFileError(
             path: "rules",
-            problem: "refuses broad subscriptions such as #, which mosquitto's format alone grants",
-            remedy: "keep only one set if clients subscribe to more than they may read")
+            problem: "refuses broad subscriptions such as #, and pattern lines for names with a "
+                + "slash, which mosquitto's format allows only in a single set",
+            remedy: "keep only one set if clients rely on either")
         return narrowsSubscriptions ? [addition, narrowing] : [addition]
     }
 
@@ -90,7 +91,7 @@ package struct RuleSetReview {
             rules.filter { !known.contains($0.outline) }
             + rules.filter { known.contains($0.outline) }
         return findings(in: ordered, draft.format, other) { rule, example in
-            guard example.decision(of: [ownSet: draft]).isAllowed else { return nil }
+            guard example.isAllowed(by: [ownSet: draft]) else { return nil }
             let decision = example.decision(of: [other.set: other.table, ownSet: draft])
             guard !decision.isAllowed, decision.set == other.set else { return nil }
             let name = Self.name(other.set, example.tenant)
@@ -109,7 +110,7 @@ package struct RuleSetReview {
         var before: Tables = [other.set: other.table]
         before[ownSet] = stored[owner]?.table
         return findings(in: other.table.rules, other.table.format, other) { rule, example in
-            guard example.decision(of: before).isAllowed else { return nil }
+            guard example.isAllowed(by: before) else { return nil }
             let decision = example.decision(of: [other.set: other.table, ownSet: draft])
             guard !decision.isAllowed else { return nil }
             return PolicyFileError(
