@@ -217,7 +217,8 @@ package struct EMQXLogins {
             else { return }
             throw source.line.error(
                 "\(path.excerpt) does not end by allowing everything, so Apus would deny what only "
-                    + "the database allows", remedy + ", and put it beside this file")
+                    + "the database allows",
+                "if EMQX reaches the rows, " + remedy + ", and put it beside this file")
         }
         output.note(
             source.line.error(
