@@ -60,7 +60,24 @@ class ImportedRuleTests(RuleTest):
         self.draft_rule()
         self.save()
         self.assert_dashboard_reads_the_pump()
-        self.assertIn("user=dashboard", self.node.ctl("rules", "show").stdout)
+        self.assertIn("user=default/dashboard", self.node.ctl("rules", "show").stdout)
+
+
+class SeveralTenantTests(RuleTest):
+    @classmethod
+    def options(cls):
+        return {"authentication.order": "store"}
+
+    def test_a_first_rule_leaves_other_tenants_alone(self):
+        self.add_user("dashboard")
+        self.add_user("pump?tenant=acme")
+        self.visit("users?prefix=dashboard").click("Access")
+        self.browser.expect("Rules of a tenant", "h1")
+        self.browser.click("Add rule")
+        self.browser.fill(filter="pumps/#" + Keys.ENTER)
+        self.browser.expect("pumps/#", ".diff")
+        self.save()
+        self.assertLess(self.client("acme/pump").publish("elsewhere"), 0x80)
 
 
 class MigratedRuleTests(RuleTest):

@@ -1,7 +1,7 @@
 // Edits the access rules of a tenant or of the cluster, and tries them before they are saved.
 
 import { loginOf, seesCluster } from "./access.js";
-import { getIfPresent, hasStatus } from "./api.js";
+import { get, getIfPresent, hasStatus } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { diffView } from "./diff.js";
 import { el, fill } from "./dom.js";
@@ -24,18 +24,35 @@ const overtaken = "Somebody else has changed these rules since you began. Your d
 export const accessRulesPage = (context) => loading(openSetInForce(context));
 
 /**
- * A second set could only take topics away, so the operator is led to the one that exists. Without
- * any, the standard tenant gets the cluster's set, as in `apus ctl rules`.
+ * A second set could only take topics away, so the operator is led to the one that exists. A first
+ * set is the cluster's, as in `apus ctl rules`, unless its default would shut out other tenants.
  * @param {PageContext} context
  */
 async function openSetInForce({ tenant, query: { user }, signal }) {
   const usesCluster = seesCluster() && !await getIfPresent("/rules", { tenant })
-    && (tenant === "default" || await getIfPresent("/rules", {}));
-  if (signal.aborted) return undefined;
-  location.replace(usesCluster
-    ? pageURL("cluster-rules", { user: user && loginOf({ tenant, name: user }) })
-    : pageURL("rules", { tenant, user }));
+    && (await getIfPresent("/rules", {}) || (tenant === "default" && !await hasOtherTenants()));
+  if (!signal.aborted) {
+    location.replace(pageURL(usesCluster ? "cluster-rules" : "rules", { tenant, user }));
+  }
   return undefined;
+}
+
+async function hasOtherTenants() {
+  /** @type {{items: {name: string}[]}} */
+  const { items } = await get("/tenants", { limit: 2 });
+  return items.some(({ name }) => name !== "default");
+}
+
+/**
+ * How a rule of the draft names the user of the URL. In the cluster's set, a name without a tenant
+ * would match that user in every tenant. mosquitto's format sees the whole login name.
+ * @param {RuleDraft} draft
+ * @param {Values} query
+ */
+function userInRule({ tenant: owner, format }, { tenant = owner ?? "default", user }) {
+  if (!user) return undefined;
+  if (format === "mosquitto") return loginOf({ tenant, name: user });
+  return owner ? user : `${tenant}/${user}`;
 }
 
 /** @param {PageContext} context */
@@ -64,7 +81,8 @@ async function rulesView(tenant, { query, signal, reload }) {
   /** @type {import("./forms.js").ButtonOptions} */
   const needs = { role: "admin", needsCluster: draft.stored?.locked };
   const add = button("Add rule",
-    () => askForRule(draft, query.user, file, (text) => editor.replace(text)), needs);
+    () => askForRule(draft, userInRule(draft, query), file, (text) => editor.replace(text)),
+    needs);
   const discard = button("Discard changes", () => {
     draft.discard();
     reload();
@@ -139,7 +157,7 @@ function trialCard(draft, query) {
       grid("fields", input("User", "user", { value: query.user }), input("Client ID", "client")),
       input("Topic or filter", "topic", { required: true }),
       disclosure("More conditions",
-        !draft.tenant && tenantInput(undefined), input("Address", "address"),
+        !draft.tenant && tenantInput(query.tenant), input("Address", "address"),
         input("Listener", "listener"), qosSelect(),
         checkbox("Retain", "retain")),
       row(submitButton("Try", { style: undefined }), el("small", {}, "With unsaved changes."))),

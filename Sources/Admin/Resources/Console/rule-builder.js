@@ -30,14 +30,15 @@ function mosquittoLinesOf({ effect, actions, filter, user, client, network }) {
   const access = effect === "allow" ? granted : granted === "readwrite" && "deny";
   const users = user.split(",").map((name) => name.trim()).filter(Boolean);
   if (!access || client.trim() || network.trim()) return undefined;
-  if (users.length === 0) return `pattern ${access} ${filter}`;
+  // A user's own lines decide before any pattern, so a denying pattern would not hold.
+  if (users.length === 0) return effect === "allow" ? `pattern ${access} ${filter}` : undefined;
   if (filter.includes("%c") || users.some((name) => name.endsWith("*"))) return undefined;
   return users.map((name) => `user ${name}\ntopic ${access} ${filter.split("%u").join(name)}`)
     .join("\n");
 }
 
 const mosquittoLimits = "In mosquitto's format, a rule names only whole user names, %c needs a "
-  + "rule for any user, and a denial covers both publish and subscribe.";
+  + "rule for any user, and a denial must name its users and cover both publish and subscribe.";
 
 /**
  * The first matching rule decides, so a denial goes before the other rules, and a permission after.
