@@ -89,7 +89,7 @@ enum HealthEndpoint {
             reasons.append(("rebalancing", "the node is moving clients to emptier nodes"))
         }
         if health.isDiskFull {
-            reasons.append(("diskFull", "this disk, or those of too many other nodes, are full"))
+            reasons.append(("diskFull", "this disk is full, and other nodes have room"))
         }
         return reasons
     }

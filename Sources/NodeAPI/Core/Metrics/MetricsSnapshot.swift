@@ -133,7 +133,7 @@ package struct WorkerHealth: Equatable, Sendable {
     /// Anything else that the worker needs before it can provide all guarantees, as human-readable
     /// text.
     package var obstacles: [String] = []
-    /// Whether the node refuses the messages that it would have to store.
+    /// Whether this node's disk is full while other nodes can still store.
     package var isDiskFull = false
     /// Whether a rebalance keeps new clients away. Set only by the first worker.
     package var isShedding = false

@@ -151,7 +151,7 @@ package final class NodeLoad: Sendable {
             || isOwnDiskFull && cells.load(Cell.canSpareOwnDisk.rawValue) == 0
     }
 
-    /// Whether new clients should avoid this node because of a full disk.
+    /// Whether a rebalance must not move clients to this node because of a full disk.
     var isShortOfDisk: Bool { isOwnDiskFull || isDiskFull }
 
     /// Whether this node's own disk is full. Only this value is reported to other nodes, so that

@@ -17,7 +17,8 @@ extension AdminHandler {
         health.isShortOfMemory = worker.nodeLoad.shares(worker.limits).commonPressure != .none
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
         health.obstacles = worker.obstacles
-        health.isDiskFull = worker.nodeLoad.isShortOfDisk
+        // If no node can store, all stay ready, so that the backends can empty their queues.
+        health.isDiskFull = worker.nodeLoad.isOwnDiskFull && !worker.nodeLoad.isDiskFull
         health.isShedding = worker.rebalancer.isShedding
         health.view = worker.host.clusterView
         return health
