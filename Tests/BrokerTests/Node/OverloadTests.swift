@@ -153,8 +153,8 @@ struct OverloadTests {
 
     @Test(
         """
-        [refusal P15] a full disk also rejects retained messages, group messages and QoS 2 from \
-        persistent sessions
+        [refusal P15] a full disk also rejects new and large retained messages, group messages \
+        and QoS 2 from persistent sessions
         """)
     func diskFullForOthers() throws {
         let node = try RefusalRig { options in
@@ -178,17 +178,23 @@ struct OverloadTests {
         publisher.expectResponses(.puback(0))
         #expect(live.delivery()?.payload == [1])
         for rigWorker in node.rig.rigWorkers { rigWorker.worker.recordFreeDisk(free: 999) }
-        publish("a", [2], retain: true)
+        let large = [UInt8](repeating: 2, count: 5_000)
+        publish("a", large, retain: true)
+        publisher.expectResponses(.puback(0x97))
+        publish("new", [2], retain: true)
         publisher.expectResponses(.puback(0x97))
         publish("a", [3], .exactlyOnce)
         publisher.expectResponses(.pubrec(0x97))
         publish("jobs", [4])
         publisher.expectResponses(.puback(0x97))
+        // A small value replaces the old one, even if it is larger.
+        publish("a", [5, 5], .atMostOnce, retain: true)
+        #expect(live.delivery()?.payload == [5, 5])
         // This message is delivered but not retained.
-        publish("a", [5], .atMostOnce, retain: true)
-        #expect(live.delivery()?.payload == [5])
+        publish("a", large, .atMostOnce, retain: true)
+        #expect(live.delivery()?.payload == large)
         let late = try node.subscriber("late")
-        #expect(late.delivery()?.payload == [1])
+        #expect(late.delivery()?.payload == [5, 5])
         // Deleting a retained message frees space, so it is allowed.
         publish("a", [], retain: true)
         publisher.expectResponses(.puback(0))

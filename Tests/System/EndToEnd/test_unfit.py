@@ -29,6 +29,26 @@ class UnfitNodeTests(unittest.TestCase):
             wait_until(lambda: publisher.publish("t", "kept", retain=True) < 0x80, "the other nodes store the message")
         self.assertEqual(healthy.api("GET", "/retained/t").status, 200)
 
+    def test_nodes_whose_disks_fill_together_stay_ready_and_raise_the_alert(self):
+        nodes = self.enterContext(harness.Cluster()).start(3)
+        with nodes[0].connect("backend", clean=False) as backend:
+            self.assertEqual(backend.subscribe("readings"), 1)
+        with nodes[0].connect() as sensor:
+            self.assertEqual(sensor.publish("readings", "20"), 0)
+            self.assertLess(sensor.publish("door", "open", retain=True), 0x80)
+            for node in nodes:
+                node.config.write_text("limits: {diskReserve: 1000000GiB}\n")
+                self.assertEqual(node.api("POST", "/reload").status, 200)
+            wait_until(lambda: all(node.metrics()["apus_disk_full"] for node in nodes))
+            wait_until(lambda: sensor.publish("readings", "21") == 0x97)
+            wait_until(lambda: all(node.is_ready() for node in nodes))
+            self.assertLess(sensor.publish("door", "closed", retain=True), 0x80)
+            self.assertEqual(sensor.publish("window", "closed", retain=True), 0x97)
+        wait_until(lambda: "ApusDiskFull" in nodes[0].api("GET", "/cluster/alerts").text)
+        with nodes[1].connect("backend", clean=False) as backend:
+            self.assertEqual(backend.receive().payload, b"20")
+        self.assertEqual(nodes[2].api("GET", "/retained/door").json["payload"], "closed")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -12,6 +12,8 @@ final class RetainTask {
     var exhausted: ResourceType?
     /// Whether that is the tenant's share of the memory or the disk, and not its quota.
     var isShareExhausted = false
+    /// Whether the disks are full. The message may then only replace an existing one.
+    var isOnFullDisk = false
     /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
     var replacedWill: (bucket: UInt16, deadline: Instant)?
 

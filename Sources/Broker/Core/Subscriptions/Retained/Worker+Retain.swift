@@ -43,7 +43,9 @@ extension Worker {
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
-            if nodeLoad.isDiskFull, !origin.isStored {
+            // A replaced value must never be served [MQTT-3.3.1-7], and a small one needs no space.
+            task.isOnFullDisk = nodeLoad.isDiskFull && !origin.isStored
+            if task.isOnFullDisk, record.count > WorkerLimits.resumedWillBytesMax {
                 retainRefused(task, .diskFull)
                 return
             }
@@ -59,7 +61,7 @@ extension Worker {
             command.set(
                 tenant: tenant, topic: topic, record: RawSpan(_unsafeBytes: record.bytes),
                 expirySeconds: expiry ?? RetainCommandEncoder.never,
-                topicsMax: task.exhausted == .totalRetainTopics ? 0 : .max,
+                topicsMax: task.exhausted == .totalRetainTopics || task.isOnFullDisk ? 0 : .max,
                 bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
                 source: source, will: will)
         }
@@ -104,7 +106,7 @@ extension Worker {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
             }
         }
-        if task.exhausted == nil {
+        if task.exhausted == nil, !task.isOnFullDisk {
             // Nobody repeats a will, and without it a device's status would stay "online".
             let isSmallWill = task.isWill && task.record.count <= WorkerLimits.resumedWillBytesMax
             if growth > 0, !isSmallWill, !backlogAllowance(task.tenant).hasDiskSpace {
@@ -114,7 +116,8 @@ extension Worker {
             }
             task.isShareExhausted = task.exhausted != nil
         }
-        if task.exhausted == nil { task.publish.coveredBytes = task.record.count }
+        guard task.exhausted == nil, !task.isOnFullDisk else { return }
+        task.publish.coveredBytes = task.record.count
     }
 
     private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {
@@ -165,6 +168,8 @@ extension Worker {
                     return queryReplacedWill(task)
                 }
                 endCommit(task, isRouted: isRouted)
+            } else if task.isOnFullDisk, code == .topicsFull {
+                retainRefused(task, .diskFull)
             } else {
                 if let resource = task.exhausted { reportExhausted(resource, task) }
                 retainRefused(task, .retainRefused)
