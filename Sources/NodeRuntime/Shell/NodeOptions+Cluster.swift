@@ -287,11 +287,24 @@ extension NodeOptions {
             let response = try ask(seeds, plan, directory, notice, within: .seconds(2))
         else { return }
         guard response.cluster == plan.cluster else {
+            // The seed may be a machine that has lost its disk. It must not stop a member.
+            guard plan.peers.isEmpty else {
+                return notice(
+                    "the seed \(response.address) belongs to another cluster, \(response.cluster), "
+                        + "and is ignored; if it has lost its data, start it empty with cluster.join"
+                )
+            }
             throw StoreError(
                 .foreign, directory.path,
                 "holds data of cluster \(plan.cluster), and \(response.address) belongs to "
                     + "\(response.cluster): correct cluster.join, or keep this directory and start "
                     + "with a new one")
+        }
+        guard response.node != plan.node else {
+            throw StoreError(
+                .foreign, directory.path,
+                "is a copy of the directory of the running node at \(response.address); start this "
+                    + "node with an empty directory, so that it joins as a new member")
         }
         plan.peers[response.node] = ListenerAddress(response.address)
     }

@@ -36,6 +36,9 @@ extension WorkerShell: LinkOwner {
             if verdict == .outdated, let hello {
                 worker.recordOldEpoch(of: hello.identity.address.node)
             }
+            if verdict == .foreignCluster, let hello, hello.identity.cluster != ClusterID.none {
+                worker.recordCallFromOtherCluster(now: loop.now)
+            }
             // A joining node is always rejected at first, which is not an error.
             // Nor is a link that was meant for the previous front node at this address.
             if verdict == .wrongNode, let hello,

@@ -26,6 +26,7 @@ struct ClusterCoordinator {
     var fronts = FrontMembership()
     var brokenLinks = BrokenLinkWatch()
     var quorum = QuorumWatch()
+    var otherCluster = OtherClusterWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.
     private(set) var isRecovering = false
     /// When a recovery last asked this worker for its replicas.

@@ -14,6 +14,8 @@ extension Worker {
         cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
     }
 
+    package func recordCallFromOtherCluster(now: Instant) { cluster.otherCluster.record(at: now) }
+
     package func recordUnlinkedSeed(_ node: NodeID, now: Instant) {
         if !host.nodeRegistry.isFront(node) { cluster.fronts.recordUnlinkedStore(at: now) }
     }

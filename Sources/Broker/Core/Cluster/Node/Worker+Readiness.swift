@@ -39,6 +39,9 @@ extension Worker {
         }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if let roleObstacle { obstacles.append(roleObstacle) }
+        if let text = cluster.otherCluster.obstacle(host.nodeRegistry, now: now) {
+            obstacles.append(text)
+        }
         return obstacles
     }
 
