@@ -5,6 +5,9 @@
 // functions. The shims contain no policy.
 
 #include <curl/curl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdint.h>
 
 #if !CURL_AT_LEAST_VERSION(7, 87, 0)
 #error "Apus needs libcurl 7.87 or newer; see Docs/Start/INSTALL.md"
@@ -35,6 +38,20 @@ static inline CURLcode apus_curl_set_receiver(
 // `observer` is called when a connection is open and its TLS handshake is about to begin.
 static inline CURLcode apus_curl_on_handshake(CURL *easy, curl_ssl_ctx_callback observer) {
     return curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, observer);
+}
+
+static inline int apus_curl_prepare_socket(void *context, curl_socket_t socket, curlsocktype use) {
+    (void)use;
+    int bytes = (int)(intptr_t)context;
+    // A Unix socket refuses the option, and does not need it.
+    setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+    return CURL_SOCKOPT_OK;
+}
+
+// Lets new connections take only about `bytes` more than they have sent.
+static inline CURLcode apus_curl_limit_unsent(CURL *easy, int bytes) {
+    CURLcode code = curl_easy_setopt(easy, CURLOPT_SOCKOPTDATA, (void *)(intptr_t)bytes);
+    return code ? code : curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, apus_curl_prepare_socket);
 }
 
 // libcurl copies the bytes.

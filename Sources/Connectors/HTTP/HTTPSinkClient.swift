@@ -8,6 +8,8 @@ import Sinks
 struct HTTPSinkClient {
     /// A `BulkResponse` has some hundred bytes for each item.
     private static let responseBytesMax = 4 << 20
+    /// The transport ends a request that stands still. This bounds only one that keeps moving.
+    private static let requestTimeMax = Duration.seconds(86_400)
     private static let excerptLength = 200
     /// Only the start of a secret is searched for, because a response may have it cut off.
     private static let secretPrefixBytes = 8
@@ -43,9 +45,7 @@ struct HTTPSinkClient {
         self.destination = destination
         transport = HTTPTransport(settings)
         secretHeaders = route.headers(forURL: destination.origin)
-        // The transport's own timeout comes first, and has the better explanation.
-        deadline = Deadline(
-            destination.timeout + .seconds(1), for: destination.origin, context.cancellation)
+        deadline = Deadline(Self.requestTimeMax, for: destination.origin, context.cancellation)
     }
 
     func send(_ request: borrowing HTTPBatch, body: [UInt8], id: String) throws(ConnectorFailure)
@@ -58,6 +58,7 @@ struct HTTPSinkClient {
             headers: request.headers + secretHeaders + signature, body: body,
             timeout: destination.timeout, responseBytesMax: Self.responseBytesMax)
         exchange.needsOnlyStatus = true
+        exchange.allowsSlowUpload = true
         let outcome = try Handoff<HTTPTransport.Outcome>()
         transport.submit(exchange) { outcome.put($0) }
         return try outcome.take(by: deadline.renewed).mapError(failure).get()

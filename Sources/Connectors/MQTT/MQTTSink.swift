@@ -154,6 +154,7 @@ final class MQTTSink: SinkConnector {
             guard mayStart || progress.pending > 0 else { return }
             if let failure = socket.failure { throw failure }
             if progress.pending == 0 { deadline = deadline.renewed }
+            socket.renewWhileMoving(&deadline)
             var hasRoom = mayStart
             var unacknowledged: [Int] = []
             socket.write { writer in

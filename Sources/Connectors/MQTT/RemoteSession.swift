@@ -67,6 +67,8 @@ final class RemoteSession {
         if let socket { return socket }
         let socket = try deadline.connect(to: remote.address.host, connect)
         self.socket = socket
+        let granted = socket.input.connack?.properties.serverKeepAlive ?? 0
+        socket.keepAlive = granted > 0 ? .seconds(granted) : remote.keepAlive
         if hasSubscribed, state.isPersistent, socket.input.connack?.sessionPresent == false {
             losses.warning =
                 "\(remote.address) has lost the bridge's session, and the messages queued in it"
@@ -113,8 +115,7 @@ final class RemoteSession {
         if !refused.filters.isEmpty, Deadline.now >= refused.retryAt {
             try subscribe(to: refused.filters, socket)
         }
-        let granted = socket.input.connack?.properties.serverKeepAlive ?? 0
-        let keepAlive = granted > 0 ? .seconds(granted) : remote.keepAlive
+        let keepAlive = socket.keepAlive ?? remote.keepAlive
         let quietSince = min(max(socket.lastInput, lastPing), socket.lastOutput)
         if Deadline.now - quietSince >= min(keepAlive / 2, remote.timeout) {
             if socket.input.pingsPending == 0 { lastPing = Deadline.now }

@@ -21,6 +21,9 @@ final class RemoteSocket: LoopHandler {
     private(set) var wasClosedByPeer = false
     private(set) var lastInput = Deadline.now
     private(set) var lastOutput = Deadline.now
+    private var transfer = TransferWatch()
+    /// What the broker has agreed to. Nil until then.
+    var keepAlive: Duration?
     var input: RemoteInput
 
     init(
@@ -75,10 +78,22 @@ final class RemoteSocket: LoopHandler {
     }
 
     func wait(_ deadline: Deadline, until isDone: () -> Bool) throws(ConnectorFailure) {
+        var deadline = deadline
         while !isDone() {
             if let failure { throw failure }
+            renewWhileMoving(&deadline)
             turn(waiting: .milliseconds(try deadline.slice()), needsResponse: true)
         }
+    }
+
+    /// A timeout means silence: on a slow link, a response waits behind other bytes. The broker
+    /// must hear from the bridge during a long download too.
+    func renewWhileMoving(_ deadline: inout Deadline) {
+        guard let socket = loop.socketDescriptor(of: id), transfer.hasAdvanced(socket) else {
+            return
+        }
+        deadline = deadline.renewed
+        if let keepAlive, Deadline.now - lastOutput >= keepAlive / 2 { startPing() }
     }
 
     /// Returns once the broker has read everything that was written before.

@@ -31,6 +31,7 @@ final class PostgresConnection {
     private let handle: OpaquePointer?
     private let peer: RemoteAddress
     private let deadline: Deadline
+    private var transfer = TransferWatch()
     private var hasQueuedAll = true
     /// The parameters of one command, kept to save allocations.
     private var values = ByteWriter()
@@ -191,8 +192,9 @@ final class PostgresConnection {
     private func awaitResult() throws(ConnectorFailure) {
         guard call.status(handle) == CONNECTION_OK else { throw lastError }
         guard call.isBusy(handle) == 1 else { return }
-        let deadline = deadline.renewed
+        var deadline = deadline.renewed
         while true {
+            if transfer.hasAdvanced(call.socket(handle)) { deadline = deadline.renewed }
             // Flushing also reads, and so can complete the result.
             let unsent = call.flush(handle)
             guard unsent >= 0 else { throw lastError }

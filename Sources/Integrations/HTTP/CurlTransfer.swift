@@ -1,5 +1,6 @@
 import CCurl
 import COpenSSL
+import NIOCore
 
 /// One exchange as a libcurl easy handle, with the response so far. Confined to the thread of its
 /// `HTTPTransport`, and bounded by the limits of the exchange.
@@ -10,6 +11,8 @@ final class CurlTransfer {
     private static let nameCacheSeconds = 5
     /// The size of `sun_path`, without its terminator.
     private static let socketPathBytesMax = 107
+    /// Otherwise the kernel takes megabytes at once, and a slow upload looks like a silent server.
+    private static let unsentBytesMax: Int32 = 16 << 10
 
     let handle: UnsafeMutableRawPointer
     private let bodyBytesMax: Int
@@ -22,6 +25,8 @@ final class CurlTransfer {
     private var body: [UInt8] = []
     /// Set when the response exceeds a limit.
     private var excess: HTTPFailure?
+    /// Set for `HTTPExchange.allowsSlowUpload`, which libcurl's own timeout cannot express.
+    private var upload: (bytes: Int, timeout: TimeAmount, deadline: NIODeadline)?
 
     /// `milliseconds` is what remains of the exchange's timeout, and must be positive.
     init(
@@ -42,6 +47,19 @@ final class CurlTransfer {
         try setCallbacks()
         try setConnection(settings, milliseconds: milliseconds)
         try setTLS(settings)
+        guard exchange.allowsSlowUpload else { return }
+        try set(CURLOPT_TIMEOUT_MS, 0)
+        try check(apus_curl_limit_unsent(handle, Self.unsentBytesMax))
+        upload = (0, TimeAmount(exchange.timeout), .now() + .milliseconds(Int64(milliseconds)))
+    }
+
+    /// When the transport must end the transfer. Nil if libcurl does that.
+    func renewedDeadline(now: NIODeadline) -> NIODeadline? {
+        guard let (bytes, timeout, deadline) = upload else { return nil }
+        let sent = Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))
+        guard sent > bytes else { return deadline }
+        upload = (sent, timeout, now + timeout)
+        return now + timeout
     }
 
     deinit {

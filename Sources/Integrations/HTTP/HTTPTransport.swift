@@ -166,7 +166,8 @@ package final class HTTPTransport: Sendable {
             curl_multi_perform(multi, &running)
             if finishEnded(&transfers) { continue }
             guard NIODeadline.now() < idleEnd || !transfers.isEmpty else { return }
-            let next = min(state.withLock { $0.waiting.first?.deadline } ?? idleEnd, idleEnd)
+            var next = min(state.withLock { $0.waiting.first?.deadline } ?? idleEnd, idleEnd)
+            if finishSilent(&transfers, next: &next) { continue }
             // libcurl shortens the wait to its own next timeout.
             curl_multi_poll(multi, nil, 0, Int32(clamping: Self.milliseconds(until: next)), nil)
         }
@@ -212,15 +213,32 @@ package final class HTTPTransport: Sendable {
         let before = transfers.count
         var remaining: Int32 = 0
         while let message = curl_multi_info_read(multi, &remaining)?.pointee {
-            guard message.msg == CURLMSG_DONE, let handle = message.easy_handle,
-                let (transfer, job) = transfers.removeValue(forKey: handle)
-            else { continue }
-            let outcome = transfer.outcome(message.data.result)
-            curl_multi_remove_handle(multi, transfer.handle)
-            withExtendedLifetime(transfer) {}
-            job.completion(outcome)
+            guard message.msg == CURLMSG_DONE, let handle = message.easy_handle else { continue }
+            finish(handle, message.data.result, &transfers)
         }
         return transfers.count < before
+    }
+
+    /// Fails the uploads that have stood still for their timeout, and returns whether there were
+    /// any. Lowers `next` to the deadlines of the others.
+    private func finishSilent(_ transfers: inout Transfers, next: inout NIODeadline) -> Bool {
+        let (before, now) = (transfers.count, NIODeadline.now())
+        for (handle, running) in transfers {
+            guard let deadline = running.transfer.renewedDeadline(now: now) else { continue }
+            next = min(next, deadline)
+            if deadline <= now { finish(handle, CURLE_OPERATION_TIMEDOUT, &transfers) }
+        }
+        return transfers.count < before
+    }
+
+    private func finish(
+        _ handle: UnsafeMutableRawPointer, _ code: CURLcode, _ transfers: inout Transfers
+    ) {
+        guard let (transfer, job) = transfers.removeValue(forKey: handle) else { return }
+        let outcome = transfer.outcome(code)
+        curl_multi_remove_handle(multi, transfer.handle)
+        withExtendedLifetime(transfer) {}
+        job.completion(outcome)
     }
 
     /// Rounds up, and is zero once the deadline has passed.

@@ -94,6 +94,8 @@ package final class OutboundHTTP: Sendable {
             body: request.body ?? [], timeout: request.timeout,
             responseBytesMax: request.responseBytesMax)
         exchange.needsOnlyStatus = request.needsOnlyStatus
+        // A request that only delivers something has no client that waits for its result.
+        exchange.allowsSlowUpload = request.needsOnlyStatus
         return try await transport(to: origin).send(exchange)
             .mapError { failure($0, at: origin) }.get()
     }

@@ -1,0 +1,35 @@
+import Base
+import Glibc
+
+/// Tells a slow TCP connection from a silent one, by the bytes that the kernel has received, and
+/// those that the peer has acknowledged. Bytes that only wait in the send buffer prove nothing.
+///
+/// Watches one connection, on one thread.
+struct TransferWatch {
+    /// More than a ping and its response take over TLS. The kernel of a frozen peer acknowledges
+    /// a ping too.
+    private static let progressBytesMin: UInt64 = 128
+    /// Keeps the system call away from fast transfers.
+    private static let interval = Duration.milliseconds(100)
+    /// The positions of `tcpi_bytes_acked` and `tcpi_bytes_received` in Linux's `tcp_info`, in
+    /// words of 8 bytes. glibc's declaration ends before them.
+    private static let countWords = 15...16
+
+    private var bytes: UInt64 = 0
+    private var nextCheck = Instant.zero
+
+    mutating func hasAdvanced(_ descriptor: Int32) -> Bool {
+        let now = Deadline.now
+        guard now >= nextCheck else { return false }
+        nextCheck = now + Self.interval
+        var words = [UInt64](repeating: 0, count: Self.countWords.upperBound + 1)
+        var size = socklen_t(words.count * MemoryLayout<UInt64>.size)
+        guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &words, &size) == 0 else {
+            return false
+        }
+        let total = words[Self.countWords].reduce(0, &+)
+        guard total >= bytes + Self.progressBytesMin else { return false }
+        bytes = total
+        return true
+    }
+}

@@ -1,0 +1,54 @@
+"""A timeout means silence: bridges and sinks whose transfers take several times their timeout."""
+
+import contextlib
+import os
+import unittest
+
+import destinations
+from destinations import Mosquitto, Postgres, Web, running
+from slow_link import SlowLink
+from test_connectors import ConnectorTest
+
+RATE = 32 << 10
+# It takes 8 s on the link.
+LARGE = os.urandom(128 << 10).hex()
+TIMEOUT = "3s"
+
+
+class SlowLinkTests(ConnectorTest):
+    def link(self, destination):
+        return self.enterContext(contextlib.closing(SlowLink(destination.port, RATE)))
+
+    def test_an_http_sink_uploads_a_large_message_once(self):
+        web = running(self, Web())
+        link = self.link(web)
+        self.create(http={"url": f"http://{link.address}", "timeout": TIMEOUT})
+        self.publish(LARGE, "after")
+        self.expect(backlog=0, delivered=2, retried=0)
+        self.assertEqual([payload for _, payload in web.messages()], [LARGE, "after"])
+
+    @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+    def test_a_bridge_carries_large_messages_in_both_directions_over_one_connection(self):
+        remote = running(self, Mosquitto())
+        link = self.link(remote)
+        self.create(mqtt={"address": link.address, "timeout": TIMEOUT, "keepAlive": "10s",
+                          "inbound": {"topics": ["down"]}})
+        backend, device = self.subscriber(remote), self.subscriber(self.node, "down")
+        self.publish(LARGE, "after")
+        self.assert_receives(backend, LARGE, "after")
+        backend.publish("down", LARGE * 2)
+        self.publish("behind the download")
+        self.assert_receives(device, LARGE * 2)
+        self.expect(backlog=0, delivered=3)
+        self.assertEqual(link.connections, 1)
+
+    @unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
+    def test_a_postgres_sink_writes_a_large_row_over_one_connection(self):
+        database = running(self, Postgres())
+        database.run("CREATE TABLE pictures (body text)")
+        link = self.link(database)
+        self.create(postgres=database.login() | {
+            "address": link.address, "timeout": TIMEOUT, "table": "pictures", "columns": {"body": "${payload}"}})
+        self.publish(LARGE)
+        self.expect(backlog=0, delivered=1)
+        self.assertEqual((database.rows("SELECT body FROM pictures"), link.connections), ([(LARGE,)], 1))
