@@ -6,7 +6,8 @@ import Sinks
 /// | After | The size is |
 /// |---|---|
 /// | a timeout | a quarter; it then grows only after a full batch in a third of that time |
-/// | a refusal, or a second failure in a row | half, until the message at fault is alone |
+/// | a refusal, or a second failure that a message may cause | half, until that one is alone |
+/// | any other failure, such as a rate limit | unchanged |
 /// | a success | doubled, once all messages of the failed batch are done |
 ///
 /// Owned by a `SinkMachine`. Invariant: `limit` is from 1 to the definition's `batch.messages`.
@@ -50,11 +51,11 @@ struct BatchSize {
             suspects = 0
             timeout = max(time, timeout ?? .zero)
         } else if failure.kind == .message
-            || failure.retryAfter == nil && (failuresInRow > 1 || suspects > 0)
+            || failure.suspect == .content && failure.retryAfter == nil
+                && (failuresInRow > 1 || suspects > 0)
         {
-            let isSearch = failure.kind == .message || failure.suspect == .content
             limit = Blame.half(of: count)
-            suspects = isSearch ? count : 0
+            suspects = count
         }
         return limit < count
     }
