@@ -128,9 +128,11 @@ final class HTTPSink: SinkConnector {
                 suspect: response.status == 403 ? .content : nil)
         case 408, 423, 425, 429, 500...:
             let seconds = min(response.retryAfterSeconds, Self.retryAfterSecondsMax)
-            throw ConnectorFailure(
+            var failure = ConnectorFailure(
                 .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil,
                 suspect: [408: .size, 504: .size, 500: .content, 502: .content][response.status])
+            failure.isHandlerError = response.status == 500 && seconds == 0
+            throw failure
         default:
             throw ConnectorFailure(.configuration, start + "; check http.url, method and headers")
         }

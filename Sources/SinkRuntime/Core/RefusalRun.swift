@@ -11,12 +11,21 @@ struct RefusalRun {
     /// So few letters are easy to replay, if `blameRest` was wrong.
     private static let smallRestMax = 100
 
+    /// A receiver that fails one request in ten at random does this once in a million messages,
+    /// and a dead letter needs it twice.
+    private static let handlerErrorsMin = 6
+
     private var blame: Blame
+    /// The handler errors in a row of a message that was sent alone.
+    private var handlerErrors = 0
+    /// Set if the latest result was a handler error that counts as a refusal.
+    private var handlerError: ConnectorFailure?
     /// A broker refuses by its rules and limits, whereas a service also does so in a deployment.
     private let isBridge: Bool
+    private let holdsMessages: Bool
     /// Whether the destination has accepted a later message than one that it kept refusing. Until
     /// then, a broker that closes the connection is more likely to have an outage.
-    private var refusesSelectively = false
+    private(set) var refusesSelectively = false
     /// What `blameOlderHalf` has given up since a message was accepted.
     private var blamedBytes = 0
     /// The first of those that have used this partition, up to one more than a few.
@@ -29,9 +38,33 @@ struct RefusalRun {
     init(blockAfter: Int, isBridge: Bool = false) {
         blame = Blame(blockAfter: blockAfter)
         self.isBridge = isBridge
+        holdsMessages = blockAfter > 0
     }
 
     var isOngoing: Bool { blame.refusals > 0 }
+
+    /// Turns the failure of a single message into its refusal, if it may be one. A handler error
+    /// must repeat first, except in a probe, which is only held.
+    mutating func interpret(_ result: SendResult, of count: Int) -> SendResult {
+        let errors = exchange(&handlerErrors, with: 0) + 1
+        handlerError = nil
+        guard count == 1, result.handled == 0, let failure = result.failure else { return result }
+        func refusal(_ evidence: Blame.Evidence) -> SendResult {
+            SendResult(handled: 1, rejections: [.init(offset: 0, reason: failure.reason, evidence)])
+        }
+        if failure.kind == .message { return refusal(.refused) }
+        // Without holding, an outage would turn every message into a dead letter.
+        guard failure.isHandlerError, holdsMessages else { return result }
+        guard errors >= Self.handlerErrorsMin || probes != nil else {
+            handlerErrors = errors
+            return result
+        }
+        handlerError = failure
+        return refusal(.doubtful)
+    }
+
+    /// Whether the oldest message is being repeated, to see if its handler error is by chance.
+    var isRepeating: Bool { handlerErrors > 0 }
 
     /// Returns false if the message becomes a dead letter now.
     mutating func holds(
@@ -46,7 +79,8 @@ struct RefusalRun {
             if isRepeat { recordSelectiveRefusal() }
             return false
         }
-        if probes == nil {
+        // Rounds that may overtake would make dead letters at the end of an outage.
+        if probes == nil || handlerError != nil && probes?.overtaking != .never {
             probes = ProbeRounds(
                 isRefusalLasting: isBridge && evidence == .refused, overtaking(after: evidence))
         }
@@ -57,6 +91,7 @@ struct RefusalRun {
     mutating func recordSelectiveRefusal() { refusesSelectively = true }
 
     private func overtaking(after evidence: Blame.Evidence) -> ProbeRounds.Overtaking {
+        if handlerError != nil { return .never }
         guard isBridge, evidence != .refused else { return .always }
         return evidence == .suspicious || refusesSelectively ? .once : .onceAfterShortRounds
     }
@@ -108,6 +143,7 @@ struct RefusalRun {
 
     /// Explains a pause.
     func failure(_ reason: String) -> ConnectorFailure {
+        if let handlerError { return handlerError }
         let refusals = blame.refusals
         let subject = refusals == 1 ? "a message was" : "\(refusals) messages in a row were"
         return ConnectorFailure(

@@ -173,7 +173,10 @@ package struct SinkMachine {
                 backoff.retryNow()
                 return send(from: 0, messagesMax: 1, now: now)
             }
-            if isDue { backoff.fail(refusals.failure(waiting[note: 0].refusal ?? ""), now: now) }
+            if isDue {
+                let failure = refusals.failure(waiting[note: 0].refusal ?? "")
+                backoff.fail(failure.isHandlerError ? namingOldest(failure) : failure, now: now)
+            }
             return .wait(until: backoff.retryAt)
         }
     }
@@ -189,13 +192,12 @@ package struct SinkMachine {
     }
 
     /// Handles the result of a batch of `count` messages.
-    package mutating func sent(_ count: Int, _ result: SendResult, now: Instant) {
-        var result = result
-        if count == 1, result.handled == 0, let failure = result.failure, failure.kind == .message {
-            result = SendResult(
-                handled: 1, rejections: [.init(offset: 0, reason: failure.reason, .refused)])
-        }
-        cutoff?.record(result, sentAt: sentAt, now: now)
+    package mutating func sent(_ count: Int, _ reported: SendResult, now: Instant) {
+        let result = refusals.interpret(reported, of: count)
+        // A handler error may be an outage, which ages messages.
+        let isHandlerError = reported.failure?.isHandlerError == true
+        cutoff?.record(isHandlerError ? reported : result, sentAt: sentAt, now: now)
+        if isHandlerError, result.failure == nil { counts.retried += count }
         let handled = min(max(result.handled, 0), count)
         if isDryRun, handled > 0, result.rejections.isEmpty, !result.wroteNothing {
             refusals.end(blamingBefore: waiting.sequence(at: sentOffset))
@@ -216,16 +218,24 @@ package struct SinkMachine {
         let isSmaller = size.recordFailure(cause, of: count, after: now - sentAt)
         guard cause.kind != .message else { return }
         counts.retried += count
-        var failure = cause
-        if cause.suspect != nil, count == 1, sentOffset == 0, size.failuresInRow > 1 {
-            let topic = String(decoding: waiting[0].topic.prefix(100), as: UTF8.self)
-            failure.reason +=
-                " (for message \(waiting[0].id) on \(topic) alone; `sinks skip` sets it aside)"
-        }
+        let isAlone = count == 1 && sentOffset == 0 && size.failuresInRow > 1
+        let failure = cause.suspect != nil && isAlone ? namingOldest(cause) : cause
         // A retry that changes something need not wait longer.
         if isSmaller, cause.suspect != nil { backoff.retryNow() }
         backoff.fail(failure, now: now)
+        // This destination is known to fail on some messages, and the others wait for the verdict.
+        if cause.isHandlerError, refusals.refusesSelectively, isSmaller || refusals.isRepeating {
+            backoff.retryNow()
+        }
         refusals.probes?.abandonRound()
+    }
+
+    private func namingOldest(_ cause: ConnectorFailure) -> ConnectorFailure {
+        let topic = String(decoding: waiting[0].topic.prefix(100), as: UTF8.self)
+        var failure = cause
+        failure.reason +=
+            " (for message \(waiting[0].id) on \(topic) alone; `sinks skip` sets it aside)"
+        return failure
     }
 
     /// Handles the result of `deadLetter`. `failure` says why not all letters are stored.

@@ -77,6 +77,72 @@ struct FailurePolicyTests {
             sink.machine.backoff.failure?.reason.contains("-\(destination.poison) on a") == true)
     }
 
+    private static let http = #""http": {"url": "http://h"}"#
+
+    private static func handlerError() -> SendResult {
+        var failure = ConnectorFailure(.temporary, "500", suspect: .content)
+        failure.isHandlerError = true
+        return SendResult(handled: 0, failure: failure)
+    }
+
+    /// Whether each of `publishers` devices, which took turns, has its messages written in order.
+    private static func isInOrder(_ sink: ModelSink, publishers: UInt64) -> Bool {
+        Dictionary(grouping: sink.written) { $0 % publishers }.values.allSatisfy {
+            $0 == $0.sorted()
+        }
+    }
+
+    @Test(
+        "a handler that fails at everything for ten minutes causes no letter and no reordering",
+        arguments: [1, 3, 40] as [UInt64], [1, 7] as [UInt64])
+    func handlerOutage(publishers: UInt64, topicsEach: UInt64) throws {
+        // The outage ends after a number of requests, and so at every point of a round.
+        for extra in 0..<40 {
+            var sink = try ModelSink(destination: Self.http)
+            for number in 0..<400 as Range<UInt64> {
+                sink.publish(
+                    "t/\(number % (publishers * topicsEach))", by: "\(number % publishers)")
+            }
+            var left = extra
+            sink.run(for: .seconds(3_600)) { numbers, now in
+                if now >= .zero + .seconds(600) { left -= 1 }
+                return left >= 0 ? Self.handlerError() : SendResult(handled: numbers.count)
+            }
+            #expect(sink.letters == [] && sink.queued.isEmpty, "after \(extra) more requests")
+            #expect(Self.isInOrder(sink, publishers: publishers), "after \(extra) more requests")
+        }
+    }
+
+    @Test("a handler that fails one request in ten causes no letter", arguments: 0..<10)
+    func randomHandlerErrors(seed: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        var random = SeededRandom(seed: UInt64(seed))
+        for number in 0..<1_000 {
+            sink.publish("t/\(number % 10)", by: "\(number % 5)")
+            sink.run(for: .milliseconds(number < 999 ? 200 : 600_000)) { numbers, _ in
+                random.chance(percent: 10)
+                    ? Self.handlerError() : SendResult(handled: numbers.count)
+            }
+        }
+        #expect(sink.letters == [] && sink.queued.isEmpty)
+        #expect(Self.isInOrder(sink, publishers: 5))
+    }
+
+    @Test("a message that always makes the handler fail becomes a letter, and the others arrive")
+    func handlerErrorOfOneMessage() throws {
+        var sink = try ModelSink(destination: Self.http)
+        // Only the first such message is repeated with pauses.
+        for seconds in [40, 2] {
+            let bad = sink.publish("t/odd", by: "odd")
+            for number in 0..<50 { sink.publish("t/\(number % 10)", by: "\(number % 10)") }
+            sink.run(for: .seconds(seconds)) { numbers, _ in
+                numbers.contains(bad) ? Self.handlerError() : SendResult(handled: numbers.count)
+            }
+            #expect(sink.letters.contains(bad) && sink.queued.isEmpty)
+        }
+        #expect(sink.letters.count == 2)
+    }
+
     /// How a destination says that it refuses a message.
     enum Style: CaseIterable {
         /// As an HTTP server, PostgreSQL, PostgreSQL's row security and Elasticsearch do.

@@ -34,6 +34,23 @@ class DestinationTests(ConnectorTest):
         self.backlog(web, NUMBERS, timeout="1s")
         self.expect(backlog=0, deadLetters=0, delivered=30)
 
+    def test_a_rate_limit_changes_no_batch(self):
+        statuses = iter([429, 503, 429, 503])
+        web = running(self, Web(lambda _: next(statuses, 200)))
+        self.backlog(web, NUMBERS)
+        self.expect(backlog=0, delivered=30)
+        self.assertEqual(len(web.accepted), 1)
+
+    def test_a_message_that_gets_500_does_not_stop_other_devices(self):
+        web = running(self, Web(lambda request: 500 if b"boot" in request.body else 200))
+        self.create(http={"url": web.url})
+        odd = self.connect(self.node, "odd")
+        for count in (1, 2):
+            odd.publish("t/odd", "boot")
+            self.publish(*NUMBERS)
+            self.expect(backlog=0, deadLetters=count, delivered=30 * count)
+        self.assertEqual([payload for _, payload in web.messages()], NUMBERS * 2)
+
     def test_a_run_of_refusals_blocks_the_sink(self):
         web = running(self, Web(lambda _: 400))
         self.backlog(web, NUMBERS)

@@ -26,6 +26,9 @@ package struct ConnectorFailure: Error, Equatable, Sendable, CustomStringConvert
     /// How long the destination has asked to be left alone.
     package var retryAfter: Duration?
     package var suspect: Suspect?
+    /// Whether the destination's own code has failed, as with status 500. An outage does that, but
+    /// so does a handler that cannot parse one message.
+    package var isHandlerError = false
 
     package init(
         _ kind: Kind, _ reason: String, retryAfter: Duration? = nil, suspect: Suspect? = nil
