@@ -34,6 +34,9 @@ final class PostgresSink: SinkConnector {
     private static let byteaType: Oid = 17
     /// A transaction of this size takes no further row.
     private static let transactionBytesMax = 16 << 20
+    private static let idleTimeoutState = "25P03"
+    /// Bounds how long the locks of an owner that has vanished can hold up the next one.
+    private static let idleFactorMax: Int64 = 32
     private static let rowLimits = 16...16_384
 
     private let destination: PostgresDestination
@@ -47,6 +50,9 @@ final class PostgresSink: SinkConnector {
     private var primary = 0
     /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
     private var rowsMax = rowLimits.upperBound
+    /// The server counts the upload of a row as idle time, so a slow link needs this many times
+    /// the timeout. It doubles whenever the server gives up.
+    private var idleFactor: Int64 = 1
 
     init(_ destination: PostgresDestination, name: String, _ context: ConnectorContext)
         throws(ConnectorFailure)
@@ -83,6 +89,9 @@ final class PostgresSink: SinkConnector {
             return try write(batch.prefix(rowsMax), to: open(), isDryRun: isDryRun)
         } catch {
             if error.kind != .message { close() }
+            if error.reason.contains("SQLSTATE \(Self.idleTimeoutState)") {
+                idleFactor = min(2 * idleFactor, Self.idleFactorMax)
+            }
             return SendResult(handled: 0, failure: error)
         }
     }
@@ -203,7 +212,8 @@ final class PostgresSink: SinkConnector {
         // An owner that has vanished or given up must not keep its locks.
         let milliseconds = destination.timeout.nanoseconds / 1_000_000
         connection.queue("BEGIN")
-        connection.queue("SET LOCAL idle_in_transaction_session_timeout = \(milliseconds)")
+        let idle = min(milliseconds * idleFactor, Int64(Int32.max))
+        connection.queue("SET LOCAL idle_in_transaction_session_timeout = \(idle)")
         connection.queue("SET LOCAL statement_timeout = \(milliseconds)")
         if let table = destination.progressTable, let queue {
             connection.queue(

@@ -39,16 +39,18 @@ class SlowLinkTests(ConnectorTest):
         backend.publish("down", LARGE * 2)
         self.publish("behind the download")
         self.assert_receives(device, LARGE * 2)
-        self.expect(backlog=0, delivered=3)
+        self.assert_receives(backend, "behind the download")
+        self.expect(backlog=0, retried=0)
         self.assertEqual(link.connections, 1)
 
     @unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
-    def test_a_postgres_sink_writes_a_large_row_over_one_connection(self):
+    def test_a_postgres_sink_writes_a_large_row_once(self):
         database = running(self, Postgres())
+        self.cluster.write("postgres.secret", database.password)
         database.run("CREATE TABLE pictures (body text)")
         link = self.link(database)
         self.create(postgres=database.login() | {
             "address": link.address, "timeout": TIMEOUT, "table": "pictures", "columns": {"body": "${payload}"}})
         self.publish(LARGE)
         self.expect(backlog=0, delivered=1)
-        self.assertEqual((database.rows("SELECT body FROM pictures"), link.connections), ([(LARGE,)], 1))
+        self.assertEqual(database.rows("SELECT body FROM pictures"), [(LARGE,)])
