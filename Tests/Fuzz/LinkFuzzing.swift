@@ -23,12 +23,13 @@ enum LinkFuzzing {
         let number: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 1]
         let second: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 2]
         let begin = [9, 1] + number
-        return [
-            begin + [13, 2, 0, 0] + number + [7, 7] + [12, 2, 0, 0] + second + [8],
-            begin + [12, 2, 0, 1] + number + [7] + [4, 3, 0, 0, 9],
-            begin + [12, 2, 0, 0] + number + [7] + [9, 1] + second + [12, 2, 0, 0] + number + [7],
-            [11, 4, 0, 0] + number + [1, 6], [1, 5], [1, 6, 1, 6],
+        let inputs: [[[UInt8]]] = [
+            [begin, [13, 2, 0, 0], number, [7, 7], [12, 2, 0, 0], second, [8]],
+            [begin, [12, 2, 0, 1], number, [7], [4, 3, 0, 0, 9]],
+            [begin, [12, 2, 0, 0], number, [7], [9, 1], second, [12, 2, 0, 0], number, [7]],
+            [[11, 4, 0, 0], number, [1, 6]], [[1, 5]], [[1, 6, 1, 6]],
         ]
+        return inputs.map { Array($0.joined()) }
     }
 
     /// Records the actions of the state machine.

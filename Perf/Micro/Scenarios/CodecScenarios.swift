@@ -40,9 +40,11 @@ enum CodecScenarios {
 
     static let topic = Array("plant/7/line/23/sensor/temperature".utf8.prefix(33))
     static let payload = [UInt8](repeating: 0x61, count: 64)
-    static let properties: [UInt8] =
-        [0x03, 0, 4] + Array("json".utf8) + [0x08, 0, 5] + Array("reply".utf8)
-        + [0x09, 0, 4, 1, 2, 3, 4, 0x26, 0, 3] + Array("key".utf8) + [0, 5] + Array("value".utf8)
+    static let properties = Array(
+        ([
+            [0x03, 0, 4], Array("json".utf8), [0x08, 0, 5], Array("reply".utf8),
+            [0x09, 0, 4, 1, 2, 3, 4, 0x26, 0, 3], Array("key".utf8), [0, 5], Array("value".utf8),
+        ] as [[UInt8]]).joined())
 
     /// The number of packets in one buffer, which models one socket read.
     private static let perRead = 20

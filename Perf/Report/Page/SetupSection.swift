@@ -60,33 +60,44 @@ enum SetupSection {
     /// Unknown values are omitted.
     private static func description(of run: RunRecord) -> [(name: String, value: String)] {
         let (head, machine) = (run.head, run.head.machine)
-        let optional: [(String, String?)] =
-            [
-                ("name", head.name), ("scenario", head.scenario), ("started", head.startedAt),
-            ] + brokerDescription(head.broker) + [
-                ("protocol", head.protocolVersion), ("transport", head.transport),
-            ] + load(head) + [
-                ("publishers", head.publishers.map { NumberText.count($0) }),
-                ("subscribers", head.subscribers.map { NumberText.count($0) }),
-                ("generator loops", head.generatorLoops.map(String.init)),
-                ("seed", head.seed.map(String.init)),
-                ("warm-up", head.warmUpSeconds.map { NumberText.time($0) }),
-                ("measured", run.end.map { NumberText.time($0.durationSeconds) }),
-                (
-                    "apus-perf options",
-                    Redaction.arguments(head.options).map(quoted).joined(separator: " ")
-                ),
-                ("apus-perf commit", head.commit), ("kernel", machine.kernel),
-                ("processor", machine.cpuModel), ("processors", "\(machine.cpuCount)"),
-                ("processor governor", machine.cpuGovernor),
-                ("processor quota", machine.cpuQuotaCores.map { "\(NumberText.number($0)) cores" }),
-                ("memory", machine.memoryBytes.map { NumberText.bytes(Double($0)) }),
-                ("open files", machine.openFilesMax.map { NumberText.count($0) }),
-            ]
+        var optional: [(String, String?)] = [
+            ("name", head.name), ("scenario", head.scenario), ("started", head.startedAt),
+        ]
+        optional += brokerDescription(head.broker)
+        optional += [("protocol", head.protocolVersion), ("transport", head.transport)]
+        optional += load(head)
+        optional += generator(of: run)
+        optional += host(machine)
         let sysctls = machine.sysctls.sorted { $0.key < $1.key }.prefix(200)
         return (optional + sysctls.map { ($0.key, $0.value) }).compactMap { name, value in
             value.flatMap { $0.isEmpty ? nil : (name, $0) }
         }
+    }
+
+    private static func generator(of run: RunRecord) -> [(String, String?)] {
+        let head = run.head
+        let options: String = Redaction.arguments(head.options).map(quoted).joined(separator: " ")
+        let loops: String? = head.generatorLoops.map { "\($0)" }
+        let seed: String? = head.seed.map { "\($0)" }
+        return [
+            ("publishers", head.publishers.map { NumberText.count($0) }),
+            ("subscribers", head.subscribers.map { NumberText.count($0) }),
+            ("generator loops", loops), ("seed", seed),
+            ("warm-up", head.warmUpSeconds.map { NumberText.time($0) }),
+            ("measured", run.end.map { NumberText.time($0.durationSeconds) }),
+            ("apus-perf options", options), ("apus-perf commit", head.commit),
+        ]
+    }
+
+    private static func host(_ machine: MachineDescription) -> [(String, String?)] {
+        let quota: String? = machine.cpuQuotaCores.map { "\(NumberText.number($0)) cores" }
+        let memory: String? = machine.memoryBytes.map { NumberText.bytes(Double($0)) }
+        return [
+            ("kernel", machine.kernel), ("processor", machine.cpuModel),
+            ("processors", "\(machine.cpuCount)"), ("processor governor", machine.cpuGovernor),
+            ("processor quota", quota), ("memory", memory),
+            ("open files", machine.openFilesMax.map { NumberText.count($0) }),
+        ]
     }
 
     private static func load(_ head: RunHead) -> [(String, String?)] {
