@@ -123,20 +123,21 @@ package enum TextScan {
         while offset < end {
             let first = bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
             if first < 0x80 {
-                let verdict = checkASCII(first, options)
-                if verdict != .valid { return verdict }
+                // No option refuses the printable characters after `+`.
+                if first <= 0x2B || first == 0x7F {
+                    let verdict = checkASCII(first, options)
+                    if verdict != .valid { return verdict }
+                }
                 offset &+= 1
                 continue
             }
             let size = first >= 0xF0 ? 4 : (first >= 0xE0 ? 3 : 2)
             guard first >= 0xC2, first <= 0xF4, end &- offset >= size else { return .illFormed }
             var scalar = UInt32(first) & (0x7F &>> UInt32(size))
-            for index in 1..<size {
-                let next = bytes.unsafeLoad(
-                    fromUncheckedByteOffset: offset &+ index, as: UInt8.self)
-                guard next & 0xC0 == 0x80 else { return .illFormed }
-                scalar = scalar &<< 6 | UInt32(next & 0x3F)
-            }
+            guard extend(&scalar, bytes, at: offset &+ 1),
+                size < 3 || extend(&scalar, bytes, at: offset &+ 2),
+                size < 4 || extend(&scalar, bytes, at: offset &+ 3)
+            else { return .illFormed }
             guard isWellFormed(scalar, size: size) else { return .illFormed }
             if options.refusesControlCharacters, isDisallowed(scalar) {
                 return .controlCharacter
@@ -144,6 +145,14 @@ package enum TextScan {
             offset &+= size
         }
         return .valid
+    }
+
+    /// Adds a continuation byte to `scalar`. Returns false if the byte is not one.
+    @inline(__always)
+    private static func extend(_ scalar: inout UInt32, _ bytes: RawSpan, at offset: Int) -> Bool {
+        let next = bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
+        scalar = scalar &<< 6 | UInt32(next & 0x3F)
+        return next & 0xC0 == 0x80
     }
 
     @inline(__always)

@@ -65,7 +65,7 @@ package struct TopicFilter: Equatable, Sendable {
         var levels = TopicLevels(rest)
         guard let name = levels.next(bytes), !name.isEmpty else { throw .shareGroupEmpty }
         for offset in name.range {
-            let byte = bytes.unsafeLoad(fromByteOffset: offset, as: UInt8.self)
+            let byte = bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
             if byte == 0x2B || byte == 0x23 { throw .shareGroupWildcard }
         }
         // The slash after the group name belongs to the prefix, and a filter must follow it.
@@ -86,7 +86,7 @@ package struct TopicFilter: Equatable, Sendable {
             if levelCount > limits.levelsMax { throw .tooManyLevels }
             if level.count > limits.levelLengthMax { throw .levelTooLong }
             for offset in level.range {
-                let byte = bytes.unsafeLoad(fromByteOffset: offset, as: UInt8.self)
+                let byte = bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
                 guard byte == 0x2B || byte == 0x23 else { continue }
                 if level.count != 1 { throw .wildcardInsideLevel }
                 hasWildcard = true
@@ -105,6 +105,9 @@ package enum SharedPrefix {
     package static func find(
         _ bytes: RawSpan, _ part: ByteRange
     ) -> (share: ShareKind, size: Int)? {
+        guard part.end <= bytes.byteCount, LevelBytes.begins(bytes, part, with: 0x24) else {
+            return nil
+        }
         if begins(bytes, part, "$share/") { return (.unordered, 7) }
         if begins(bytes, part, "$oshare/") { return (.ordered, 8) }
         // A bare `$share` has neither group nor filter. Treat it as a prefix, so that it is

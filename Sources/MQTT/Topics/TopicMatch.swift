@@ -28,17 +28,15 @@ package enum TopicMatch {
     ) -> Bool {
         var filterLevels = TopicLevels(filter)
         var topicLevels = TopicLevels(topic)
-        var isFirst = true
+        // A wildcard at the first level does not match names that begin with $. Nor does any other
+        // first level that begins differently.
+        if LevelBytes.begins(topicBytes, topic, with: 0x24),
+            !LevelBytes.begins(filterBytes, filter, with: 0x24)
+        {
+            return false
+        }
         while let wanted = filterLevels.next(filterBytes) {
-            let isMulti = LevelBytes.isByte(filterBytes, wanted, 0x23)
-            // A wildcard at the first level does not match names that begin with $.
-            if isFirst, LevelBytes.begins(topicBytes, topic, with: 0x24),
-                isMulti || LevelBytes.isByte(filterBytes, wanted, 0x2B)
-            {
-                return false
-            }
-            isFirst = false
-            if isMulti { return true }
+            if LevelBytes.isByte(filterBytes, wanted, 0x23) { return true }
             guard let level = topicLevels.next(topicBytes) else { return false }
             if LevelBytes.isByte(filterBytes, wanted, 0x2B) { continue }
             if !LevelBytes.equal(filterBytes, wanted, topicBytes, level) { return false }
