@@ -111,7 +111,7 @@ package struct ByteWriter: ~Copyable {
 
     @inlinable
     package mutating func append(_ bytes: RawSpan) {
-        bytes.withUnsafeBytes { append($0) }
+        append(bytes.borrowedBytes)
     }
 
     @inlinable
@@ -145,8 +145,13 @@ package struct ByteWriter: ~Copyable {
     /// Appends a 32-bit length and the bytes.
     @inlinable
     package mutating func append(lengthPrefixed32 bytes: RawSpan) {
-        append(bigEndian: UInt32(bytes.byteCount))
-        append(bytes)
+        let bytes = bytes.borrowedBytes
+        reserve(4 &+ bytes.count)
+        let start = base + countStorage
+        start.storeBytes(of: UInt32(bytes.count).bigEndian, as: UInt32.self)
+        countStorage &+= 4 &+ bytes.count
+        guard let source = bytes.baseAddress else { return }
+        (start + 4).copyMemory(from: source, byteCount: bytes.count)
     }
 
     /// Overwrites bytes that were written earlier, such as a length that was not yet known.

@@ -51,8 +51,8 @@ extension RawSpan {
         else { return false }
         return withUnsafeBytes {
             equalBytes(
-                UnsafeRawBufferPointer(rebasing: $0[first..<first &+ count]),
-                UnsafeRawBufferPointer(rebasing: $0[second..<second &+ count]))
+                $0.uncheckedPart(at: first, count: count),
+                $0.uncheckedPart(at: second, count: count))
         }
     }
 }

@@ -82,17 +82,20 @@ package struct BlockPool: ~Copyable {
         let index = Self.classIndex(holding: count)
         let capacity = Self.capacity(holding: count)
         bytesInUseStorage &+= capacity
-        if index < Self.classCount, let block = lists[index].head {
-            lists[index].head = block.load(as: UnsafeMutableRawPointer?.self)
+        let block: UnsafeMutableRawPointer
+        if index < Self.classCount, let kept = lists[index].head {
+            lists[index].head = kept.load(as: UnsafeMutableRawPointer?.self)
             lists[index].room &+= 1
             bytesKeptStorage &-= capacity
-            return UnsafeMutableRawBufferPointer(start: block, count: capacity)
+            block = kept
+        } else {
+            if index < Self.classCount, Int(lists[index].limit &+ 1) &* capacity <= keepMax {
+                lists[index].limit &+= 1
+                lists[index].room &+= 1
+            }
+            block = .allocate(byteCount: capacity, alignment: 16)
         }
-        if index < Self.classCount, Int(lists[index].limit &+ 1) &* capacity <= keepMax {
-            lists[index].limit &+= 1
-            lists[index].room &+= 1
-        }
-        return .allocate(byteCount: capacity, alignment: 16)
+        return UnsafeMutableRawBufferPointer(start: block, count: capacity)
     }
 
     /// Returns a block, which may come from any pool, to this pool.
