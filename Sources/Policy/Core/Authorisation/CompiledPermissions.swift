@@ -335,8 +335,8 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
     ) -> Bool? {
         for row in rows where row.kinds & kind != 0 {
             let pattern = RawSpan(
-                _unsafeBytes: UnsafeRawBufferPointer(
-                    rebasing: bytes[Int(row.offset)..<Int(row.offset &+ row.count)]))
+                _unsafeBytes: UnsafeRawBufferPointer(bytes)
+                    .uncheckedPart(at: Int(row.offset), count: Int(row.count)))
             let gap: FilterPattern.Gap = row.isAllowing ? .nothing : .everythingBelow
             let isMatch = FilterPattern.matches(
                 pattern, topic, client, gap: gap, coversDollarTopics: row.coversDollarTopics)

@@ -107,6 +107,13 @@ package struct FilterPattern: Equatable, Sendable {
         var position = 0
         while position < pattern.byteCount {
             let wanted = byte(pattern, position)
+            // Most bytes are equal, and come after the marks and the wildcards.
+            if wanted > UInt8(ascii: "+"), at < topic.byteCount {
+                guard byte(topic, at) == wanted else { return false }
+                at &+= 1
+                position &+= 1
+                continue
+            }
             switch wanted {
             case UInt8(ascii: "#"): return true
             case UInt8(ascii: "+"):
@@ -214,11 +221,12 @@ package struct AccessIdentity: ~Copyable {
 
     /// Returns whether the name for `mark` occurs in `topic` at `offset`. If so, advances `offset`
     /// past the name.
+    @inline(__always)
     func isPrefix(_ mark: UInt8, of topic: RawSpan, at offset: inout Int) -> Bool {
         let name = bytes(mark)
         guard topic.byteCount &- offset >= name.count else { return false }
         let isEqual = topic.withUnsafeBytes {
-            equalBytes(name, UnsafeRawBufferPointer(rebasing: $0[offset..<offset &+ name.count]))
+            equalBytes(name, $0.uncheckedPart(at: offset, count: name.count))
         }
         guard isEqual else { return false }
         offset &+= name.count
