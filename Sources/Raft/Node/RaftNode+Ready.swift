@@ -58,7 +58,7 @@ extension RaftNode {
             || hard.vote != lastHardState.vote
         lastSoftState = soft
         lastHardState = hard
-        ready.readStates = readStates
+        swap(&ready.readStates, &readStates)
         if !readStates.isEmpty { readStates = [] }
     }
 
