@@ -65,8 +65,10 @@ final class LocalRouteBench {
                 plan.retain()
                 return (plan, true)
             }
-            return ranges.flatMap {
-                cache.respond(tenant: number, tenantName: tenant, topic: bytes, from: $0)
+            return ranges.flatMap { ranges in
+                tenant.withUnsafeBytes {
+                    cache.respond(tenant: number, tenantName: $0, topic: bytes, from: ranges)
+                }
             }.map { ($0, false) }
         }
     }

@@ -288,8 +288,10 @@ struct RouteTableTests {
         func matchesDirectly() -> Bool {
             guard let ranges = LocalRouteRanges(homes) else { return false }
             var cache = RouteCache(own: MachineBench.workers[0], seed: 1)
-            let plan = Array("a".utf8).withUnsafeBytes {
-                cache.respond(tenant: 9, tenantName: [99], topic: $0, from: ranges)
+            let plan = Array("a".utf8).withUnsafeBytes { topic in
+                [UInt8(99)].withUnsafeBytes {
+                    cache.respond(tenant: 9, tenantName: $0, topic: topic, from: ranges)
+                }
             }
             return plan != nil
         }

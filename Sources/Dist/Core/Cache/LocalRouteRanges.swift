@@ -95,14 +95,11 @@ extension RouteCache {
     /// Returns the plan for a topic that missed the cache. The caller owns the returned reference.
     /// Returns nil if the topic has so many filters or receivers that it must be queried in pages.
     package mutating func respond(
-        tenant: UInt32, tenantName: [UInt8], topic: UnsafeRawBufferPointer,
+        tenant: UInt32, tenantName: UnsafeRawBufferPointer, topic: UnsafeRawBufferPointer,
         from ranges: LocalRouteRanges
     ) -> RoutePlan? {
         matched.removeAll(keepingCapacity: true)
-        let isWhole = tenantName.withUnsafeBytes {
-            ranges.findFilters($0, topic, into: &matched)
-        }
-        guard isWhole else { return nil }
+        guard ranges.findFilters(tenantName, topic, into: &matched) else { return nil }
         metrics.responses += 1
         guard let plan = sharedPlan(ranges) else { return nil }
         plan.retain()

@@ -21,8 +21,13 @@ struct CachedTenants {
     private var numbers: [[UInt8]: UInt32] = [:]
     private var last: (name: [UInt8], number: UInt32)?
 
-    mutating func learn(_ name: [UInt8], _ number: UInt32) {
-        if let last, last.number == number, last.name == name { return }
+    mutating func learn(_ name: UnsafeRawBufferPointer, _ number: UInt32) {
+        if let last, last.number == number, last.name.count == name.count,
+            last.name.withUnsafeBytes({ equalBytes($0, name) })
+        {
+            return
+        }
+        let name = [UInt8](name)
         numbers[name] = number
         last = (name, number)
     }

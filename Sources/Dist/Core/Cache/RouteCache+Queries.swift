@@ -156,7 +156,7 @@ extension RouteCache {
         tenant: UInt32, tenantName: [UInt8], topic: UnsafeRawBufferPointer, parts: Int
     ) -> QueryID? {
         guard queries.count < limits.openQueriesMax else { return nil }
-        tenants.learn(tenantName, tenant)
+        tenantName.withUnsafeBytes { tenants.learn($0, tenant) }
         let start = wildcardSequence
         let id = queries.insert { generation in
             OpenQuery(
@@ -175,17 +175,22 @@ extension RouteCache {
     package mutating func writeTopic(
         _ id: QueryID, part: Int, areas: MatchAreas, into writer: inout ByteWriter
     ) {
-        guard let query = queries[id], part < query.parts.count else { return }
         // Only one query at a time may request a single page, because such a response can be large.
-        let isWhole =
-            query.restarts >= limits.queryRestartsMax
-            && (singlePageQuery == id || singlePageQuery.flatMap { queries[$0] } == nil)
-        if isWhole { singlePageQuery = id }
-        query.topic.withUnsafeBytes {
-            DistQuery.appendTopic(
-                tenant: query.tenantName, topic: $0, areas: areas,
-                isWhole: isWhole, cursor: query.parts[part].cursor, into: &writer)
+        let mayBeWhole = singlePageQuery == id || singlePageQuery.flatMap { queries[$0] } == nil
+        let restartsMax = limits.queryRestartsMax
+        // The query is read in place, because a copy would retain each of its arrays.
+        let isWhole = queries.change(id) { query in
+            guard part < query.parts.count else { return false }
+            let isWhole = mayBeWhole && query.restarts >= restartsMax
+            let (tenant, cursor) = (query.tenantName, query.parts[part].cursor)
+            query.topic.withUnsafeBytes {
+                DistQuery.appendTopic(
+                    tenant: tenant, topic: $0, areas: areas, isWhole: isWhole, cursor: cursor,
+                    into: &writer)
+            }
+            return isWhole
         }
+        if isWhole == true { singlePageQuery = id }
     }
 
     /// Returns the tenant and topic of an open query, which determine the ranges to query.

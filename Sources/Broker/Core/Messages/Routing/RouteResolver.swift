@@ -83,8 +83,9 @@ struct RouteResolver: ~Copyable {
 
     /// Computes a plan from this worker's replicas. The caller must release it. Returns nil if some
     /// range is homed elsewhere.
+    @inline(__always)
     mutating func resolveLocally(
-        _ message: borrowing Message, _ tenants: borrowing TenantRegistry, _ host: RangeHost,
+        _ message: borrowing Message, tenantName: UnsafeRawBufferPointer, _ host: RangeHost,
         _ client: RangeClient
     ) -> RoutePlan? {
         if homeChanges != host.homeChanges {
@@ -94,9 +95,8 @@ struct RouteResolver: ~Copyable {
         cache.resolvesLocally = localRanges != nil && !client.queriesLeadersForRoutes
         guard cache.resolvesLocally, let localRanges else { return nil }
         return cache.respond(
-            tenant: UInt32(bitPattern: message.tenant.index),
-            tenantName: tenants.name(of: message.tenant), topic: message.topicName,
-            from: localRanges)
+            tenant: UInt32(bitPattern: message.tenant.index), tenantName: tenantName,
+            topic: message.topicName, from: localRanges)
     }
 
     // MARK: Cache leases

@@ -72,7 +72,8 @@ extension Worker {
             return .found(plan)
         case .pending(let id): return .queried(id)
         case .miss:
-            if let plan = routing.resolveLocally(message, tenants, host, client) {
+            let name = tenants.nameBytes(of: message.tenant)
+            if let plan = routing.resolveLocally(message, tenantName: name, host, client) {
                 return .found(plan)
             }
             return routing.openQuery(message, tenants, client).map { .queried($0) } ?? .exhausted
