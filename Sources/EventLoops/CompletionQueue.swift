@@ -5,10 +5,11 @@ import Base
 ///
 /// Checking an empty queue costs one atomic load. The queue is bounded by the number of requests
 /// that a loop has in flight.
+@usableFromInline
 package final class CompletionQueue<Response: Sendable>: Sendable {
     private let waiting: Guarded<[[(token: UInt64, response: Response)]]>
     /// One flag per loop: 1 if results are waiting for that loop.
-    private let flags: AtomicCells
+    @usableFromInline let flags: AtomicCells
     private let handles: Guarded<[LoopHandle]>
 
     package init(loops: Int) {
@@ -36,6 +37,12 @@ package final class CompletionQueue<Response: Sendable>: Sendable {
         _ = handle?.post([])
     }
 
+    /// Inlined, so that a loop that asks in every turn does not retain the queue.
+    @inlinable
+    package func hasResults(for worker: WorkerIndex) -> Bool {
+        flags.acquire(Int(worker.rawValue)) != 0
+    }
+
     package func take(_ worker: WorkerIndex) -> [(token: UInt64, response: Response)] {
         let index = Int(worker.rawValue)
         guard flags.acquire(index) != 0 else { return [] }
@@ -51,7 +58,7 @@ package final class CompletionQueue<Response: Sendable>: Sendable {
     /// from the iteration over the results, because a function that names the generic result type
     /// makes the runtime look that type up on every call.
     package func take(_ worker: WorkerIndex, _ body: (UInt64, Response) -> Void) {
-        if flags.acquire(Int(worker.rawValue)) != 0 { takeAll(worker, body) }
+        if hasResults(for: worker) { takeAll(worker, body) }
     }
 
     @inline(never)

@@ -43,6 +43,8 @@ package final class Worker {
     var output: OutputWriter
     var tenants: TenantRegistry
     package var events: EventReporter
+    /// Another module would copy the whole reporter to ask `events.isEmpty`.
+    package var hasEvents: Bool { !events.isEmpty }
     var operations = PendingOperations()
     /// `client` adds results here, and `drainCompletions` removes them. It is a constant of the
     /// worker, because a reference inside a mutable component is retained for every call.

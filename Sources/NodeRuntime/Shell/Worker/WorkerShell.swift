@@ -384,7 +384,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func turnEnding() {
         let worker: Worker = self.worker
         beginTurn(worker)
-        takeAuthResults(worker)
+        let index = worker.address.worker
+        if access.results.hasResults(for: index) || access.verdicts.hasResults(for: index) {
+            takeAuthResults(worker)
+        }
         if wasReady { worker.recordTurnDuration(withLoop { $0.turnLast }) }
         wasReady = isReady
         storePort?.deliver(to: worker.host)
@@ -408,7 +411,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if worker.isWakeUpReviewDue { withLoop { $0.limitWakeUps(to: worker.reviewWakeUps()) } }
         worker.closeTurnMetrics()
         armDeadline(worker)
-        if !worker.events.isEmpty { deliverEvents() }
+        if worker.hasEvents { deliverEvents() }
         options.beats?.beat(withLoop { $0.worker })
         if !isReady, worker.isReady, options.configurationStore.isCurrent {
             isReady = true
@@ -455,6 +458,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         options.gate?.pass()
     }
 
+    @inline(never)
     private func takeAuthResults(_ worker: Worker) {
         let address = worker.address.worker
         access.results.take(address) { worker.completeAuthentication(token: $0, $1) }
