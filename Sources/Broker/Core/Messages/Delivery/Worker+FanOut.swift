@@ -13,6 +13,7 @@ extension Worker {
         recordDisted(&message, plan)
         guard !plan.isEmpty else {
             if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
+            if case .none = origin { return }
             finish(origin, .noMatchingSubscribers)
             if case .outbox(let task) = origin { outboxFannedOut(task) }
             return

@@ -40,12 +40,24 @@ extension Worker {
         guard let origin = origin(of: packet, topic, session) else { return }
         if packet.isRepeatable, mayRepeat(packet, session) { run.begin(packet) }
         withMessage(packet, header, topic, bytes, session) { message in
-            let stamps = tenant.pointee.settings.stamps
-            guard stamps.rawValue != 0 else { return accept(&message, packet, origin, session) }
-            run.end()
-            message.withStamps(stamps, user: session.pointee.principal) {
-                accept(&$0, packet, origin, session)
+            if tenant.pointee.settings.stamps.rawValue == 0 {
+                accept(&message, packet, origin, session)
+            } else {
+                acceptStamped(&message, packet, origin, session)
             }
+        }
+    }
+
+    /// Not inlined, because its closure would make every publish retain the worker.
+    @inline(never)
+    private func acceptStamped(
+        _ message: inout Message, _ packet: PublishPacket, _ origin: PublishOrigin,
+        _ session: SessionHandle
+    ) {
+        run.end()
+        let stamps = tenants[session.pointee.tenant].pointee.settings.stamps
+        message.withStamps(stamps, user: session.pointee.principal) {
+            accept(&$0, packet, origin, session)
         }
     }
 
@@ -121,29 +133,28 @@ extension Worker {
         _ packet: PublishPacket, _ header: FixedHeader?, _ topic: UnsafeRawBufferPointer,
         _ bytes: RawSpan, _ session: SessionHandle, _ body: (inout Message) -> Void
     ) {
-        bytes.withUnsafeBytes { buffer in
-            var forwarded = UnsafeRawBufferPointer(start: nil, count: 0)
-            if packet.forwardedSize > 0 {
-                if packet.isForwardedContiguous {
-                    forwarded = UnsafeRawBufferPointer(rebasing: buffer[packet.forwarded.range])
-                } else {
-                    gathered.removeAll()
-                    packet.writeForwarded(bytes, into: &gathered)
-                    forwarded = gathered.bytes
-                }
+        let buffer = bytes.borrowedBytes
+        var forwarded = UnsafeRawBufferPointer(start: nil, count: 0)
+        if packet.forwardedSize > 0 {
+            if packet.isForwardedContiguous {
+                forwarded = UnsafeRawBufferPointer(rebasing: buffer[packet.forwarded.range])
+            } else {
+                gathered.removeAll()
+                packet.writeForwarded(bytes, into: &gathered)
+                forwarded = gathered.bytes
             }
-            if publisherNames.session != session { publisherNames = names(of: session) }
-            var message = Message(
-                topic: topic, forwarded: forwarded,
-                payload: UnsafeRawBufferPointer(rebasing: buffer[packet.payload.range]),
-                qos: packet.qos, retain: packet.retain, tenant: session.pointee.tenant,
-                publisherHash: session.pointee.publisherHash, publishedAt: messageTime,
-                wallOffset: clock.wallOffset,
-                expirySeconds: packet.messageExpiry, tenantName: publisherNames.tenant,
-                publisher: publisherNames.clientID)
-            message.original = .of(packet, header, buffer, session)
-            body(&message)
         }
+        if publisherNames.session != session { publisherNames = names(of: session) }
+        var message = Message(
+            topic: topic, forwarded: forwarded,
+            payload: UnsafeRawBufferPointer(rebasing: buffer[packet.payload.range]),
+            qos: packet.qos, retain: packet.retain, tenant: session.pointee.tenant,
+            publisherHash: session.pointee.publisherHash, publishedAt: messageTime,
+            wallOffset: clock.wallOffset,
+            expirySeconds: packet.messageExpiry, tenantName: publisherNames.tenant,
+            publisher: publisherNames.clientID)
+        message.original = .of(packet, header, buffer, session)
+        body(&message)
     }
 
     /// Returns pointers to the tenant name and client id. Both are stable from CONNECT until the

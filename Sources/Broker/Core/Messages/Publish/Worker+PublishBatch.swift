@@ -20,7 +20,8 @@ extension Worker {
     /// does not begin a batch.
     @inline(__always)
     func passBatch(_ start: PublishBatchStart, _ bytes: RawSpan, _ session: SessionHandle) -> Int? {
-        guard run.isCopied, run.isOpen, start.header.type == .publish else { return nil }
+        guard run.isCopied, run.isOpen, start.header.type == .publish, run.plan?.isEmpty == false
+        else { return nil }
         return routeBatch(start, bytes, session)
     }
 
@@ -28,7 +29,7 @@ extension Worker {
     private func routeBatch(
         _ start: PublishBatchStart, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
-        guard let plan = run.plan, !plan.isEmpty, run.changes == routing.changes, allowsBatching,
+        guard let plan = run.plan, run.changes == routing.changes, allowsBatching,
             !lines.contains(session.pointee.publisherHash),
             !tenants.isAnyObserved || !tenants.isObserved(session.pointee.tenant),
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
