@@ -36,6 +36,8 @@ package struct UserProperties: Equatable, Sendable {
 
     /// The pairs in order.
     package var pairs: [(name: [UInt8], value: [UInt8])] {
+        // `rest` is allocated on the heap, because `text` captures it.
+        if bytes.isEmpty { return [] }
         var pairs: [(name: [UInt8], value: [UInt8])] = []
         var rest = bytes[...]
         func text() -> [UInt8] {
