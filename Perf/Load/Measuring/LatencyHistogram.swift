@@ -41,10 +41,6 @@ package struct LatencyHistogram: Sendable {
 
     package mutating func add(_ other: LatencyHistogram) {
         guard other.count > 0 else { return }
-        let digits = histogram.numberOfSignificantValueDigits
-        if other.histogram.numberOfSignificantValueDigits == digits {
-            return histogram.add(other.flushed)
-        }
         for bucket in other.flushed.recordedValues() {
             _ = histogram.record(min(bucket.value, Self.nanosecondsMax), count: bucket.count)
         }
