@@ -14,6 +14,10 @@ struct DistFormatTests {
 
     static func long(_ value: UInt8) -> [UInt8] { [0, 0, 0, 0, 0, 0, 0, value] }
 
+    static func text(_ text: String) -> [UInt8] { Array(text.utf8) }
+
+    static func join(_ parts: [UInt8]...) -> [UInt8] { Array(parts.joined()) }
+
     static func bucket(_ filter: String) -> [UInt8] {
         let bucket = KeySchema.bucket(tenant: Array("t".utf8), id: Array(filter.utf8))
         return [UInt8(bucket >> 8), UInt8(bucket & 0xFF)]
@@ -24,27 +28,27 @@ struct DistFormatTests {
         arguments: [
             (
                 Route(tenant: Array("t".utf8), filter: Array("a/b".utf8), receiver: transient),
-                [1] + bucket("a/b") + Array("t\0a/b\0".utf8) + [1] + long(2) + long(4) + [0, 3],
-                [1] + long(5)
+                join([1], bucket("a/b"), text("t\0a/b\0"), [1], long(2), long(4), [0, 3]),
+                join([1], long(5))
             ),
             (
                 Route(tenant: Array("t".utf8), filter: Array("a/+".utf8), receiver: stored),
-                [2] + Array("t\0a/+\0".utf8) + [2] + Array("c\0".utf8),
-                [1] + long(6) + [1, 0, 0, 0, 7]
+                join([2], text("t\0a/+\0"), [2], text("c\0")),
+                join([1], long(6), [1, 0, 0, 0, 7])
             ),
             (
                 Route(
                     tenant: Array("t".utf8), filter: Array("#".utf8), group: group,
                     receiver: transient),
-                [2] + Array("t\0#\0".utf8) + [3] + Array("g\0".utf8) + [1] + long(2) + long(4)
-                    + [0, 3] + long(5), [1]
+                join([2], text("t\0#\0"), [3], text("g\0"), [1], long(2), long(4), [0, 3], long(5)),
+                [1]
             ),
             (
                 Route(
                     tenant: Array("t".utf8), filter: Array("#".utf8), group: group,
                     receiver: stored),
-                [2] + Array("t\0#\0".utf8) + [3] + Array("g\0".utf8) + [2] + Array("c\0".utf8),
-                [1] + long(6) + [1, 0, 0, 0, 7]
+                join([2], text("t\0#\0"), [3], text("g\0"), [2], text("c\0")),
+                join([1], long(6), [1, 0, 0, 0, 7])
             ),
         ] as [(Route, [UInt8], [UInt8])])
     func pairs(route: Route, key: [UInt8], value: [UInt8]) {
@@ -67,15 +71,12 @@ struct DistFormatTests {
             tenant: Array("t".utf8), filter: Array("a".utf8), receiver: Self.transient)
         var command = RouteCommandEncoder()
         command.add(route)
-        let item =
-            [1, 0, 1, 0x74, 0, 1, 0x61, 0, 1] + Self.long(2) + [0, 3] + Self.long(4)
-            + Self.long(5)
+        let item = Self.join(
+            [1, 0, 1, 0x74, 0, 1, 0x61, 0, 1], Self.long(2), [0, 3], Self.long(4), Self.long(5))
         #expect([UInt8](command.writer.bytes) == [1, 0, 0, 0, 1] + item)
         #expect(bench.apply { $0.add(route) } == [.added])
-        #expect(
-            bench.patches == [
-                [1] + Self.long(1) + Self.long(1) + [1] + Self.long(1) + [0, 0, 0, 1] + item
-            ])
+        let one = Self.long(1)
+        #expect(bench.patches == [Self.join([1], one, one, [1], one, [0, 0, 0, 1], item)])
     }
 
     @Test("a fence is stored under the range's first key and reloaded")

@@ -48,13 +48,14 @@ struct TransportAttackTests {
     /// A ClientHello of TLS 1.2 with a server name and the given protocols.
     private static func hello(name: [UInt8], protocols: [UInt8]) -> [UInt8] {
         let serverName = measured16([0] + measured16(name))
-        let extensions: [UInt8] =
-            [0, 0] + measured16(serverName) + [0, 16] + measured16(measured16(protocols))
-            + [0, 10] + measured16(measured16([0, 23])) + [0, 11] + measured16([1, 0])
-            + [0, 13] + measured16(measured16([4, 3]))
-        let body: [UInt8] =
-            [3, 3] + [UInt8](repeating: 7, count: 32) + [0] + measured16([0xC0, 0x2B]) + [1, 0]
-            + measured16(extensions)
+        var extensions: [UInt8] = [0, 0] + measured16(serverName)
+        extensions += [0, 16] + measured16(measured16(protocols))
+        extensions += [0, 10] + measured16(measured16([0, 23]))
+        extensions += [0, 11] + measured16([1, 0])
+        extensions += [0, 13] + measured16(measured16([4, 3]))
+        var body: [UInt8] = [3, 3] + [UInt8](repeating: 7, count: 32)
+        body += [0] + measured16([0xC0, 0x2B])
+        body += [1, 0] + measured16(extensions)
         let handshake = [1, 0] + measured16(body)
         return [22, 3, 1] + measured16(handshake)
     }
