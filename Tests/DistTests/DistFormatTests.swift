@@ -40,7 +40,8 @@ struct DistFormatTests {
                 Route(
                     tenant: Array("t".utf8), filter: Array("#".utf8), group: group,
                     receiver: transient),
-                join([2], text("t\0#\0"), [3], text("g\0"), [1], long(2), long(4), [0, 3], long(5)),
+                join(
+                    [2], text("t\0#\0"), [3], text("g\0"), [1], long(2), long(4), [0, 3], long(5)),
                 [1]
             ),
             (

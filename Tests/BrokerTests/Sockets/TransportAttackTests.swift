@@ -155,15 +155,16 @@ struct TransportAttackTests {
         // checked.
         #expect(respond(header + connect) == .connack(0x87))
         #expect(respond(Self.signature + [0x20, 0, 0, 0] + connect) == .connack(0), "LOCAL")
-        for wrong in [
-            connect, Array("PROXY TCP4 1.2.3.4\r\n".utf8) + connect,
-            Array("PROXY TCP4 ".utf8) + [UInt8](repeating: 0x31, count: 200),
-            Self.signature + [0x31, 0x11, 0, 12] + Self.addresses + connect,
-            Self.signature + [0x21, 0x11, 0, 4, 1, 2, 3, 4] + connect,
-            Self.signature + [0x21, 0x11, 0xFF, 0xFF] + connect,
+        let invalid: [[[UInt8]]] = [
+            [connect], [Array("PROXY TCP4 1.2.3.4\r\n".utf8), connect],
+            [Array("PROXY TCP4 ".utf8), [UInt8](repeating: 0x31, count: 200)],
+            [Self.signature, [0x31, 0x11, 0, 12], Self.addresses, connect],
+            [Self.signature, [0x21, 0x11, 0, 4, 1, 2, 3, 4], connect],
+            [Self.signature, [0x21, 0x11, 0xFF, 0xFF], connect],
             // A field whose declared length exceeds the header.
-            Self.signature + [0x21, 0x11, 0, 15] + Self.addresses + [4, 0, 9] + connect,
-        ] {
+            [Self.signature, [0x21, 0x11, 0, 15], Self.addresses, [4, 0, 9], connect],
+        ]
+        for wrong in invalid.map({ Array($0.joined()) }) {
             #expect(respond(wrong) == .closed, "\(wrong.prefix(30))")
         }
         node.checkThatOthersAreServed()
