@@ -283,11 +283,9 @@ struct FormatTests {
         let prefix = InboxKeys.bucketStart(bucket) + Self.hex("01 61636d65 00 616e6e61 00")
         #expect(InboxKeys.sessionPrefix(anna.session) == prefix)
         let keys = host.store.keys.sorted { $0.lexicographicallyPrecedes($1) }
-        #expect(
-            keys == [
-                prefix + [1], prefix + [2], prefix + Self.hex("04 0000000000000001"),
-                prefix + Self.hex("0a 0000000000000001"),
-            ])
+        let suffixes = ["01", "02", "04 0000000000000001", "0a 0000000000000001"]
+        let expected: [[UInt8]] = suffixes.map { prefix + Self.hex($0) }
+        #expect(keys == expected)
         let incarnation = String(anna.incarnation, radix: 16)
         let padded = String(repeating: "0", count: 16 - incarnation.count) + incarnation
         #expect(
