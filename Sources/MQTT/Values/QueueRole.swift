@@ -45,7 +45,8 @@ package enum QueueRole: CaseIterable, Sendable {
     }
 
     /// Points into a literal, so that a comparison needs no lazy global and no reference count.
-    @inlinable @inline(__always)
+    // Not inlined: in another module, Swift 6.2 cuts a string literal off at its first zero byte.
+    @usableFromInline @inline(never)
     var prefix: UnsafeBufferPointer<UInt8> {
         let text: StaticString =
             switch self {
