@@ -285,23 +285,13 @@ struct RouteTableTests {
                 bounds: KeyBounds(start: $1.1, end: nil), machine: $1.0, engine: VolatileEngine(),
                 number: UInt32($0))
         }
-        func matchesDirectly() -> Bool {
-            guard let ranges = LocalRouteRanges(homes) else { return false }
-            var cache = RouteCache(own: MachineBench.workers[0], seed: 1)
-            let plan = Array("a".utf8).withUnsafeBytes { topic in
-                [UInt8(99)].withUnsafeBytes {
-                    cache.respond(tenant: 9, tenantName: $0, topic: topic, from: ranges)
-                }
-            }
-            return plan != nil
-        }
-        #expect(!matchesDirectly())
+        #expect(!matchesDirectly(homes))
         var slices = 1
         while !left.machine.continueSplit(steps: 5, output: left.output) {
             slices += 1
             #expect(!left.machine.isWhole)
         }
-        #expect(slices > 2 && left.machine.isWhole && matchesDirectly())
+        #expect(slices > 2 && left.machine.isWhole && matchesDirectly(homes))
         #expect(left.machine.size.keys + right.machine.size.keys == routes)
         left.settle()
         for (pair, value) in left.pairs where KeyOrder.compare(pair, key) >= 0 {
@@ -327,6 +317,17 @@ struct RouteTableTests {
             #expect(again.machine.routeCount == bench.machine.routeCount)
         }
         #expect(left.machine.routeCount + right.machine.routeCount == naive.count)
+    }
+
+    private func matchesDirectly(_ homes: [HomeRange]) -> Bool {
+        guard let ranges = LocalRouteRanges(homes) else { return false }
+        var cache = RouteCache(own: MachineBench.workers[0], seed: 1)
+        let plan = Array("a".utf8).withUnsafeBytes { topic in
+            [UInt8(99)].withUnsafeBytes {
+                cache.respond(tenant: 9, tenantName: $0, topic: topic, from: ranges)
+            }
+        }
+        return plan != nil
     }
 
     @Test("a route change wakes the workers only when the log has grown by its limit")
