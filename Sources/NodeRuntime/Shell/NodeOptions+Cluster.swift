@@ -291,8 +291,8 @@ extension NodeOptions {
             guard plan.peers.isEmpty else {
                 return notice(
                     "the seed \(response.address) belongs to another cluster, \(response.cluster), "
-                        + "and is ignored; if it has lost its data, start it empty with cluster.join"
-                )
+                        + "and is ignored; if it has lost its data, start it empty with "
+                        + "cluster.join")
             }
             throw StoreError(
                 .foreign, directory.path,
