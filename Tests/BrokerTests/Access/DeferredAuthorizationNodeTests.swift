@@ -34,12 +34,12 @@ struct DeferredAuthorizationNodeTests {
     func batch() throws {
         let node = try ServingNode { $0.authoriser = ThreadedAuthoriser() }
         let client = WireClient(port: node.port)
-        client.send(
-            ClientPackets.connect(.v5, "burst")
-                + ClientPackets.subscribe("a/#", qos: .atLeastOnce)
-                + ClientPackets.publish("a/1", [1], qos: .atLeastOnce, packetID: 1)
-                + ClientPackets.publish("denied/1", [2], qos: .atLeastOnce, packetID: 2)
-                + ClientPackets.publish("a/1", [3], qos: .atLeastOnce, packetID: 3) + [0xC0, 0])
+        var burst = ClientPackets.connect(.v5, "burst")
+        burst += ClientPackets.subscribe("a/#", qos: .atLeastOnce)
+        burst += ClientPackets.publish("a/1", [1], qos: .atLeastOnce, packetID: 1)
+        burst += ClientPackets.publish("denied/1", [2], qos: .atLeastOnce, packetID: 2)
+        burst += ClientPackets.publish("a/1", [3], qos: .atLeastOnce, packetID: 3)
+        client.send(burst + [0xC0, 0])
         var packets: [[UInt8]] = []
         while packets.last?.first != 0xD0, let packet = client.next() { packets.append(packet) }
         while packets.count(where: { $0[0] >> 4 == 3 }) < 2

@@ -117,7 +117,9 @@ struct MixedTopicBatchTests {
         let (publisher, receiver) = (stage.client("publisher"), stage.client("receiver"))
         _ = stage.subscribe(receiver, "#")
         warm(stage, Self.devices, publisher, [receiver])
-        publisher.sendRaw(Self.read(Self.devices[..<5] + [topic] + Self.devices[5...]))
+        var mixed = Self.devices
+        mixed.insert(topic, at: 5)
+        publisher.sendRaw(Self.read(mixed))
         stage.pass([publisher, receiver], turns: 100)
         #expect(publisher.disconnect != nil)
         #expect(topics(receiver, after: 36) == Array(Self.devices[..<5]))
