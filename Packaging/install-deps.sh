@@ -220,7 +220,7 @@ if [ "${1:-}" = "--guest" ]; then
 fi
 
 if ! command -v swift >/dev/null 2>&1; then
-    echo "swift is not on the PATH: install Swift 6.3 or newer from https://www.swift.org/install/" >&2
+    echo "swift is not on the PATH: install Swift 6.2 or newer from https://www.swift.org/install/" >&2
     exit 1
 fi
 
@@ -242,7 +242,7 @@ need_version() { # name, version (empty if not installed), minimum
 }
 
 check_versions() {
-    need_version Swift "$(swift --version 2>&1 | sed -nE 's/.*Swift version ([0-9.]+).*/\1/p')" 6.3
+    need_version Swift "$(swift --version 2>&1 | sed -nE 's/.*Swift version ([0-9.]+).*/\1/p')" 6.2
     local openssl
     openssl=$(header_version openssl/opensslv.h OPENSSL_VERSION_MAJOR OPENSSL_VERSION_MINOR)
     # These macros first appeared in OpenSSL 3.
