@@ -150,7 +150,8 @@ package final class AdminServer {
                         guard let ip = address.ipAddress, let port = address.port else {
                             return nil
                         }
-                        return ip.contains(":") ? "[\(ip)]:\(port)" : "\(ip):\(port)"
+                        let isIPv6 = ip.utf8.contains(UInt8(ascii: ":"))
+                        return isIPv6 ? "[\(ip)]:\(port)" : "\(ip):\(port)"
                     })
             }, eventLoopGroup: group, logger: logger)
     }

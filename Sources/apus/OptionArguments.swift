@@ -29,7 +29,7 @@ struct OptionArguments: ParsableArguments {
 
     func validate() throws {
         guard let file else { return }
-        if file.contains("="), !FileBytes.exists(file) {
+        if file.utf8.contains(UInt8(ascii: "=")), !FileBytes.exists(file) {
             throw ValidationError("each NAME=VALUE needs its own --set")
         }
         if config != nil { throw ValidationError("give either '\(file)' or --config, not both") }

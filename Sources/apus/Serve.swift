@@ -163,13 +163,14 @@ enum Serve {
 
     /// Names the option of an address that cannot be bound. The layers that bind know no options.
     private static func remedy(for failure: String, _ configuration: Configuration) -> String {
+        func mentions(_ text: String) -> Bool { failure.firstRange(of: text) != nil }
         let listener = configuration.listeners.last { listener in
-            [": ", " (UDP): "].contains { failure.contains(" on \(listener.address)\($0)") }
+            [": ", " (UDP): "].contains { mentions(" on \(listener.address)\($0)") }
         }
         let option = "listeners.\(listener?.name ?? "NAME").address"
-        if failure.contains("Address already in use") {
+        if mentions("Address already in use") {
             return "; stop the program that uses it, or change \(option)"
         }
-        return failure.contains("Cannot assign requested address") ? "; change \(option)" : ""
+        return mentions("Cannot assign requested address") ? "; change \(option)" : ""
     }
 }

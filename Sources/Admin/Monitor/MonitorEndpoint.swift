@@ -154,7 +154,8 @@ enum MonitorEndpoint {
         var items: [JSONValue] = []
         for (node, line) in lines where items.count < limit {
             let level = EventLevel(rawValue: UInt8(clamping: line[number: 0])) ?? .error
-            guard level >= lowest, search.isEmpty || line[text: 0].lowercased().contains(search)
+            guard level >= lowest,
+                search.isEmpty || line[text: 0].lowercased().firstRange(of: search) != nil
             else { continue }
             let members: KeyValuePairs<String, JSONValue?> = [
                 "time": .number(line.time), "level": .text("\(level)"),

@@ -29,7 +29,8 @@ enum BanEndpoint {
             }
             if let client { return .client(client) }
             if let user { return .user(user) }
-            guard let parsed = IPNetwork(address ?? network ?? ""), address?.contains("/") != true
+            guard let parsed = IPNetwork(address ?? network ?? ""),
+                address?.utf8.contains(UInt8(ascii: "/")) != true
             else {
                 throw .invalidRecord(
                     "write an 'address' like 203.0.113.9, or a 'network' like 203.0.113.0/24, "
