@@ -127,9 +127,12 @@ struct UnfitNodeTests {
         #expect(cluster.publisher.codes[stored]?.isFailure == false)
         cluster.rig.fillDisk(of: 1)
         cluster.pass(seconds: 3)
-        let refused = cluster.publish()
+        let refused = cluster.publisher.publish("new", "1", qos: .atLeastOnce, retain: true)
+        let replaced = cluster.publish()
         cluster.pass(seconds: 1)
         #expect(cluster.publisher.codes[refused] == .quotaExceeded)
+        // A small value that replaces another needs no space.
+        #expect(cluster.publisher.codes[replaced]?.isFailure == false)
     }
 
     @Test("a node with a full disk takes no entries, restarts, and catches up when it has room")
