@@ -268,7 +268,8 @@ struct RuleChangeTests {
         #expect(access.drops(.noSubPermission) == 4)
         let kind: EventKind = [.qos0Dropped, .qos1Dropped, .qos2Dropped][Int(qos)]
         // A group's QoS 1 or 2 message is dropped by its queue, once no member may read it.
-        #expect([kind, .storedDropped].map { access.count($0) } == (qos == 0 ? [4, 0] : [3, 1]))
+        // A connected persistent session's does not enter its empty queue.
+        #expect([kind, .storedDropped].map { access.count($0) } == (qos == 0 ? [4, 0] : [2, 2]))
         authoriser.reload(try RigStage.table(Self.open))
         publish("again", expected: 5)
         #expect(access.drops(.noSubPermission) == 4)
