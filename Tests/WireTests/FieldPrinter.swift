@@ -22,7 +22,11 @@ struct FieldPrinter {
         if let text = Self.plainText(value) { return text }
         if mirror.displayStyle == .enum { return caseText(value, mirror) }
         if mirror.displayStyle == nil { return "\(value)" }
-        let parts = mirror.children.map { (label: $0.label ?? ".", text: text($0.value)) }
+        // A grant computes this estimate from its rules, and does not send it.
+        let sent = mirror.children.filter {
+            !($0.label == "bytesPerConnection" && value is LoginGrant)
+        }
+        let parts = sent.map { (label: $0.label ?? ".", text: text($0.value)) }
         if mirror.displayStyle == .collection { return Self.list(parts.map(\.text)) }
         if mirror.displayStyle == .set || mirror.displayStyle == .dictionary {
             return Self.list(parts.map(\.text).sorted())
