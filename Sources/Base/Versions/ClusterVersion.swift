@@ -21,6 +21,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     package static let definitions = ClusterVersion(rawValue: 5)
     /// Sessions outlast an orderly stop, and queues take denied messages while they have room.
     package static let retention = ClusterVersion(rawValue: 6)
+    /// Paged queues may have gaps, and an unreleased packet ID has its message's fingerprint.
+    package static let fingerprints = ClusterVersion(rawValue: 7)
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

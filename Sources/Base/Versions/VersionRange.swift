@@ -1,7 +1,7 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
 package struct VersionRange: Equatable, Sendable {
     /// The versions of this release.
-    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .retention)
+    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .fingerprints)
 
     package var oldest: ClusterVersion
     package var newest: ClusterVersion
