@@ -81,10 +81,7 @@ extension Worker {
         case .memoryReview: reviewMemory()
         case .idleMemory: idleMemoryTimerFired()
         case .streams: streams?.tick()
-        case .sharedReplays:
-            for shared in replays.shared.takeDue() {
-                withExtendedLifetime(shared.record) { storeReplayed($0.block, for: shared.copies) }
-            }
+        case .sharedReplays: storeSharedReplays()
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
             withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }

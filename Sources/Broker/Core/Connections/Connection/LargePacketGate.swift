@@ -14,6 +14,9 @@ struct LargePacketGate {
     /// The maximum bytes in progress on one worker. This is well below the amount that ranges and
     /// links queue before they reject messages.
     static let inProgressBytesMax = 16 << 20
+    /// The packets in progress on a node take at most this fraction of `limits.memory`. A stored
+    /// one has about eight copies on its way through batch, log and state.
+    private static var memoryDivisor: Int { 64 }
     /// The longest time that a packet counts as in progress. A publish that takes longer is waiting
     /// for a subscriber, and must not hold up other publishers.
     static let inProgressTimeMax = Duration.seconds(2)
@@ -40,11 +43,17 @@ struct LargePacketGate {
 
     var isEmpty: Bool { waiting.isEmpty && inProgress.isEmpty }
 
+    /// The bytes that each of a node's workers may have in progress.
+    static func bytesMax(_ limits: NodeLimits, workers: Int) -> Int {
+        guard limits.memory > 0 else { return inProgressBytesMax }
+        return min(limits.memory / memoryDivisor / workers, inProgressBytesMax)
+    }
+
     /// Returns true if a complete packet may be handled. Otherwise its connection must pause until
     /// `review` returns it.
-    mutating func admit(_ session: SessionHandle, size: Int, now: Instant) -> Bool {
+    mutating func admit(_ session: SessionHandle, size: Int, most: Int, now: Instant) -> Bool {
         requestReview(now: now)
-        guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size)) else {
+        guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size, most)) else {
             if packets.updateValue((size, false), forKey: session.ref) == nil {
                 waiting.append(session.ref, for: session.pointee.tenant)
             }
@@ -61,14 +70,14 @@ struct LargePacketGate {
 
     /// Releases finished packets, and returns the connections whose packets fit now.
     mutating func review(
-        now: Instant, committing: @autoclosure () -> Int, isBusy: (SessionRef) -> Bool
+        now: Instant, most: Int, committing: @autoclosure () -> Int, isBusy: (SessionRef) -> Bool
     ) -> [SessionRef] {
         guard releaseFinished(now, isBusy) || now >= nextReview else { return [] }
         committingBytes = committing()
         var cleared: [SessionRef] = []
         var line = exchange(&waiting, with: TenantRotation())
         while let session = line.nextElement(where: {
-            packets[$0].map { takeTurn($0.size) } ?? true
+            packets[$0].map { takeTurn($0.size, most) } ?? true
         }) {
             packets[session]?.isCleared = true
             cleared.append(session)
@@ -107,9 +116,9 @@ struct LargePacketGate {
         return released > 0
     }
 
-    private mutating func takeTurn(_ size: Int) -> Bool {
+    private mutating func takeTurn(_ size: Int, _ most: Int) -> Bool {
         let ahead = max(inProgressBytes, committingBytes)
-        guard ahead == 0 || ahead + size <= Self.inProgressBytesMax else { return false }
+        guard ahead == 0 || ahead + size <= most else { return false }
         inProgressBytes += size
         return true
     }

@@ -4,6 +4,9 @@ import Policy
 
 /// Delays the packets that must wait. See `Uploads`, `LargePacketGate` and `PacketOrder`.
 extension Worker {
+    /// The bytes of large messages that this worker may have on their way into the ranges.
+    var largeBytesMax: Int { LargePacketGate.bytesMax(limits, workers: host.workers) }
+
     /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
     /// not, the connection is paused.
     @inline(never)
@@ -12,7 +15,7 @@ extension Worker {
         let isReady =
             received == size
             && (size <= LargePacketGate.smallBytesMax
-                || largePackets.admit(session, size: size, now: now))
+                || largePackets.admit(session, size: size, most: largeBytesMax, now: now))
         if isReady {
             if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
             return true
@@ -72,7 +75,7 @@ extension Worker {
 
     private func reviewLargePackets() {
         let resumed = largePackets.review(
-            now: now,
+            now: now, most: largeBytesMax,
             committing: max(client.largeBatchBytes(at: now), fanOuts.stored.largeBytes),
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }

@@ -119,7 +119,9 @@ extension Worker {
 
     func replaySettled(_ holder: SubscribeTask, _ session: SessionHandle) {
         holder.replaying -= 1
-        if holder.replaying == 0 { resumeInput(session, from: .controlPacket) }
+        // An administrator's request has not paused the connection.
+        guard holder.replaying == 0, holder.admin == nil else { return }
+        resumeInput(session, from: .controlPacket)
     }
 
     /// Requests the next page, or waits. The replay waits until the client has consumed its pending
@@ -511,10 +513,11 @@ extension Worker {
                 clientID: session.pointee.clientID, incarnation: stored.incarnation)
             stored.depthEstimate.add(copy.size)
             task.inserting += 1
-            if shared?.isKnown == true {
-                return replays.shared.add(copy, of: block, &timers, now: now)
+            guard let shared, shared.isKnown || block.count > LargePacketGate.smallBytesMax else {
+                return storeReplayed(block, for: [copy])
             }
-            storeReplayed(block, for: [copy])
+            replays.shared.add(copy, of: block, isPopular: shared.isKnown, now: now)
+            storeSharedReplays()
         } else {
             var delivery = delivery
             delivery.isReplay = true
@@ -582,8 +585,28 @@ extension Worker {
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
+    /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large
+    /// message goes to one at a time, and only as fast as large publishes would.
+    func storeSharedReplays() {
+        defer { replays.shared.armTimer(&timers, now: now) }
+        while let message = replays.shared.next(now: now) {
+            let size = message.record.block.count
+            let isLarge = size > LargePacketGate.smallBytesMax
+            let ahead = isLarge ? client.largeBatchBytes(at: now) : 0
+            guard ahead == 0 || ahead + size <= largeBytesMax else { return }
+            let range = inboxRange(of: message.copies[0])
+            let copies = replays.shared.take { !isLarge || inboxRange(of: $0) == range }
+            withExtendedLifetime(message.record) { storeReplayed($0.block, for: copies) }
+        }
+    }
+
+    private func inboxRange(of copy: ReplayedCopy) -> RangeID? {
+        let name = SessionName(tenant: tenants.name(of: copy.tenant), clientID: copy.clientID)
+        return InboxKeys.routingKey(name).withRawSpan { client.range(.inbox, at: $0) }
+    }
+
     /// Inserts a replayed message into the sessions' own queues, so that it survives a disconnect.
-    func storeReplayed(_ record: SharedBlock, for copies: [ReplayedCopy]) {
+    private func storeReplayed(_ record: SharedBlock, for copies: [ReplayedCopy]) {
         let tenant = copies[0].tenant
         let message = Message(record: record.bytes, tenant: tenant, block: record)
         inserts.begin(
