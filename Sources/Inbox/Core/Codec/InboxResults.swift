@@ -55,6 +55,8 @@ package struct AttachResult: Equatable, Sendable {
     package var discardedSubscriptions: UInt32 = 0
     /// QoS 2 packet ids recorded and not yet released by PUBREL.
     package var inboundPacketIDs: [UInt16] = []
+    /// One for each of those IDs, or none. They follow the unfinished replays.
+    package var fingerprints: [MessageFingerprint] = []
     /// Whether the session has more subscriptions than `subscriptions` holds. Query the rest page
     /// by page.
     package var hasMoreSubscriptions = false
@@ -81,6 +83,8 @@ package struct AttachResult: Equatable, Sendable {
             result.inboundPacketIDs = fields.list16 { $0.u16() }
             result.subscriptions = fields.list16 { StoredSubscription(&$0) }
             if fields.remaining > 0 { result.unfinishedReplays = [UnfinishedReplay](&fields) }
+            guard fields.remaining > 0 else { return result }
+            result.fingerprints = result.inboundPacketIDs.map { _ in .init(rawValue: fields.u32()) }
             return result
         }
     }
@@ -96,7 +100,9 @@ package struct AttachResult: Equatable, Sendable {
         writer.append(bigEndian: discardedSubscriptions)
         writer.append(list16: inboundPacketIDs) { $0.append(bigEndian: $1) }
         writer.append(list16: subscriptions) { $1.encode(into: &$0) }
-        if !unfinishedReplays.isEmpty { unfinishedReplays.encode(into: &writer) }
+        guard !unfinishedReplays.isEmpty || !fingerprints.isEmpty else { return }
+        unfinishedReplays.encode(into: &writer)
+        for fingerprint in fingerprints { writer.append(bigEndian: fingerprint.rawValue) }
     }
 }
 

@@ -9,9 +9,13 @@ package struct OutboxPutCommand: Equatable, Sendable {
         package var ownerEpoch: OwnerEpoch
         package var packetID: UInt16
         package var record: [UInt8]
+        /// If any item has one, those of all items follow the options.
+        package var fingerprint: MessageFingerprint
         package init(
-            clientID: [UInt8], ownerEpoch: OwnerEpoch, packetID: UInt16, record: [UInt8]
+            clientID: [UInt8], ownerEpoch: OwnerEpoch, packetID: UInt16, record: [UInt8],
+            fingerprint: MessageFingerprint = .unknown
         ) {
+            self.fingerprint = fingerprint
             self.clientID = clientID
             self.ownerEpoch = ownerEpoch
             self.packetID = packetID
@@ -20,7 +24,7 @@ package struct OutboxPutCommand: Equatable, Sendable {
     }
 
     /// Options that apply to all items. The byte is encoded after the items, and omitted if it is
-    /// zero.
+    /// zero and nothing follows.
     package struct Options: OptionSet, Sendable {
         package let rawValue: UInt8
         package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -49,7 +53,11 @@ package struct OutboxPutCommand: Equatable, Sendable {
             $0.append(bigEndian: $1.packetID)
             $0.append(bytes32: $1.record)
         }
-        if !options.isEmpty { writer.append(options.rawValue) }
+        let hasFingerprints = items.contains { $0.fingerprint != .unknown }
+        if !options.isEmpty || hasFingerprints { writer.append(options.rawValue) }
+        for item in items where hasFingerprints {
+            writer.append(bigEndian: item.fingerprint.rawValue)
+        }
     }
 
     init(_ fields: inout FieldReader) {
@@ -61,7 +69,12 @@ package struct OutboxPutCommand: Equatable, Sendable {
         }
         let hasOptions = fields.remaining > 0
         options = Options(rawValue: hasOptions ? fields.u8() : 0)
-        if hasOptions, options.isEmpty { fields.fail() }
+        guard fields.remaining > 0 else {
+            if hasOptions, options.isEmpty { fields.fail() }
+            return
+        }
+        for index in items.indices { items[index].fingerprint = .init(rawValue: fields.u32()) }
+        if items.allSatisfy({ $0.fingerprint == .unknown }) { fields.fail() }
     }
 }
 

@@ -139,9 +139,15 @@ extension InboxMachine {
         result.sentThrough = session.pointee.sentThrough
         result.queuedMessages = session.pointee.queue?.messages ?? 0
         result.queuedBytes = session.pointee.queue?.bytes ?? 0
-        result.inboundPacketIDs = session.pointee.extras?.openPacketIDs ?? []
+        let unreleased = session.pointee.extras?.unreleased ?? []
+        result.inboundPacketIDs = unreleased.map(\.packetID)
+        if unreleased.contains(where: { $0.fingerprint != .unknown }) {
+            result.fingerprints = unreleased.map(\.fingerprint)
+        }
+        // The size of a result is bounded, and the subscriptions have further pages.
+        let taken = result.fingerprints.count * MemoryLayout<MessageFingerprint>.size
         let page = subscriptionPage(
-            index, skip: 0, bytesMax: InboxLimits.subscriptionPageBytes)
+            index, skip: 0, bytesMax: InboxLimits.subscriptionPageBytes - taken)
         result.subscriptions = page.subscriptions
         result.hasMoreSubscriptions = page.hasMore
         result.hasReplays = session.pointee.extras?.replays.isEmpty == false

@@ -68,6 +68,7 @@ extension InboxMachine {
         case .inbound:
             var inbound = SessionExtras.Inbound(packetID: suffix.u16(), sequence: row.u64())
             if row.remaining > 0 { inbound.refusal = .init(rawValue: row.u8()) ?? .never }
+            if row.remaining > 0 { inbound.fingerprint = .init(rawValue: row.u32()) }
             extras(index).inbound.append(inbound)
         case .source:
             let (identity, origin) = (suffix.u64(), suffix.u64())

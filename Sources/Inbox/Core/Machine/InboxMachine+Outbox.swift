@@ -15,6 +15,11 @@ extension InboxMachine {
     func outboxPut(
         _ command: OutboxPutCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
+        if position.version < .fingerprints,
+            command.items.contains(where: { $0.fingerprint != .unknown })
+        {
+            return output.result.append(status: .malformed)
+        }
         var result = OutboxPutResult(items: [])
         for item in command.items {
             result.items.append(outboxPut(command.tenant, item, command.options, position, output))
@@ -40,7 +45,7 @@ extension InboxMachine {
             guard known.refusal == .refused else {
                 return .init(status: .duplicate, sequence: known.sequence)
             }
-            if options.contains(.isRedelivery) {
+            if options.contains(.isRedelivery), known.fingerprint.mayEqual(item.fingerprint) {
                 return .init(status: .quotaExceeded, sequence: known.sequence)
             }
             removeInbound(index, at: extras.inboundIndex(item.packetID), output)
@@ -59,7 +64,7 @@ extension InboxMachine {
         }
         let inbound = SessionExtras.Inbound(
             packetID: item.packetID, refusal: options.contains(.isRefusable) ? .possible : .never,
-            sequence: sequence)
+            fingerprint: item.fingerprint, sequence: sequence)
         extras.inbound.insert(inbound, at: extras.inboundIndex(item.packetID))
         putInbound(index, inbound, output)
         let isCrowded = extras.outbox.count > InboxLimits.outboxEntriesHighWater

@@ -11,7 +11,9 @@ extension InboxMachine {
         key.append(bigEndian: inbound.packetID)
         beginValue()
         value.append(bigEndian: inbound.sequence)
-        if inbound.refusal != .never { value.append(inbound.refusal.rawValue) }
+        let hasFingerprint = inbound.fingerprint != .unknown
+        if inbound.refusal != .never || hasFingerprint { value.append(inbound.refusal.rawValue) }
+        if hasFingerprint { value.append(bigEndian: inbound.fingerprint.rawValue) }
         put(output)
     }
 
@@ -115,7 +117,7 @@ extension SessionExtras {
     }
 
     /// Packet ids that wait for their PUBREL.
-    var openPacketIDs: [UInt16] { inbound.filter { $0.refusal != .refused }.map(\.packetID) }
+    var unreleased: [Inbound] { inbound.filter { $0.refusal != .refused } }
 
     var hasWillInOutbox: Bool { outbox.contains { $0.willNumber > 0 } }
 

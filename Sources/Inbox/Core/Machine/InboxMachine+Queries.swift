@@ -29,7 +29,7 @@ extension InboxMachine {
         }
         if let extras = session.pointee.extras {
             summary.outboxEntries = UInt32(extras.outbox.count)
-            summary.inboundPacketIDs = UInt32(extras.openPacketIDs.count)
+            summary.inboundPacketIDs = UInt32(extras.unreleased.count)
             summary.openIntents = UInt32(extras.intents.count)
         }
         return summary

@@ -29,6 +29,7 @@ final class SessionExtras {
 
         var packetID: UInt16
         var refusal = Refusal.never
+        var fingerprint = MessageFingerprint.unknown
         var sequence: UInt64
     }
 

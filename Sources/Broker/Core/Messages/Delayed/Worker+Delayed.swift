@@ -47,8 +47,9 @@ extension Worker {
                         session.pointee.windows.isStored
                     else { return store(command, tenant, origin) }
                     putIntoOutbox(
-                        command.outboxEntry, packetID: packet.packetID, isRedelivery: packet.dup,
-                        serial: serial, session)
+                        command.outboxEntry, packet,
+                        MessageFingerprint(topic: whole, payload: $0.payload), serial: serial,
+                        session)
                 }
             }
         }

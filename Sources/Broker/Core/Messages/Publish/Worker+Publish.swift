@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import KV
 import MQTT
 import Policy
@@ -32,6 +33,11 @@ extension Worker {
             return
         }
         guard let topic = resolveTopic(packet, bytes, session) else { return }
+        if packet.qos == .exactlyOnce, session.pointee.windows.isStored,
+            !releaseIfReused(packet, topic, bytes, session)
+        {
+            return
+        }
         if overload.isShedding, shed(packet, topic, session) { return }
         if let refusal = refusal(of: packet, topic, bytes, session) {
             if refusal == .isDelayed { return handleDelayed(packet, topic, bytes, session) }
@@ -70,8 +76,9 @@ extension Worker {
             session.pointee.windows.isStored
         {
             putIntoOutbox(
-                Array(message.record().bytes), packetID: packet.packetID, isRedelivery: packet.dup,
-                serial: serial, session)
+                Array(message.record().bytes), packet,
+                MessageFingerprint(topic: message.topic, payload: message.payload), serial: serial,
+                session)
         } else if run.isOpen, !lines.contains(message.publisherHash) {
             routeRun(&message, origin)
         } else {

@@ -11,7 +11,7 @@ struct StoredActivity {
     var committed: Set<UInt64> = []
     /// The packet IDs of QoS 2 publishes that earlier connections left without PUBREL, and that the
     /// client has not used on this connection. At most `InboxLimits.inboundPacketIDsMax`.
-    var resumedIDs: Set<UInt16> = []
+    var resumedIDs: [UInt16: MessageFingerprint] = [:]
     /// The acknowledgements that have not been proposed yet. `finished` is the amount that they
     /// remove from the queue.
     var acknowledgements: [AcknowledgeCommand.Entry] = []

@@ -44,7 +44,9 @@ final class StoredState {
             depthEstimate = QueueDepthEstimate(
                 messages: Int(result.queuedMessages), bytes: Int(result.queuedBytes))
         }
-        if !result.inboundPacketIDs.isEmpty { resumedIDs = Set(result.inboundPacketIDs) }
+        for (index, packetID) in result.inboundPacketIDs.enumerated() {
+            resumedIDs[packetID] = result.fingerprints.dropFirst(index).first ?? .unknown
+        }
     }
 
     deinit { activity?.deinitialize(count: 1).deallocate() }
@@ -69,6 +71,8 @@ final class StoredState {
 
     /// Whether the client has completed everything that was pushed.
     var isIdle: Bool { !hasWaiting && openSizes.isEmpty }
+    /// Whether messages that were queued before this connection have yet to be sent.
+    var hasEarlierBacklog: Bool { sentThrough + 1 < firstLive && depthEstimate.messages > 0 }
     /// The estimated size of the queued messages that have not been pushed.
     var unreadBytes: Int { depthEstimate.bytes - finished.bytes - (bytesPushed - bytesFinished) }
 
@@ -160,8 +164,8 @@ extension StoredState {
     }
 
     @inline(__always)
-    var resumedIDs: Set<UInt16> {
-        get { activity?.pointee.resumedIDs ?? [] }
+    var resumedIDs: [UInt16: MessageFingerprint] {
+        get { activity?.pointee.resumedIDs ?? [:] }
         _modify { yield &active.pointee.resumedIDs }
     }
 

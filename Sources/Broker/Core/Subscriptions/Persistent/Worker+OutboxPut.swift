@@ -7,14 +7,14 @@ import MQTT
 extension Worker {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
-        _ record: [UInt8], packetID: UInt16, isRedelivery: Bool, serial: UInt32,
-        _ session: SessionHandle
+        _ record: [UInt8], _ packet: PublishPacket, _ fingerprint: MessageFingerprint,
+        serial: UInt32, _ session: SessionHandle
     ) {
         if nodeLoad.isDiskFull {
             return finishPublish(serial, .refused(.quotaExceeded), session)
         }
         let name = sessionName(session)
-        var options: OutboxPutCommand.Options = isRedelivery ? .isRedelivery : []
+        var options: OutboxPutCommand.Options = packet.dup ? .isRedelivery : []
         if session.pointee.windows.version == .v5, session.pointee.awaitsOutcomes {
             options.insert(.isRefusable)
         }
@@ -23,7 +23,9 @@ extension Worker {
             items: [
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
-                    packetID: packetID, record: record)
+                    packetID: packet.packetID, record: record,
+                    fingerprint: sendBuffer.versions.active >= .fingerprints
+                        ? fingerprint : .unknown)
             ], options: options)
         let accepted = propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)
@@ -66,7 +68,7 @@ extension Worker {
     /// PUBCOMP. An earlier PUBCOMP would let the client reuse the ID, and after a crash the next
     /// message would be mistaken for a duplicate of this one.
     func releaseStored(_ packetID: UInt16, _ session: SessionHandle) {
-        session.pointee.stored?.resumedIDs.remove(packetID)
+        session.pointee.stored?.resumedIDs[packetID] = nil
         let operation = Operation.pubrel(session.ref, packetID: packetID)
         if !proposeRelease(packetID, operation, session) {
             released(packetID, isDone: false, session)
@@ -89,30 +91,42 @@ extension Worker {
         }
     }
 
+    /// Frees a packet ID that an earlier connection left unreleased, if a QoS 2 PUBLISH uses it for
+    /// another message. Returns false if the connection was closed.
+    @inline(never)
+    func releaseIfReused(
+        _ packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ bytes: RawSpan,
+        _ session: SessionHandle
+    ) -> Bool {
+        guard let stored = session.pointee.stored, let known = stored.resumedIDs[packet.packetID]
+        else { return true }
+        let payload = UnsafeRawBufferPointer(rebasing: bytes.borrowedBytes[packet.payload.range])
+        if known.mayEqual(MessageFingerprint(topic: topic, payload: payload)) { return true }
+        stored.resumedIDs[packet.packetID] = nil
+        return releaseAbandoned(packet.packetID, session)
+    }
+
     /// Handles a PUBLISH whose packet ID an earlier connection left unreleased. Returns false if
     /// the caller has nothing more to do, because the message is waiting for its outcome or the
     /// connection was closed.
     ///
-    /// With QoS 2 it is a redelivery: a client that reconnects resends the messages for which it
-    /// has no PUBREC. They are recognized by packet ID alone, because many clients do not set DUP
-    /// [MQTT-4.3.3-10].
-    ///
-    /// With QoS 1 it is a new message from a client that has lost its state. That client will never
-    /// release the old exchange, so it is released here. The release reaches the inbox before any
-    /// new message with that ID.
+    /// With QoS 2 it is a redelivery, which has passed `releaseIfReused`: a client that reconnects
+    /// resends the messages for which it has no PUBREC [MQTT-4.3.3-10]. With QoS 1 it is new.
     func settleResumed(_ packet: PublishPacket, _ session: SessionHandle) -> Bool {
         guard let stored = session.pointee.stored,
-            stored.resumedIDs.remove(packet.packetID) != nil
+            stored.resumedIDs.removeValue(forKey: packet.packetID) != nil
         else { return true }
-        if packet.qos == .exactlyOnce {
-            guard session.pointee.awaitsOutcomes else { return true }
-            awaitRedelivered(packet.packetID, session)
-            return false
-        }
-        _ = session.pointee.windows.releaseInbound(packet.packetID)
-        if proposeRelease(packet.packetID, .resumedRelease(session.ref), session) {
-            return true
-        }
+        guard packet.qos == .exactlyOnce else { return releaseAbandoned(packet.packetID, session) }
+        guard session.pointee.awaitsOutcomes else { return true }
+        awaitRedelivered(packet.packetID, session)
+        return false
+    }
+
+    /// A client that has lost its state will never release its old exchange, so that is done here.
+    /// The release reaches the inbox before the new message with that ID.
+    private func releaseAbandoned(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
+        _ = session.pointee.windows.releaseInbound(packetID)
+        if proposeRelease(packetID, .resumedRelease(session.ref), session) { return true }
         resumedReleaseFailed(session)
         return false
     }

@@ -181,7 +181,7 @@ extension Worker {
     func isInUse(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
         session.pointee.windows.version == .v5
             && session.pointee.windows.inbound.isOpen(packetID)
-            && session.pointee.stored?.resumedIDs.contains(packetID) != true
+            && session.pointee.stored?.resumedIDs[packetID] == nil
     }
 
     private func refuseContradiction(
