@@ -199,6 +199,61 @@ struct PagingTests {
         #expect(pair.leader.store == pair.follower.store)
     }
 
+    @Test("messages that expire among lasting ones leave no index", arguments: [0, 600])
+    func gaps(size: Int) throws {
+        var clients = try fleet(6)
+        var lasting: [Int] = []
+        for start in stride(from: 0, to: 900, by: 30) {
+            pair.insert(start..<start + 7, to: clients, limits: limits, size: size)
+            pair.insert(start + 7..<start + 30, to: clients, limits: limits, size: size, expiry: 2)
+            lasting += start..<start + 7
+            pair.pass(seconds: 3)
+            #expect(pair.leader.machine.metrics.queueBytes == 0)
+            pair.expectSame(clients[0])
+            if start % 90 == 0 { pair.follower = pair.leader.rebuilt() }
+        }
+        #expect(pair.leader.show(clients[1])?.queuedMessages ?? .max < 512)
+        pair.insert(900..<901, to: clients, limits: limits, size: size)
+        try pair.connect(&clients[0], limits: limits)
+        #expect(pair.drain(clients[0]).filter { $0 % 30 < 7 } == lasting + [900])
+        pair.expectSame(clients[0])
+    }
+
+    @Test(
+        "expired messages displace no new one",
+        arguments: [QueuePolicy.backpressure, .dropNewest, .reject], [0, 40_000])
+    func sweep(policy: QueuePolicy, size: Int) throws {
+        let limits = QueueLimits(messagesMax: 1_000, bytesMax: 0, policy: policy)
+        var client = try offline("vehicle", limits)
+        pair.insert(0..<300, to: [client], limits: limits, size: size)
+        pair.insert(300..<1_000, to: [client], limits: limits, size: size, expiry: 2)
+        pair.pass(seconds: 15)
+        // One command, so no message can wait for the sweep.
+        pair.insert(1_000..<1_700, to: [client], limits: limits)
+        #expect(pair.leader.show(client)?.queuedMessages == 1_000)
+        #expect(pair.leader.machine.metrics.queueBytes <= (size == 0 ? 0 : 300 * 32))
+        pair.expectSame(client)
+        pair.insert(1_700..<1_710, to: [client], limits: limits)
+        try pair.connect(&client, limits: limits)
+        #expect(pair.drain(client) == Array(0..<300) + Array(1_000..<1_700))
+        #expect(pair.leader.store.count == 2)
+    }
+
+    @Test("a repeated pageIn brings no expired message back")
+    func stalePageIn() throws {
+        let client = try offline("anna", limits)
+        pair.insert(0..<20, to: [client], limits: limits)
+        pair.insert(20..<25, to: [client], limits: limits, expiry: 5)
+        pair.insert(25..<30, to: [client], limits: limits)
+        pair.leader.pass(seconds: 7)
+        let sent = try #require(pair.leader.take(.inboxCommand).first)
+        let message = try #require(sent.body.withUnsafeBytes { LeaderCommandMessage.decode($0) })
+        pair.leader.apply(bytes: message.command)
+        let rows = pair.leader.store
+        pair.leader.apply(bytes: message.command)
+        #expect(pair.leader.store == rows && pair.leader.show(client)?.queuedMessages == 25)
+    }
+
     @Test("a queue is parked again while its messages expire one after the other")
     func expiresInTurn() throws {
         let clients = try fleet(3)

@@ -147,8 +147,10 @@ package struct InboxRowReader {
     }
 
     private func readEntry(_ value: inout FieldReader) -> Row {
-        // The flags, the expiry time and the subscription identifiers.
-        _ = (value.u8(), value.u64())
+        guard PagedGaps.length(flags: value.u8(), expiresAt: value.u64()) == nil else {
+            return .other
+        }
+        // The subscription identifiers.
         _ = value.slice(Int(value.u8()) * 4)
         guard value.flag() else { return .message(nil, contentOffset: value.offset) }
         let offset = value.offset

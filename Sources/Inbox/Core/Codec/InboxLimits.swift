@@ -193,6 +193,8 @@ package enum InboxLimits {
     package static let indexPageBytes = 512 << 10
     /// The maximum number of pages in one read, and therefore in one `pageIn` command.
     package static let indexPagesPerRead = 32
+    /// A read does not know where a gap ends, and looks up every sequence in it.
+    static let sequencesPerReadWithGaps = 4 * indexPageEntries
     /// The number of unsent entries to keep in memory for a connected subscriber, in addition to
     /// its credit.
     package static let prefetchedEntries = 2_048

@@ -4,7 +4,7 @@ import Base
 ///
 /// A replica cannot read its store while it applies a command, so the leader reads the rows and
 /// sends their fields through the log. The command has no effect unless `first` is still the
-/// oldest paged entry, which makes a retry safe.
+/// oldest paged entry and `gaps` has not changed, which makes a retry safe.
 package struct PageInCommand: Equatable, Sendable {
     /// The fields of an entry's row, without the message.
     package struct Entry: Equatable, Sendable {
@@ -14,13 +14,17 @@ package struct PageInCommand: Equatable, Sendable {
         package var byteCount: UInt32
         /// The tags follow the list of entries, if any entry has one.
         var member = MemberTag.none
+
+        var gapLength: UInt64? { PagedGaps.length(flags: flags, expiresAt: expiresAt) }
     }
 
     package var session: SessionName
     package var incarnation: UInt64
-    /// Sequence of the first entry; the others follow it without a gap.
+    /// Sequence of the first entry; each of the others follows the one before it.
     package var first: UInt64
     package var entries: [Entry]
+    /// The queue's gaps when the rows were read. If it has any, they follow the tags.
+    var gaps = PagedGaps()
 
     func encode(into writer: inout ByteWriter) {
         session.encode(into: &writer)
@@ -31,8 +35,9 @@ package struct PageInCommand: Equatable, Sendable {
             $0.append(bigEndian: $1.expiresAt)
             $0.append(bigEndian: $1.byteCount)
         }
-        guard entries.contains(where: { $0.member != .none }) else { return }
+        guard entries.contains(where: { $0.member != .none }) || !gaps.isEmpty else { return }
         for entry in entries { writer.append(bigEndian: entry.member.rawValue) }
+        if !gaps.isEmpty { gaps.encode(into: &writer) }
     }
 }
 
@@ -44,6 +49,7 @@ extension PageInCommand {
         entries = fields.list16 { Entry(flags: $0.u8(), expiresAt: $0.u64(), byteCount: $0.u32()) }
         guard fields.remaining > 0 else { return }
         for index in entries.indices { entries[index].member = MemberTag(rawValue: fields.u32()) }
+        if fields.remaining > 0 { gaps = PagedGaps(&fields) }
     }
 }
 

@@ -29,6 +29,12 @@ extension InboxMachine {
             queue.reliableMessages > messages || queue.countedBytes > min(bytes, budgetBytes)
         }
 
+        /// A queue beyond twice its limits is full even if all its earlier messages have expired.
+        mutating func allowForExpired() {
+            messages *= 2
+            bytes = min(2 * bytes, UInt64(Int64.max))
+        }
+
         mutating func addHeadroom() {
             messages += InboxLimits.headroomMessages
             bytes += InboxLimits.headroomBytes
@@ -116,6 +122,9 @@ extension InboxMachine {
         _ droppedOldest: inout Int, _ output: MachineOutput
     ) -> InsertOutcome? {
         var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
+        if sessions[index].pointee.queue?.paged != nil {
+            discountExpired(&capacity, index, size, output)
+        }
         if canDelay(index, options, terms) { capacity.addHeadroom() }
         if let terms, options.qos > 0 { allowGrowth(&capacity, index, size, terms, output) }
         // A group's message that moves into a member's queue frees its space in the group's.
@@ -154,6 +163,23 @@ extension InboxMachine {
             let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
             return dropsLater ? nil : .droppedFullBytes
         }
+    }
+
+    /// Keeps expired messages from displacing a new one: the queue is swept, and accepts messages
+    /// beyond its limits until it knows how many it really holds.
+    @inline(never)
+    private func discountExpired(
+        _ capacity: inout Capacity, _ index: Int32, _ size: UInt32, _ output: MachineOutput
+    ) {
+        guard let queue = sessions[index].pointee.queue, queue.paged?.sweep.isEmpty == false else {
+            return
+        }
+        let needsRoom =
+            capacity.isClosed || capacity.isNearlyFull(queue)
+            || queue.countedQoS0Messages > InboxLimits.nearlyFull(capacity.messages)
+            || queue.countedBytes + UInt64(size) > capacity.bytes
+        sweep(index, queue, needsRoom: needsRoom, output)
+        if isSweeping(index) { capacity.allowForExpired() }
     }
 
     /// The most that a queue may hold, and which of its entries may be dropped for that.

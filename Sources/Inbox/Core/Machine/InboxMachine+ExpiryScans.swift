@@ -8,7 +8,8 @@ import KV
 ///   leader:       reads the oldest rows, and proposes `pageIn`
 ///   all replicas: remove the expired entries, and park the rest with a new `ScanTime`
 /// ```
-/// Paged entries have no gaps, so the entries before an expired one stay in memory.
+/// A scan reads only the oldest entries. When a queue needs room and its `SweepPlan` says that a
+/// message may have expired behind those, a *sweep* loads all entries in the same way.
 extension InboxMachine {
     /// Leaves a packed queue packed.
     func scanTime(_ index: Int32) -> ScanTime {
@@ -37,6 +38,33 @@ extension InboxMachine {
         requestScan(index, output)
     }
 
+    /// Whether the queue's paged entries may have gaps, which a sweep leaves behind.
+    func maySweep(_ index: Int32) -> Bool {
+        version >= .fingerprints && sessions[index].pointee.kind == .stored
+            && sessions[index].pointee.role.isClient
+    }
+
+    /// A sweep rests while the client is connected, because messages then do not expire here.
+    func isSweeping(_ index: Int32) -> Bool {
+        sessions[index].pointee.connection < 0
+            && sessions[index].pointee.queue?.paged?.sweep.isRunning == true
+    }
+
+    /// Starts a sweep if it can find something. Besides a queue that needs room, one that has
+    /// doubled is swept, so that expired messages cannot pile up below a high limit.
+    func sweep(_ index: Int32, _ queue: SessionQueue, needsRoom: Bool, _ output: MachineOutput) {
+        let hasDoubled =
+            queue.messages >= InboxLimits.residentEntriesOffline
+            && queue.messages.nonzeroBitCount == 1
+        guard sessions[index].pointee.connection < 0, let paged = queue.paged else { return }
+        if needsRoom || hasDoubled, !paged.sweep.isRunning, paged.sweep.time <= time.milliseconds {
+            paged.sweep.start(until: paged.end)
+            paged.unpark()
+            putCounters(index, output)
+        }
+        if paged.sweep.isRunning { requestScan(index, output) }
+    }
+
     /// On the leader, has a queue read if its scan is due.
     func requestScan(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, needsScan(index) else { return }
@@ -51,6 +79,7 @@ extension InboxMachine {
     }
 
     private func needsScan(_ index: Int32) -> Bool {
+        if isSweeping(index) { return sessions[index].pointee.queue?.paged?.loading == .idle }
         guard sessions[index].pointee.connection < 0, scanTime(index) == .due else { return false }
         guard let queue = sessions[index].pointee.queue else { return true }
         return queue.paged?.loading == .idle
@@ -66,8 +95,9 @@ extension InboxMachine {
                 guard mayScan else { return expiryScans.add(bucket) }
                 guard let paged = queue(index).paged else { return }
                 let oldest = (paged.first..<paged.end).prefix(InboxLimits.residentEntriesOffline)
-                let token = readRows(oldest, pages: 1, paged, of: index, output)
-                expiryScans.beginRead(token)
+                let (sequences, pages) =
+                    paged.sweep.isRunning ? paged.nextRead(wanted: paged.span) : (oldest, 1)
+                expiryScans.beginRead(readRows(sequences, pages: pages, paged, of: index, output))
             }
         }
     }

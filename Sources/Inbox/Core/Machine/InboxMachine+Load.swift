@@ -157,6 +157,7 @@ extension InboxMachine {
         if first < end { extras(index).discarded = .init(sequences: first..<end, dueAt: dueAt) }
         loading.isParked = row.remaining > 0 && row.flag()
         if row.remaining > 0 { loading.scanTime = ScanTime(milliseconds: row.u64()) }
+        if row.remaining > 0 { loading.sweep = SweepPlan(&row) }
     }
 
     /// Returns the queue of a record, creating it if needed.
@@ -170,6 +171,7 @@ extension InboxMachine {
 
     private func loadEntry(_ index: Int32, _ sequence: UInt64, _ row: inout FieldReader) {
         defer {
+            sessions[index].pointee.queue?.paged?.sweep = loading.sweep
             if loading.isParked, let paged = sessions[index].pointee.queue?.paged, !paged.isParked {
                 paged.park(until: loading.scanTime)
                 packLater(index)
@@ -191,6 +193,10 @@ extension InboxMachine {
         var entry = SessionQueue.Entry(
             sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: row.u8())
         let expiresAt = row.u64()
+        if let length = PagedGaps.length(flags: entry.flags, expiresAt: expiresAt) {
+            queue(index).appendGap(at: sequence, length: length)
+            return sessions[index].pointee.recordLoaded(sequence + length - 1)
+        }
         // Apply the rule of `SessionQueue.keep`. The counters row is loaded before the entries, so
         // `sentThrough` is known.
         let isKept = entry.qos == 2 && sequence <= sessions[index].pointee.sentThrough
@@ -263,6 +269,7 @@ struct LoadPosition {
     fileprivate var recentFrom = UInt64.max
     fileprivate var isParked = false
     fileprivate var scanTime = ScanTime.never
+    fileprivate var sweep = SweepPlan()
     /// The prefix of the record's keys.
     private var prefix: [UInt8] = []
     /// The summaries of paged entries that have not been reached yet, in ascending order.

@@ -67,7 +67,14 @@ extension InboxMachine {
             queue.appendRecent(entry)
             if queue.paged?.recent.count == 1 { putCounters(index, output) }
         }
-        guard placement != .resident, let paged = queue.paged, paged.isParked else { return }
+        guard placement != .resident, let paged = queue.paged else { return }
+        if entry.expiresAt != 0, maySweep(index),
+            paged.sweep.expect(
+                entry.expiresAt, amongMessages: queue.messages, now: time.milliseconds)
+        {
+            putCounters(index, output)
+        }
+        guard paged.isParked else { return }
         if placement == .recent || version < .retention && !entry.isSmallAndLasting {
             unpark(index, output)
         } else {
@@ -87,10 +94,18 @@ extension InboxMachine {
         let session = sessions[index]
         // Page out only under `backpressure`. A stored policy from format 1 means that a log of
         // that format may be replaying.
-        guard session.pointee.limits.policy == .backpressure else { return }
-        session.pointee.queue?.pageOut(
-            keeping: residentMax(index), sentThrough: session.pointee.sentThrough,
-            end: session.pointee.nextSequence)
+        guard session.pointee.limits.policy == .backpressure || maySweep(index),
+            let queue = session.pointee.queue
+        else { return }
+        queue.pageOut(keeping: residentMax(index), pagingTerms(index, queue))
+    }
+
+    func pagingTerms(_ index: Int32, _ queue: SessionQueue) -> SessionQueue.PagingTerms {
+        let session = sessions[index]
+        return SessionQueue.PagingTerms(
+            sentThrough: session.pointee.sentThrough, end: session.pointee.nextSequence,
+            sweptAt: maySweep(index) ? time.milliseconds : nil,
+            isBelowHalf: queue.isBelowHalf(session.pointee.limits))
     }
 
     // MARK: Paging in
@@ -152,8 +167,9 @@ extension InboxMachine {
             return usable + prefetched - unsent(from: leases.nextUnleased)
         }
         // While no subscriber is connected, entries are removed only by expiry and by the drop
-        // policy.
+        // policy. The reads of a sweep take turns with those of other queues.
         guard queue.paged?.isParked != true || session.pointee.limits.displacesMessages,
+            !isSweeping(index),
             queue.residentCount - spared < residentMinOffline(index)
         else { return 0 }
         return max(excess(index, queue), 1)
@@ -175,17 +191,18 @@ extension InboxMachine {
         }
         var entries: [PageInCommand.Entry] = []
         let isOfGroup = sessions[index].pointee.kind == .group
-        for row in rows {
-            guard let row, let entry = PageInCommand.Entry(row: row, isOfGroup: isOfGroup) else {
-                break
-            }
+        var position = 0
+        while position < rows.count, let row = rows[position],
+            let entry = PageInCommand.Entry(row: row, isOfGroup: isOfGroup)
+        {
             entries.append(entry)
+            position += Int(entry.gapLength ?? 1)
         }
         // As with a push, a row that cannot be read is retried with the next credit.
         guard !entries.isEmpty else { return paged.loading = .idle }
         let command = PageInCommand(
             session: name(index), incarnation: sessions[index].pointee.incarnation, first: first,
-            entries: entries)
+            entries: entries, gaps: paged.gaps)
         propose(.pageIn(command), for: index, output)
     }
 
@@ -196,28 +213,48 @@ extension InboxMachine {
             let queue = sessions[index].pointee.queue, let paged = queue.paged
         else { return output.result.append(status: .noSession) }
         output.result.append(status: .ok)
-        if paged.first == command.first {
-            let sentThrough = sessions[index].pointee.sentThrough
-            for (sequence, row) in zip(paged.first..<paged.end, command.entries) {
-                // A QoS 2 message that may have been sent does not expire; see `SessionQueue.keep`.
-                let isKept = row.flags & 3 == 2 && sequence <= sentThrough
-                queue.pageIn(
-                    SessionQueue.Entry(
-                        sequence: sequence, expiresAt: isKept ? 0 : row.expiresAt, body: -1,
-                        byteCount: row.byteCount, flags: row.flags, member: row.member))
-                deleteBlock(startingAt: sequence, of: index, output)
-            }
+        if paged.first == command.first, paged.gaps == command.gaps {
+            let wasSweeping = isSweeping(index)
+            makeResident(command.entries, paged, in: queue, of: index, output)
             paged.unpark()
-            let isScan = version >= .retention && mayPark(index)
+            let isScan = version >= .retention && mayPark(index) || wasSweeping
             if isScan { removeExpiredEntries(index, output) }
-            park(index, isAfterScan: isScan)
+            let goesOn = isSweeping(index)
+            if !park(index, isAfterScan: isScan), wasSweeping, !goesOn { pageOut(index) }
             putCounters(index, output)
-            dropExcess(index, output)
+            if !goesOn { dropExcess(index, output) }
             schedule(index)
             if isScan { trim(index) }
         }
         paged.loading = .idle
+        // A sweep holds what it has read in memory, so it finishes before further ones begin.
+        if leaderTerm != nil, isSweeping(index) {
+            expiryScans.addFirst(sessions[index].pointee.bucket)
+        }
         resumeDelivery(index, output)
+    }
+
+    private func makeResident(
+        _ rows: [PageInCommand.Entry], _ paged: PagedEntries, in queue: SessionQueue,
+        of index: Int32, _ output: MachineOutput
+    ) {
+        let sentThrough = sessions[index].pointee.sentThrough
+        for row in rows where paged.span > 0 {
+            let sequence = paged.first
+            if let length = row.gapLength {
+                queue.pageIn(gapOfLength: length)
+                beginKey(index, .entry, sequence)
+                delete(output)
+                continue
+            }
+            // A QoS 2 message that may have been sent does not expire; see `SessionQueue.keep`.
+            let isKept = row.flags & 3 == 2 && sequence <= sentThrough
+            queue.pageIn(
+                SessionQueue.Entry(
+                    sequence: sequence, expiresAt: isKept ? 0 : row.expiresAt, body: -1,
+                    byteCount: row.byteCount, flags: row.flags, member: row.member))
+            deleteBlock(startingAt: sequence, of: index, output)
+        }
     }
 
     /// Deletes the row of a `PagedBlock`, if one may start at this entry.

@@ -29,7 +29,7 @@ extension InboxMachine {
             isAfterScan || queue.messages > InboxLimits.unparkedMessagesMax, mayPark(index),
             isReadyToPark(index, queue),
             queue.park(
-                sentThrough: session.pointee.sentThrough, end: session.pointee.nextSequence,
+                pagingTerms(index, queue),
                 scansInBatches: isAfterScan && queue.isBelowHalf(session.pointee.limits))
         else { return false }
         schedule(index)
@@ -45,7 +45,8 @@ extension InboxMachine {
         guard !queue.isCostlyToLoad else { return false }
         guard let paged = queue.paged else { return !isAboutToExpire(queue) }
         // The entries in memory decide the time of the next scan.
-        return !paged.isParked && queue.residentCount >= residentMinOffline(index)
+        return !paged.isParked && !paged.sweep.isRunning
+            && queue.residentCount >= residentMinOffline(index)
     }
 
     private func isAboutToExpire(_ queue: SessionQueue) -> Bool {
@@ -73,10 +74,10 @@ extension InboxMachine {
     @inline(never)
     private func restoreQueue(_ index: Int32) {
         let session = sessions[index]
-        let (queue, shared, denied) = packed.take(of: session)
-        if let shared { line(index).amounts.indexBytes -= shared.bodies.memoryBytes }
+        let (queue, extras) = packed.take(of: session)
+        line(index).amounts.indexBytes -= extras.shared?.bodies.memoryBytes ?? 0
         session.pointee.queue = SessionQueue(
-            queue, shared, denied, end: session.pointee.nextSequence, queueTotals, line(index))
+            queue, extras, end: session.pointee.nextSequence, queueTotals, line(index))
         packLater(index)
     }
 
@@ -97,15 +98,12 @@ extension InboxMachine {
         while let parts = packed.nextCandidate() {
             guard parts.session >= 0 else { continue }
             let session = sessions[parts.session]
-            guard session.pointee.connection == -1,
-                let (queue, shared, denied) = parts.queue?.pack()
-            else {
-                continue
-            }
+            guard session.pointee.connection == -1, let (queue, extras) = parts.queue?.pack()
+            else { continue }
             parts.queue?.releaseUsage()
-            if let shared { line(parts.session).amounts.indexBytes += shared.bodies.memoryBytes }
+            line(parts.session).amounts.indexBytes += extras.shared?.bodies.memoryBytes ?? 0
             session.pointee.queue = nil
-            packed.put(queue, shared, denied, of: session)
+            packed.put(queue, extras, of: session)
         }
     }
 

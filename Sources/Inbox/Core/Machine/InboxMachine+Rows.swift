@@ -92,7 +92,7 @@ extension InboxMachine {
     }
 
     /// Writes the counters, which cannot be derived from the other rows once the rows with the
-    /// highest numbers are deleted, and the summaries of the blocks that have been paged out.
+    /// highest numbers are deleted, and the rows of the blocks and gaps that have been paged out.
     func putCounters(_ index: Int32, _ output: MachineOutput) {
         unpackQueue(index)
         let session = sessions[index]
@@ -111,12 +111,15 @@ extension InboxMachine {
             value.append(bigEndian: discarded?.sequences.lowerBound ?? 0)
             value.append(bigEndian: discarded?.sequences.upperBound ?? 0)
             value.append(bigEndian: discarded?.dueAt ?? 0)
-            if paged?.isParked == true { value.append(UInt8(1)) }
-            if let time = paged?.scanTime, time != .never {
-                value.append(bigEndian: time.milliseconds)
-            }
+            paged?.encodeExpiry(into: &value)
         }
         put(output)
+        for gap in paged?.takeNewGaps() ?? [] {
+            beginKey(index, .entry, gap.lowerBound)
+            beginValue()
+            PagedGaps.encodeRow(length: UInt64(gap.count), into: &value)
+            insert(output)
+        }
         for block in paged?.takeNewBlocks() ?? [] where version >= .isolation {
             beginKey(index, .counters, block.first)
             beginValue()

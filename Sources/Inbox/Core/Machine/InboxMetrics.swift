@@ -86,6 +86,7 @@ extension InboxMachine {
             }
             if let paged = queue.paged {
                 lines.append("paged \(paged.first..<paged.end) and \(paged.recent.count) recent")
+                lines.append("\(paged.gaps) \(paged.sweep)")
                 if paged.scanTime != .never { lines.append("\(paged.scanTime)") }
             }
         }

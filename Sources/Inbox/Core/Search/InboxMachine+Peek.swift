@@ -17,6 +17,11 @@ struct PendingPeek {
         var whole = RecordsResponse(next: next)
         for (read, known) in zip(entries, flags) {
             let row = read.rowValue < 0 ? nil : values[read.rowValue].flatMap(StoredEntry.decode)
+            if let row, let gap = PagedGaps.length(flags: row.flags, expiresAt: row.expiresAt) {
+                if next != 0 { previews.next = max(next, read.sequence + gap) }
+                whole.next = previews.next
+                continue
+            }
             let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
             guard let record, let flags = known ?? row?.flags else { continue }
             if let part {

@@ -18,6 +18,11 @@ struct ExpiryScans {
         if isWaiting.insert(bucket).inserted { waiting.append(bucket) }
     }
 
+    mutating func addFirst(_ bucket: UInt16) {
+        if !isWaiting.insert(bucket).inserted { waiting.removeAll { $0 == bucket } }
+        waiting.insert(bucket, at: waiting.startIndex)
+    }
+
     mutating func nextBucket() -> UInt16? {
         guard let bucket = waiting.popFirst() else { return nil }
         isWaiting.remove(bucket)

@@ -6,8 +6,8 @@ import Base
 ///  SessionQueue.entries      paged: first ..< end        recent
 ///  [ in memory, oldest ]     [ rows in the store ]       [ in memory, newest ]
 /// ```
-/// Paged entries have consecutive sequences, and none is removed before it is loaded again, so two
-/// numbers describe them. `recent` lets a queue stop paging while messages keep arriving.
+/// No paged entry is removed before it is loaded again, and `PagedGaps` have rows of their own, so
+/// a few numbers describe them. `recent` lets a queue stop paging while messages keep arriving.
 ///
 /// Owned by one `SessionQueue`. `first`, `end` and `recent` are equal on all replicas. Memory is 8
 /// bytes for each page and 16 for each run of shared bodies; the machine bounds `recent`.
@@ -35,6 +35,8 @@ final class PagedEntries {
     private(set) var scanTime = ScanTime.never
     /// Whether a row was added that is so large that a page may be shorter than a block.
     private(set) var hasLargeRows = false
+    private(set) var gaps = PagedGaps()
+    var sweep = SweepPlan()
 
     /// The exclusive end sequence of each full page. Pages only bound the size of reads, so
     /// replicas may have different page boundaries.
@@ -42,8 +44,9 @@ final class PagedEntries {
     private var lastPage = PageFill()
     /// The paged entries after the last block boundary. Equal on all replicas.
     private var lastBlock = PagedBlock.Builder()
-    /// The blocks whose rows the current command has yet to write.
+    /// The blocks and gaps whose rows the current command has yet to write.
     private(set) var newBlocks: [PagedBlock] = []
+    private var newGaps: [Range<UInt64>] = []
 
     init(first: UInt64, _ links: BodyLinks) {
         self.links = links
@@ -52,11 +55,13 @@ final class PagedEntries {
     }
 
     /// Restores the entries of a parked queue.
-    init(_ packed: PackedQueue, _ bodies: BodyRuns?, end: UInt64, _ links: BodyLinks) {
+    init(_ packed: PackedQueue, _ extras: PackedQueue.Extras, end: UInt64, _ links: BodyLinks) {
         self.links = links
         self.end = end
-        first = end - UInt64(packed.messages)
-        sharedBodies = bodies
+        gaps = extras.expiring.gaps
+        sweep = extras.expiring.sweep
+        first = end - UInt64(packed.messages) - gaps.sequences
+        sharedBodies = extras.shared?.bodies
         isParked = true
         scanTime = packed.scanTime
         lastBlock = PagedBlock.Builder(after: packed.lastBlock)
@@ -78,14 +83,25 @@ final class PagedEntries {
         scanTime = .never
     }
 
+    /// Writes the end of the counters row. Fields are left out from where all are unset.
+    func encodeExpiry(into writer: inout ByteWriter) {
+        guard isParked || !sweep.isEmpty else { return }
+        writer.append(UInt8(isParked ? 1 : 0))
+        guard scanTime != .never || !sweep.isEmpty else { return }
+        writer.append(bigEndian: scanTime.milliseconds)
+        guard !sweep.isEmpty else { return }
+        writer.append(bigEndian: sweep.time)
+        writer.append(bigEndian: sweep.end)
+    }
+
     /// What restores these entries besides their sequences and bodies, or nil if that needs more.
     var parkedSum: PagedBlock.Sum? {
-        isParked && loading == .idle && recent.isEmpty && newBlocks.isEmpty
+        isParked && loading == .idle && recent.isEmpty && newBlocks.isEmpty && newGaps.isEmpty
             ? lastBlock.sum : nil
     }
 
     /// The object without its lists.
-    private static var objectBytes: Int { 192 }
+    private static var objectBytes: Int { 232 }
 
     var memoryBytes: Int {
         Self.objectBytes + lastBlock.memoryBytes + recent.count
@@ -94,7 +110,9 @@ final class PagedEntries {
     }
 
     /// The number of paged entries, excluding the recent ones.
-    var count: Int { Int(end - first) }
+    var count: Int { span - Int(gaps.sequences) }
+    /// The same, including the sequences in gaps.
+    var span: Int { Int(end - first) }
 
     /// Adds the newest entry and keeps it in memory.
     func appendRecent(_ entry: SessionQueue.Entry) { recent.append(entry) }
@@ -134,6 +152,13 @@ final class PagedEntries {
         if isFull { endPage(at: end) }
     }
 
+    /// Adds a stored gap, which starts at `end`.
+    func appendGap(length: UInt64) {
+        end += length
+        gaps.add(length: length)
+        lastBlock = PagedBlock.Builder()
+    }
+
     private func endPage(at sequence: UInt64) {
         if sequence > pageEnds.last ?? first { pageEnds.append(sequence) }
         lastPage = PageFill()
@@ -145,14 +170,16 @@ final class PagedEntries {
         return newBlocks
     }
 
+    func takeNewGaps() -> [Range<UInt64>] { exchange(&newGaps, with: []) }
+
     /// Pages out the recent entries.
     func pageOutRecent() {
         for entry in recent { appendPaged(entry) }
         recent = []
     }
 
-    /// Pages out entries that come directly before `first`.
-    func prepend(_ entries: ArraySlice<SessionQueue.Entry>) {
+    /// Pages out entries that come before `first`. The sequences between them become gaps.
+    func prepend(_ entries: [SessionQueue.Entry]) {
         guard let oldest = entries.first else { return }
         var page = PageFill()
         var ends = entries.filter { page.add($0) }.map { $0.sequence + 1 }
@@ -163,30 +190,49 @@ final class PagedEntries {
         if let later { sharedBodies?.append(contentsOf: later) }
         sharedBodies = sharedBodies ?? later
         var builder = PagedBlock.Builder()
-        newBlocks += entries.compactMap { builder.append($0) }
-        if lastBlock.count == count { lastBlock.prepend(builder) }
+        for (index, entry) in entries.enumerated() {
+            if let block = builder.append(entry) { newBlocks.append(block) }
+            let next = index + 1 < entries.count ? entries[index + 1].sequence : first
+            guard next > entry.sequence + 1 else { continue }
+            newGaps.append(entry.sequence + 1..<next)
+            gaps.add(length: next - entry.sequence - 1)
+            builder = PagedBlock.Builder()
+        }
+        if lastBlock.count == span { lastBlock.prepend(builder) }
         first = oldest.sequence
     }
 
     /// Removes the oldest paged entry, whose row is `entry`, and gives that its shared body.
     func removeFirst(_ entry: inout SessionQueue.Entry) {
         entry.body = sharedBodies?.firstSequence == first ? popSharedBody() ?? -1 : -1
-        if lastBlock.count == count { lastBlock.removeFirst(entry) }
-        if pageEnds.first == first + 1 { pageEnds.removeFirst() }
-        first += 1
+        if lastBlock.count == span { lastBlock.removeFirst(entry) }
+        advance(by: 1)
+    }
+
+    /// Removes the gap that starts at `first`.
+    func removeGap(length: UInt64) {
+        gaps.remove(length: length)
+        advance(by: length)
+    }
+
+    private func advance(by length: UInt64) {
+        first += length
+        while let pageEnd = pageEnds.first, pageEnd <= first { pageEnds.removeFirst() }
+        sweep.advance(to: first)
     }
 
     /// Returns the next entries to read and the number of pages that they span. Whole pages are
     /// added until they cover `wanted` entries.
     func nextRead(wanted: Int) -> (sequences: Range<UInt64>, pages: Int) {
+        let most = gaps.isEmpty ? .max : InboxLimits.sequencesPerReadWithGaps
         var pages = 0
         for pageEnd in pageEnds {
             pages += 1
-            if pageEnd - first >= wanted || pages == InboxLimits.indexPagesPerRead {
-                return (first..<pageEnd, pages)
+            if pageEnd - first >= min(wanted, most) || pages == InboxLimits.indexPagesPerRead {
+                return ((first..<pageEnd).prefix(most), pages)
             }
         }
-        return (first..<end, pages + 1)
+        return ((first..<end).prefix(most), pages + 1)
     }
 
     /// The exclusive end of the page that holds a paged entry.

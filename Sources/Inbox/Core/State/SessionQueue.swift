@@ -102,27 +102,28 @@ final class SessionQueue {
 
     /// Takes over the messages of a packed queue, which the totals and the line still count.
     init(
-        _ packed: PackedQueue, _ shared: PackedQueue.Shared?, _ denied: DeniedEntries,
-        end: UInt64, _ totals: QueueTotals, _ line: UsageLedger.Line
+        _ packed: PackedQueue, _ extras: PackedQueue.Extras, end: UInt64, _ totals: QueueTotals,
+        _ line: UsageLedger.Line
     ) {
         self.totals = totals
         self.line = line
         messages = UInt32(packed.messages)
         qos0Messages = UInt32(packed.qos0Messages)
         bytes = UInt64(packed.bytes)
-        storedBytes = shared?.storedBytes ?? Int(packed.bytes)
-        self.denied = denied
+        storedBytes = extras.shared?.storedBytes ?? Int(packed.bytes)
+        denied = extras.denied
         wasNearlyFull = packed.wasNearlyFull
-        paged = PagedEntries(packed, shared?.bodies, end: end, totals.links)
+        paged = PagedEntries(packed, extras, end: end, totals.links)
     }
 
     deinit { leaveTotals() }
 
     /// Moves all messages into the result, and leaves the queue empty. Returns nil if the queue has
     /// more state than that can hold. The range's largest queue stays, because splits depend on it.
-    func pack() -> (PackedQueue, PackedQueue.Shared?, DeniedEntries)? {
+    func pack() -> (PackedQueue, PackedQueue.Extras)? {
         guard residentCount == 0, messages <= PackedQueue.messagesMax, bytes <= UInt32.max,
             totals.largest.queue != ObjectIdentifier(self), let paged, let sum = paged.parkedSum,
+            paged.span <= PackedQueue.spanMax,
             !paged.hasLargeRows || storedBytes < InboxLimits.indexPageBytes
         else { return nil }
         let shared = paged.sharedBodies.map {
@@ -136,16 +137,19 @@ final class SessionQueue {
         bytes = 0
         storedBytes = 0
         self.paged = nil
-        return (packed, shared, exchange(&denied, with: DeniedEntries()))
+        let extras = PackedQueue.Extras(
+            shared: shared, denied: exchange(&denied, with: DeniedEntries()),
+            expiring: .init(gaps: paged.gaps, sweep: paged.sweep))
+        return (packed, extras)
     }
 
     /// Whether loading the index again would cost more than keeping it.
     var isCostlyToLoad: Bool { storedBytes > Int(messages) * InboxLimits.parkedAverageBytesMax }
 
     /// Pages out all that it can, and parks it. Returns false if nothing is paged.
-    func park(sentThrough: UInt64, end: UInt64, scansInBatches: Bool) -> Bool {
+    func park(_ terms: PagingTerms, scansInBatches: Bool) -> Bool {
         let (resident, wasPaged) = (entries[head...], paged != nil)
-        pageOut(keeping: 0, sentThrough: sentThrough, end: end)
+        pageOut(keeping: 0, terms)
         guard let paged else { return false }
         // The expiries of entries that were already paged are unknown. They are read when any
         // older entry expires, even one that stays in memory.
@@ -225,6 +229,12 @@ final class SessionQueue {
         count(messages: Int(PagedBlock.entryCount), bytes: Int(block.bytes))
     }
 
+    /// Adds a stored gap while the queue is being loaded.
+    func appendGap(at sequence: UInt64, length: UInt64) {
+        paged = paged ?? PagedEntries(first: sequence, totals.links)
+        paged?.appendGap(length: length)
+    }
+
     /// Adds entries that differ from `first` only in their sizes and consecutive sequence numbers,
     /// until `nextSize` returns nil. The queue must have no paged entries.
     @inline(__always)
@@ -274,7 +284,18 @@ final class SessionQueue {
         var entry = entry
         paged.removeFirst(&entry)
         makeResident(entry)
-        guard paged.count == 0 else { return }
+        stopPagingIfDone(paged)
+    }
+
+    /// Passes the gap at which the paged entries start.
+    func pageIn(gapOfLength length: UInt64) {
+        guard let paged else { return }
+        paged.removeGap(length: length)
+        stopPagingIfDone(paged)
+    }
+
+    private func stopPagingIfDone(_ paged: PagedEntries) {
+        guard paged.span == 0 else { return }
         for recent in paged.recent { makeResident(recent) }
         self.paged = nil
     }
@@ -286,27 +307,54 @@ final class SessionQueue {
         if entry.expiresAt != 0 { nextExpiry = min(nextExpiry, entry.expiresAt) }
     }
 
-    /// Pages out the newest entries until only `kept` remain in memory. Stops at a gap in the
-    /// sequence numbers or at an entry that may have been sent. `end` is the sequence number after
-    /// the newest entry.
-    func pageOut(keeping kept: Int, sentThrough: UInt64, end: UInt64) {
+    /// What paging must know of a queue's session.
+    struct PagingTerms {
+        let sentThrough: UInt64
+        /// The sequence number after the newest entry.
+        let end: UInt64
+        /// The range time, if the paged entries may have gaps and a `SweepPlan`.
+        let sweptAt: UInt64?
+        /// Whether scans for expired messages may come late, in batches.
+        let isBelowHalf: Bool
+    }
+
+    /// Pages out the newest entries until only `kept` remain in memory. Stops at an entry that may
+    /// have been sent, and at a gap unless the terms allow it.
+    func pageOut(keeping kept: Int, _ terms: PagingTerms) {
         paged?.pageOutRecent()
-        var first = paged?.first ?? end
+        var first = paged?.first ?? terms.end
         var at = entries.count
-        while at > head, residentCount > kept, entries[at - 1].sequence + 1 == first,
-            first - 1 > sentThrough, !entries[at - 1].isRemoved, !entries[at - 1].isReleased
-        {
-            at -= 1
-            first -= 1
+        for index in (head..<entries.count).reversed() where !entries[index].isRemoved {
+            let entry = entries[index]
+            guard residentCount > kept, entry.sequence + 1 == first || terms.sweptAt != nil,
+                entry.sequence > terms.sentThrough, !entry.isReleased
+            else { break }
+            (at, first) = (index, entry.sequence)
             residentCount -= 1
         }
         guard at < entries.count else { return }
-        let paged = paged ?? PagedEntries(first: end, totals.links)
+        let paged = paged ?? PagedEntries(first: terms.end, totals.links)
         self.paged = paged
-        paged.prepend(entries[at...])
+        if let now = terms.sweptAt {
+            let expiry = firstUnscannedExpiry(isAnyUnscanned: terms.isBelowHalf)
+            paged.sweep.expect(expiry, amongMessages: messages, now: now)
+        }
+        paged.prepend(entries[at...].filter { !$0.isRemoved })
         entries = Array(entries[head..<at])
         head = 0
         chargeIndex()
+    }
+
+    /// The first expiry for which a scan of the oldest entries may come too late, or `UInt64.max`.
+    /// Such scans reach a message in time if all older ones expire before it.
+    private func firstUnscannedExpiry(isAnyUnscanned: Bool) -> UInt64 {
+        var (first, latest) = (UInt64.max, isAnyUnscanned ? UInt64.max : 0)
+        for entry in entries[head...] where !entry.isRemoved {
+            let expiry = entry.expiresAt == 0 ? .max : entry.expiresAt
+            if expiry < latest { first = min(first, expiry) }
+            latest = max(latest, expiry)
+        }
+        return first
     }
 
     /// Inserts an entry in sequence order. This is needed because rows are loaded by kind, not by
