@@ -14,7 +14,9 @@ extension Worker {
             cluster.quorum.recordLease()
             host.serviceGaps.recordLease(at: now)
             if host.isClustered, !host.isOver {
-                for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
+                for push in groupMembers.record(update) {
+                    push.withRawSpan { receiveGroupPush($0) }
+                }
             }
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             renewCacheLeases()

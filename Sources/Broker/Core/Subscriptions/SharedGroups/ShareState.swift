@@ -341,6 +341,7 @@ final class ShareState {
     /// the member.
     var workersNotifiedBusy: [RemoteMember] = []
     var backlog = MemberBacklog()
+    var heldPushes = HeldGroupPushes()
     /// Whether a timer of the kind `groupDeadline` is set for the session.
     var hasDeadlineTimer = false
     /// For how many more credit timers the connection has one message in flight at a time; see

@@ -280,6 +280,7 @@ extension Worker {
                     groupAcknowledgements.addTransferred(stored)
                 }
                 if isTimer { reviewIsolation(session, elapsedTicks: 1) }
+                if isTimer { releaseHeldPushes(session, isTimer: true) }
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }

@@ -41,7 +41,10 @@ extension Worker {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        if origin.mayRepeat(message.qos), sendBuffer.versions.active >= .budgets {
+        // Only the group's queue can give the message to another member if this one never returns.
+        if origin.mayRepeat(message.qos) && sendBuffer.versions.active >= .budgets
+            || member.isStored && sendBuffer.versions.active >= .fingerprints
+        {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {
@@ -223,9 +226,9 @@ extension Worker {
         }
     }
 
-    /// Stores a message for one persistent member of an ordered group. The session may also belong
-    /// to other groups or have its own subscription. The source identity therefore includes the
-    /// group; otherwise this copy would be dropped as a duplicate.
+    /// Before `ClusterVersion.fingerprints`, stores a message for one persistent member of an
+    /// ordered group. The session may also belong to other groups or have its own subscription. The
+    /// source identity therefore includes the group, or this copy would be dropped as a duplicate.
     private func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
         _ origin: PublishOrigin, _ progress: inout FanOutProgress
