@@ -136,6 +136,7 @@ extension WorkerShell: LinkOwner {
     func reviewCluster() {
         guard let links else { return }
         worker.reviewCluster(hasLink: links.isReachable)
+        worker.describeBlockedGossip(hasLink: links.isReachable).forEach(options.notice)
         guard options.isFront else { return }
         let (registry, view) = (worker.host.nodeRegistry, worker.host.clusterView)
         if let plan = options.cluster {

@@ -25,6 +25,7 @@ struct ClusterCoordinator {
     var membership = MembershipWatch()
     var fronts = FrontMembership()
     var brokenLinks = BrokenLinkWatch()
+    var blockedGossip = BlockedGossipWatch()
     var quorum = QuorumWatch()
     var otherCluster = OtherClusterWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.

@@ -115,6 +115,18 @@ extension Worker {
         cluster.isRegisteringName = isProposed
     }
 
+    /// Call about once a second. Returns a line for the log about each node that UDP cannot reach.
+    package func describeBlockedGossip(hasLink: (NodeID) -> Bool) -> [String] {
+        let linked = host.nodeRegistry.alive.filter { $0 != address.node && hasLink($0) }
+        let blocked = cluster.blockedGossip.review(linked) {
+            options.peerDirectory[$0]?.isAlive == false
+        }
+        return blocked.map {
+            "node \($0.rawValue) answers over TCP, but not to gossip over UDP, and so is shown as "
+                + "unreachable; open its gossip port for UDP too"
+        }
+    }
+
     /// Explains a broken link, or returns nil if the node's shutdown explains it.
     package func describeLinkFailure(to node: NodeID, _ reason: String) -> String? {
         // A front node is admitted before it listens.
