@@ -265,11 +265,14 @@ groups:
           summary: "The loops of {{ $labels.instance }} are busy more than 90% of the time."
           action: Add cores or nodes.
       - alert: ApusDescriptorsLow
-        expr: apus_process_open_fds / apus_process_max_fds > 0.9
+        # Clients may use all but 1,024 descriptors, and at least half.
+        expr: >-
+          apus_process_open_fds / apus_process_max_fds > 0.9
+          or apus_connections / (apus_process_max_fds - clamp_max(apus_process_max_fds / 2, 1024)) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses more than 90% of its file descriptors."
+          summary: "{{ $labels.instance }} or its clients use more than 90% of their open files."
           action: Raise the limit, with LimitNOFILE under systemd.
       - alert: ApusCertificateExpiring
         expr: apus_certificate_expiry_timestamp_seconds{kind="certificate"} - time() < 14 * 86400

@@ -75,13 +75,14 @@ struct AlertRules {
                 "MemoryHigh", "The node uses more than 80% of limits.memory.",
                 "Raise the limit, or add nodes."),
             if: node[.memoryLimit] > 0 && node[.memoryUsed] > node[.memoryLimit] / 5 * 4)
-        let open = ProcessStatistics.openDescriptors(
-            connections: Int(clamping: node[.connectionsOpen]))
+        let connections = Int(clamping: node[.connectionsOpen])
+        let open = ProcessStatistics.openDescriptors(connections: connections)
         tracker.raise(
             Alert(
-                "DescriptorsLow", "The node uses more than 90% of its file descriptors.",
+                "DescriptorsLow", "The node or its clients use more than 90% of their open files.",
                 "Raise the limit, with LimitNOFILE under systemd."),
-            if: open ?? 0 > DescriptorLimit.current / 10 * 9)
+            if: open ?? 0 > DescriptorLimit.current / 10 * 9
+                || connections > DescriptorBudget.forClients(of: DescriptorLimit.current) / 10 * 9)
         tracker.raise(
             Alert(
                 "ClientsShed", "The node turned clients away in the last 5 minutes.",

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import NodeAPI
 import NodeSetup
 
 extension NodeLimits {
@@ -11,7 +12,7 @@ extension NodeLimits {
         self.init()
         let limits = configuration.limits
         connections = limits.connections
-        descriptors = Self.descriptors(of: descriptorLimit)
+        descriptors = DescriptorBudget.forClients(of: descriptorLimit)
         connectRate = limits.connectRate
         memory = limits.memory == 0 ? available ?? 0 : limits.memory
         memoryHighPercent = limits.memoryHighPercent

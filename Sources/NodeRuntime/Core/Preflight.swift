@@ -1,5 +1,6 @@
 import Base
 import Broker
+import NodeAPI
 import NodeSetup
 
 /// Checks the host for settings that will harm a node, and says what to change. Findings are
@@ -28,13 +29,13 @@ package enum Preflight {
         _ resources: HostResources, _ configuration: Configuration
     ) -> [String] {
         let connections = configuration.limits.connections
-        let room = NodeLimits.descriptors(of: resources.descriptorLimit)
+        let room = DescriptorBudget.forClients(of: resources.descriptorLimit)
         let isEnough =
             connections > 0
             ? room >= connections : resources.descriptorLimit >= UInt64(descriptorsUsual)
         if isEnough { return [] }
         let wanted =
-            connections > 0 ? connections + NodeLimits.descriptorReserve : descriptorsUsual
+            connections > 0 ? connections + DescriptorBudget.reserve : descriptorsUsual
         return [
             "at most \(resources.descriptorLimit) files may be open, so only \(room) clients can "
                 + "connect; raise it to \(wanted) or more: LimitNOFILE= in the systemd unit, "

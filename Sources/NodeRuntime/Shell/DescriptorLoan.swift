@@ -1,7 +1,7 @@
 import Broker
 
 /// Lets the connections of a service use descriptors that are meant for MQTT clients. Together they
-/// then leave `NodeLimits.descriptorReserve` alone. Safe to use from any thread.
+/// then leave `DescriptorBudget.reserve` alone. Safe to use from any thread.
 package struct DescriptorLoan: Sendable {
     /// One in this many of the clients' descriptors is never lent, so that clients can connect.
     private static let keptShare = 8

@@ -229,10 +229,14 @@ tests:
       - {series: 'apus_process_open_fds{job="good", instance="good"}', values: 100x20}
       - {series: 'apus_process_max_fds{job="bad", instance="bad"}', values: 1024x20}
       - {series: 'apus_process_max_fds{job="good", instance="good"}', values: 1024x20}
+      - {series: 'apus_process_open_fds{job="bad", instance="clients"}', values: 560x20}
+      - {series: 'apus_process_max_fds{job="bad", instance="clients"}', values: 1024x20}
+      - {series: 'apus_connections{job="bad", instance="clients"}', values: 511x20}
+      - {series: 'apus_connections{job="good", instance="good"}', values: 50x20}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="ApusDescriptorsLow", alertstate="firing"})
         eval_time: 20m
-        exp_samples: [{labels: '{job="bad"}', value: 1}]
+        exp_samples: [{labels: '{job="bad"}', value: 2}]
   - interval: 1m
     input_series:
       - {series: 'apus_certificate_expiry_timestamp_seconds{job="bad", instance="bad", path="a.pem", kind="certificate"}', values: 86400x20}

@@ -46,16 +46,6 @@ package struct NodeLimits: Equatable, Sendable {
     /// the last checkpoint, RocksDB's blocks, and retained messages.
     package var cacheBytesMax: Int { memory == 0 ? .max : max(memory / 24, 4 << 20) }
 
-    /// The descriptors reserved for the store, its log, links and HTTP. A node that cannot open its
-    /// next log file exits.
-    package static let descriptorReserve = 1_024
-
-    /// The descriptors available to clients under the process limit `limit`: at least half of it.
-    package static func descriptors(of limit: UInt64) -> Int {
-        let limit = Int(clamping: limit)
-        return limit - min(descriptorReserve, limit / 2)
-    }
-
     /// The disconnect rate, with a burst of a tenth of a second so that clients do not all
     /// reconnect at once.
     var drainRate: TokenRate {
