@@ -50,9 +50,13 @@ struct StreamsCommand: ParsableCommand {
                 "keep": keep,
             ])
             let stored = try api.send(.put, target.path, body: body)
-            return .state(
+            var report = CtlReport.state(
                 "The stream \(stored.cell("name"))", is: "stored",
                 already: stored.agrees(with: before, in: "revision"), json: stored)
+            report.notes = (stored["warnings"]?.list ?? []).compactMap(\.text).map {
+                "warning: " + $0
+            }
+            return report
         }
     }
 

@@ -97,7 +97,22 @@ enum StreamEndpoint {
                 .awaitInterimFilters(for: record)
             return result
         }
-        return .versioned(json(status), status.revision, status: isNew ? .created : .ok)
+        let warning = await diskWarning(for: record, request.client)
+        let body = json(status).adding(["warnings": warning.map { .list([.text($0)]) }])
+        return .versioned(body, status.revision, status: isNew ? .created : .ok)
+    }
+
+    /// The default of `limits.streamBytes` admits one default stream on any disk. That stream also
+    /// needs room for its log and for rewriting its files.
+    private static func diskWarning(for stream: StoredStream, _ client: AdminClient) async
+        -> String?
+    {
+        let firstLoop = WorkerAddress(node: client.adminGateway.node, worker: WorkerIndex(0))
+        guard case .snapshot(let node) = await client.ask(.snapshot, .address(firstLoop)),
+            (1..<max(3 * UInt64(stream.bytes), 1)).contains(node[.diskTotal])
+        else { return nil }
+        return "keep.bytes is \(Units.text(bytes: stream.bytes)), more than a third of this node's "
+            + "disk; the stream can fill it and stop all stored messages, so lower keep.bytes"
     }
 
     /// Without a key, a tenant cannot define a stream, so no room is kept for it.
