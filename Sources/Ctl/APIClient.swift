@@ -4,7 +4,8 @@ import JSONCoding
 
 /// A blocking client of the HTTP API that uses one connection per request.
 ///
-/// A request is bounded by `timeout`, from connect to the last byte, and by `bodyBytesMax`.
+/// A request is bounded by `timeout`, from connect to the last byte, and by `bodyBytesMax`. For a
+/// `download`, the timeout starts again while bytes arrive.
 /// The client never retries, because not every request is idempotent.
 struct APIClient {
     private static let bodyBytesMax = 64 << 20
@@ -66,21 +67,22 @@ struct APIClient {
 
     /// Returns the body of the response to a GET request, which need not be JSON.
     func download(_ path: String) throws(CtlError) -> [UInt8] {
-        let response = try request(.get, path, nil, [])
+        let response = try request(.get, path, nil, [], allowsSlowTransfer: true)
         if response.status == 200 { return response.body }
         throw failure(response.status, try? JSONReader.decode(response.body))
     }
 
     private func request(
         _ method: HTTPExchange.Method, _ path: String, _ body: JSONValue?,
-        _ further: HTTPExchange.Headers
+        _ further: HTTPExchange.Headers, allowsSlowTransfer: Bool = false
     ) throws(CtlError) -> HTTPExchange.Response {
         var headers = [("Host", address.authority)] + further
         if body != nil { headers.append(("Content-Type", "application/json")) }
         if let key { headers.append(("Authorization", "Bearer \(key)")) }
-        let exchange = HTTPExchange(
+        var exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
             timeout: timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
+        exchange.allowsSlowTransfer = allowsSlowTransfer
         let isQuery = method == .get || path.hasPrefix("export/")
         return try transport.sendAndWait(exchange).mapError { failure($0, isQuery: isQuery) }.get()
     }

@@ -58,7 +58,7 @@ struct HTTPSinkClient {
             headers: request.headers + secretHeaders + signature, body: body,
             timeout: destination.timeout, responseBytesMax: Self.responseBytesMax)
         exchange.needsOnlyStatus = true
-        exchange.allowsSlowUpload = true
+        exchange.allowsSlowTransfer = true
         let outcome = try Handoff<HTTPTransport.Outcome>()
         transport.submit(exchange) { outcome.put($0) }
         return try outcome.take(by: deadline.renewed).mapError(failure).get()

@@ -25,8 +25,9 @@ final class CurlTransfer {
     private var body: [UInt8] = []
     /// Set when the response exceeds a limit.
     private var excess: HTTPFailure?
-    /// Set for `HTTPExchange.allowsSlowUpload`, which libcurl's own timeout cannot express.
-    private var upload: (bytes: Int, timeout: TimeAmount, deadline: NIODeadline)?
+    private let isDownload: Bool
+    /// Set for `HTTPExchange.allowsSlowTransfer`, which libcurl's own timeout cannot express.
+    private var progress: (bytes: Int, timeout: TimeAmount, deadline: NIODeadline)?
 
     /// `milliseconds` is what remains of the exchange's timeout, and must be positive.
     init(
@@ -40,6 +41,7 @@ final class CurlTransfer {
         self.handle = handle
         bodyBytesMax = exchange.responseBytesMax
         needsOnlyStatus = exchange.needsOnlyStatus
+        isDownload = exchange.method == .get
         errorText.initialize(to: 0)
         try check(apus_curl_set_pointer(handle, CURLOPT_ERRORBUFFER, errorText))
         try check(apus_curl_set_pointer(handle, CURLOPT_SHARE, pool))
@@ -47,18 +49,19 @@ final class CurlTransfer {
         try setCallbacks()
         try setConnection(settings, milliseconds: milliseconds)
         try setTLS(settings)
-        guard exchange.allowsSlowUpload else { return }
+        guard exchange.allowsSlowTransfer else { return }
         try set(CURLOPT_TIMEOUT_MS, 0)
         try check(apus_curl_limit_unsent(handle, Self.unsentBytesMax))
-        upload = (0, TimeAmount(exchange.timeout), .now() + .milliseconds(Int64(milliseconds)))
+        progress = (0, TimeAmount(exchange.timeout), .now() + .milliseconds(Int64(milliseconds)))
     }
 
     /// When the transport must end the transfer. Nil if libcurl does that.
     func renewedDeadline(now: NIODeadline) -> NIODeadline? {
-        guard let (bytes, timeout, deadline) = upload else { return nil }
-        let sent = Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))
-        guard sent > bytes else { return deadline }
-        upload = (sent, timeout, now + timeout)
+        guard let (bytes, timeout, deadline) = progress else { return nil }
+        let moved =
+            isDownload ? body.count : Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))
+        guard moved > bytes else { return deadline }
+        progress = (moved, timeout, now + timeout)
         return now + timeout
     }
 

@@ -219,7 +219,7 @@ package final class HTTPTransport: Sendable {
         return transfers.count < before
     }
 
-    /// Fails the uploads that have stood still for their timeout, and returns whether there were
+    /// Fails the transfers that have stood still for their timeout, and returns whether there were
     /// any. Lowers `next` to the deadlines of the others.
     private func finishSilent(_ transfers: inout Transfers, next: inout NIODeadline) -> Bool {
         let (before, now) = (transfers.count, NIODeadline.now())

@@ -95,7 +95,7 @@ package final class OutboundHTTP: Sendable {
             responseBytesMax: request.responseBytesMax)
         exchange.needsOnlyStatus = request.needsOnlyStatus
         // A request that only delivers something has no client that waits for its result.
-        exchange.allowsSlowUpload = request.needsOnlyStatus
+        exchange.allowsSlowTransfer = request.needsOnlyStatus
         return try await transport(to: origin).send(exchange)
             .mapError { failure($0, at: origin) }.get()
     }

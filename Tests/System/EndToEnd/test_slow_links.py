@@ -27,6 +27,13 @@ class SlowLinkTests(ConnectorTest):
         self.expect(backlog=0, delivered=2, retried=0)
         self.assertEqual([payload for _, payload in web.messages()], [LARGE, "after"])
 
+    def test_a_backup_is_downloaded(self):
+        self.client.publish("image", LARGE, retain=True)
+        link = self.enterContext(contextlib.closing(SlowLink(int(self.node.listeners["http"].split(":")[1]), RATE)))
+        done = self.node.ctl("backup", "create", "--timeout", TIMEOUT, str(self.cluster.directory / "backup"),
+                             environment={"APUSCTL_URL": f"http://{link.address}"})
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
     def test_a_bridge_carries_large_messages_in_both_directions_over_one_connection(self):
         remote = running(self, Mosquitto())
