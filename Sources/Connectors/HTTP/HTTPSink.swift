@@ -14,11 +14,15 @@ final class HTTPSink: SinkConnector {
     private static let attemptsUsual = 3
     private static let attemptsInDoubt = 20
     private static let doubtTime = Duration.seconds(60)
+    /// Some services refuse an old token with 400, like a bad message. After a refusal, the secrets
+    /// are therefore read again if they are this old, which costs a new connection.
+    private static let secretsTime = Duration.seconds(1)
 
     private let destination: HTTPDestination
     private let context: ConnectorContext
     /// Nil after a failure, so that the next attempt reads the secret files again.
     private var client: HTTPSinkClient?
+    private var secretsEnd = Instant.zero
     private var doubtEnd = Instant.zero
 
     init(_ destination: HTTPDestination, _ context: ConnectorContext) throws(ConnectorFailure) {
@@ -72,7 +76,7 @@ final class HTTPSink: SinkConnector {
         do {
             return try post(&request, id: id, rows: rows)
         } catch {
-            if error.kind != .message { client = nil }
+            if error.kind != .message || Deadline.now >= secretsEnd { client = nil }
             guard error.kind == .message, rows.count == 1 else {
                 return SendResult(handled: 0, failure: error)
             }
@@ -84,6 +88,7 @@ final class HTTPSink: SinkConnector {
     private func post(_ request: inout HTTPBatch, id: String, rows: [Int]) throws(ConnectorFailure)
         -> SendResult
     {
+        if client == nil { secretsEnd = Deadline.now + Self.secretsTime }
         let client = if let client { client } else { try HTTPSinkClient(destination, context) }
         self.client = client
         let body = request.finish()
