@@ -172,7 +172,7 @@ package struct EMQXLogins {
         if let file = sources.first, file["type"]?.text == "file" {
             requireRuleFile(file.line)
             sources.removeFirst()
-            if sources.first?["type"]?.text == "postgresql" { try checkFinalAllow(of: file) }
+            if sources.first?["type"]?.text == "postgresql" { checkFinalAllow(of: file) }
         }
         guard let source = sources.popFirst() else { return }
         guard source["type"]?.text == "postgresql" else {
@@ -205,7 +205,7 @@ package struct EMQXLogins {
 
     /// EMQX asks the database about whatever its file does not decide. In Apus the file denies
     /// that, so the rows could allow nothing.
-    private mutating func checkFinalAllow(of source: HOCONValue) throws {
+    private mutating func checkFinalAllow(of source: HOCONValue) {
         let remedy = "end a copy of it with {allow, all}., which leaves the rest to the rows"
         let named = source["path"]?.text ?? "acl.conf"
         let folder = source.line.path.split(separator: "/", omittingEmptySubsequences: false)
@@ -215,10 +215,10 @@ package struct EMQXLogins {
             guard let bytes = try? PolicyFiles.bytes(path) else { continue }
             guard (try? EMQXRuleFile(bytes, path: path, ignoresEq: false))?.allowsRest == false
             else { return }
-            throw source.line.error(
-                "\(path.excerpt) does not end by allowing everything, so Apus would deny what only "
-                    + "the database allows",
-                "if EMQX reaches the rows, " + remedy + ", and put it beside this file")
+            return output.note(
+                source.line.error(
+                    "\(path.excerpt) does not end by allowing everything, so Apus denies what only "
+                        + "the database allows", "if EMQX reaches the rows, " + remedy))
         }
         output.note(
             source.line.error(

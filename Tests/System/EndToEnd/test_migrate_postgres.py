@@ -97,12 +97,13 @@ class PostgresMigrationTests(MigrationTest):
         self.assertIn("restrict only the method postgres", done.stderr)
         self.assertIn("deniedPublish: disconnect", self.convert_emqx("authorization.deny_action = disconnect").stdout)
 
-    def test_a_file_of_emqx_that_would_overrule_all_rows_is_refused(self):
+    def test_a_file_of_emqx_that_would_overrule_all_rows_is_named(self):
         source = '{type = file, path = "/opt/emqx/etc/first.conf"}, '
         self.assertIn("unless this file ends by allowing everything", self.convert_emqx(sources=source).stderr)
-        for last, code in [("", 1), ("{deny, all}.", 1), ("{allow, all}.", 0)]:
+        for last, warns in [("", True), ("{deny, all}.", True), ("{allow, all}.", False)]:
             self.cluster.write("first.conf", '{deny, all, subscribe, ["secret"]}.\n' + last)
-            self.assertEqual(self.convert_emqx(sources=source).returncode, code, last)
+            done = self.convert_emqx(sources=source)
+            self.assertEqual((done.returncode, "does not end by allowing" in done.stderr), (0, warns), last)
 
     def test_the_users_of_emqx_keep_their_rights_and_gain_none(self):
         self.database.add_user("site/ann", digest("saltsecret"))
