@@ -9,13 +9,14 @@
 #define APUS_KAFKA_FUNCTIONS(F) \
     F(version) F(version_str) F(err2str) F(new) F(destroy_flags) F(fatal_error) \
     F(conf_new) F(conf_set) F(conf_set_events) F(conf_set_log_cb) F(conf_destroy) \
+    F(conf_set_opaque) F(conf_set_socket_cb) F(conf_set_closesocket_cb) \
     F(topic_new) F(topic_name) F(topic_destroy) F(metadata) F(metadata_destroy) \
     F(queue_get_main) F(queue_get_consumer) F(queue_poll) F(queue_destroy) \
     F(event_type) F(event_error) F(event_error_string) F(event_message_next) \
     F(event_topic_partition_list) F(event_destroy) \
     F(headers_new) F(header_add) F(header_get_all) F(headers_destroy) F(producev) F(purge) \
     F(topic_partition_list_new) F(topic_partition_list_add) F(topic_partition_list_destroy) \
-    F(assign) F(consume_queue) F(commit_queue) F(committed) \
+    F(assign) F(consume_queue) F(commit_queue) F(committed) F(offsets_for_times) \
     F(get_watermark_offsets) F(query_watermark_offsets) \
     F(message_headers) F(message_timestamp) F(message_destroy)
 

@@ -58,11 +58,7 @@ struct Deadline {
         -> Value
     {
         _ = try slice()
-        let result = try Handoff<Value>()
-        guard DetachedThread.start(name: "connector-call", { result.put(call()) }) else {
-            throw ConnectorFailure(.temporary, "cannot start a thread")
-        }
-        return try result.take(by: self)
+        return try Handoff.start(call).take(by: self)
     }
 
     /// Tries each address of a host, and returns the first connection.

@@ -1,4 +1,5 @@
 import Base
+import EventLoops
 import Glibc
 import Sinks
 
@@ -21,6 +22,15 @@ final class Handoff<Value: Sendable>: Sendable {
         close(writing)
     }
 
+    /// Runs a call that cannot be interrupted on a thread of its own.
+    static func start(_ call: @escaping @Sendable () -> Value) throws(ConnectorFailure) -> Handoff {
+        let result = try Handoff()
+        guard DetachedThread.start(name: "connector-call", { result.put(call()) }) else {
+            throw ConnectorFailure(.temporary, "cannot start a thread")
+        }
+        return result
+    }
+
     func put(_ result: Value) {
         value.withLock { $0 = result }
         shutdown(writing, Int32(SHUT_WR))
@@ -28,9 +38,15 @@ final class Handoff<Value: Sendable>: Sendable {
 
     func take(by deadline: Deadline) throws(ConnectorFailure) -> Value {
         while true {
-            if let result = value.withLock({ $0 }) { return result }
-            var request = pollfd(fd: reading, events: Int16(POLLIN), revents: 0)
-            poll(&request, 1, try deadline.slice())
+            if let result = take(waiting: 0) { return result }
+            if let result = take(waiting: try deadline.slice()) { return result }
         }
+    }
+
+    /// Nil if the value has not arrived within that many milliseconds.
+    func take(waiting milliseconds: Int32) -> Value? {
+        var request = pollfd(fd: reading, events: Int16(POLLIN), revents: 0)
+        if milliseconds > 0 { poll(&request, 1, milliseconds) }
+        return value.withLock { $0 }
     }
 }

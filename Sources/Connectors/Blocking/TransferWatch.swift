@@ -22,14 +22,20 @@ struct TransferWatch {
         let now = Deadline.now
         guard now >= nextCheck else { return false }
         nextCheck = now + Self.interval
-        var words = [UInt64](repeating: 0, count: Self.countWords.upperBound + 1)
-        var size = socklen_t(words.count * MemoryLayout<UInt64>.size)
-        guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &words, &size) == 0 else {
-            return false
-        }
-        let total = words[Self.countWords].reduce(0, &+)
+        guard let (sent, received) = Self.counts(of: descriptor) else { return false }
+        let total = sent &+ received
         guard total >= bytes + Self.progressBytesMin else { return false }
         bytes = total
         return true
+    }
+
+    /// The bytes that the peer has acknowledged, and those that it has sent.
+    static func counts(of descriptor: Int32) -> (sent: UInt64, received: UInt64)? {
+        var words = [UInt64](repeating: 0, count: countWords.upperBound + 1)
+        var size = socklen_t(words.count * MemoryLayout<UInt64>.size)
+        guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &words, &size) == 0 else {
+            return nil
+        }
+        return (words[countWords.lowerBound], words[countWords.upperBound])
     }
 }

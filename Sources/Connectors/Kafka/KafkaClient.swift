@@ -9,9 +9,14 @@ import Sinks
 /// every `probeInterval`, a metadata query therefore decides whether the cluster is usable.
 /// Confined to the connector's thread.
 final class KafkaClient {
-    private static let probeInterval = Duration.seconds(15)
+    static let probeInterval = Duration.seconds(15)
     /// Keeps one unreachable broker from causing a query for every connection attempt.
     private static let probeGapMin = Duration.seconds(1)
+    /// Once librdkafka has reported an error, a call gets only this long to succeed all the same.
+    private static let graceTime = Duration.seconds(3)
+    /// librdkafka ends a connection when one of its requests times out, even if a download is
+    /// ahead of it. So it gets its longest timeout, and `wait` decides what counts as silence.
+    private static let requestMilliseconds: Int32 = 300_000
 
     let library: KafkaLibrary
     private let type: rd_kafka_type_t
@@ -21,7 +26,9 @@ final class KafkaClient {
     private let context: ConnectorContext
     private(set) var handle: KafkaHandle?
     /// For each topic, as of the last query.
-    private(set) var partitionCounts: [Int32] = []
+    private(set) var states: [Result<KafkaHandle.Topic, ConnectorFailure>] = []
+    /// Whether a request may have to wait behind a download. `close` resets it.
+    var isFetching = false
     private var lastProbe: Instant?
     /// The most telling error since the last successful query.
     private var reported: ConnectorFailure?
@@ -43,26 +50,75 @@ final class KafkaClient {
         Deadline(cluster.timeout, for: "Kafka at \(cluster.servers)", context.cancellation)
     }
 
-    /// Returns a healthy handle. No request of the caller may be in progress.
+    /// Returns a handle that can use at least one of its topics. No request of the caller may be in
+    /// progress.
     func open() throws(ConnectorFailure) -> KafkaHandle {
-        let handle =
-            if let handle { handle } else {
-                try KafkaHandle(type, connectionOptions() + ownOptions, topics: topics, library)
-            }
+        let handle = if let handle { handle } else { try makeHandle() }
         self.handle = handle
         poll(milliseconds: 0) { _ in }
-        let gap = reported == nil ? Self.probeInterval : Self.probeGapMin
+        let gap = reported == nil && topicFailure == nil ? Self.probeInterval : Self.probeGapMin
         if let lastProbe, Deadline.now < lastProbe + gap { return handle }
-        do {
-            if topics.isEmpty { _ = try probe(handle, topic: nil) }
-            partitionCounts = try topics.map { name throws(ConnectorFailure) in
-                try probe(handle, topic: name)
+        do throws(ConnectorFailure) {
+            if topics.isEmpty { _ = try probe(topic: nil) }
+            states = try topics.map { name throws(ConnectorFailure) in
+                try probe(topic: name).mapError { library.failure($0, "Kafka topic " + name) }
             }
+            let isAnyUsable = states.contains { (try? $0.get()) != nil }
+            if let topicFailure, !isAnyUsable { throw topicFailure }
         } catch {
             throw close(after: error)
         }
         (lastProbe, reported) = (Deadline.now, nil)
         return handle
+    }
+
+    /// Why one of the topics cannot be used.
+    var topicFailure: ConnectorFailure? {
+        for case .failure(let failure) in states { return failure }
+        return nil
+    }
+
+    private func makeHandle() throws(ConnectorFailure) -> KafkaHandle {
+        let options = try connectionOptions() + ownOptions
+        return try deadline.run { [type = type.rawValue, topics, library] in
+            Result { () throws(ConnectorFailure) in
+                try KafkaHandle(rd_kafka_type_t(type), options, topics: topics, library)
+            }
+        }.get()
+    }
+
+    /// Renews a deadline while a long request or response is under way.
+    func renew(_ deadline: inout Deadline) -> Bool {
+        guard handle?.sockets.hasTransferred() == true else { return false }
+        deadline = deadline.renewed
+        return true
+    }
+
+    /// Makes a blocking call on another thread, and abandons it after `timeout` of silence. `body`
+    /// gets the timeout for librdkafka. `meanwhile` can end the wait with a known cause.
+    func wait<Value: Sendable>(
+        meanwhile: () -> ConnectorFailure? = { nil },
+        for body: @escaping @Sendable (KafkaHandle, _ milliseconds: Int32) -> Value
+    ) throws(ConnectorFailure) -> Value {
+        guard let handle else { throw ConnectorFailure(.temporary, "not connected to Kafka") }
+        // An abandoned call keeps its handle, and those of an unreachable cluster must not pile up.
+        let whole = Int32(clamping: cluster.timeout.nanoseconds / 1_000_000)
+        let milliseconds = isFetching ? Self.requestMilliseconds : whole
+        let result = try Handoff.start { body(handle, milliseconds) }
+        var (deadline, graceEnd) = (deadline, Deadline.now + Self.graceTime)
+        while true {
+            // No message can cause a query to time out.
+            let slice = Result { () throws(ConnectorFailure) in try deadline.slice() }
+                .mapError { ConnectorFailure($0.kind, $0.reason) }
+            let value = result.take(waiting: try slice.get())
+            poll(milliseconds: 0) { _ in }
+            if let value { return value }
+            if let failure = meanwhile() { throw failure }
+            if renew(&deadline) { graceEnd = Deadline.now + Self.graceTime }
+            if reported != nil, Deadline.now >= graceEnd {
+                throw ConnectorFailure(.temporary, "no response from Kafka at \(cluster.servers)")
+            }
+        }
     }
 
     /// Passes every event but errors to `body`. It waits only for the first.
@@ -79,7 +135,11 @@ final class KafkaClient {
         }
     }
 
-    func close() { (handle, lastProbe, reported) = (nil, nil, nil) }
+    func close() {
+        // An abandoned call may keep the handle for minutes.
+        handle?.sockets.disconnect()
+        (handle, lastProbe, reported, isFetching) = (nil, nil, nil, false)
+    }
 
     /// Discards the handle, and adds what librdkafka has reported to an unspecific failure.
     func close(after failure: ConnectorFailure) -> ConnectorFailure {
@@ -88,17 +148,13 @@ final class KafkaClient {
         return ConnectorFailure(reported.kind, "\(failure); \(reported)", suspect: failure.suspect)
     }
 
-    /// A short query comes first, so that a refused connection or login is explained at once.
-    func probe(_ handle: KafkaHandle, topic: String?) throws(ConnectorFailure) -> Int32 {
-        let (deadline, whole) = (deadline, Int32(clamping: cluster.timeout.nanoseconds / 1_000_000))
-        let first = try deadline.run {
-            handle.partitionCount(ofTopic: topic, milliseconds: min(3_000, whole / 2))
+    /// Returns an error that concerns only this topic, and throws any other.
+    func probe(topic: String?) throws(ConnectorFailure) -> Result<KafkaHandle.Topic, KafkaError> {
+        let result = try wait { $0.describe(topic: topic, milliseconds: $1) }
+        if case .failure(let error) = result, !error.concernsOneTopic {
+            throw library.failure(error, topic.map { "Kafka topic " + $0 } ?? "Kafka")
         }
-        poll(milliseconds: 0) { _ in }
-        guard case .failure(let failure) = first, failure.kind == .temporary, reported == nil else {
-            return try first.get()
-        }
-        return try deadline.run { handle.partitionCount(ofTopic: topic, milliseconds: whole) }.get()
+        return result
     }
 
     private func note(_ event: OpaquePointer) {
@@ -112,7 +168,7 @@ final class KafkaClient {
         if code == RD_KAFKA_RESP_ERR__AUTHENTICATION, let sasl = cluster.sasl {
             reason = reason.prefix(300) + "; " + library.loginRemedy(mechanism: sasl.mechanism)
         }
-        let isConfiguration = library.failure(code, "").kind == .configuration
+        let isConfiguration = KafkaError(code).kind == .configuration
         guard isConfiguration || reported?.kind != .configuration else { return }
         reported = ConnectorFailure(isConfiguration ? .configuration : .temporary, reason)
     }
@@ -125,7 +181,9 @@ final class KafkaClient {
             ("bootstrap.servers", cluster.servers), ("security.protocol", security),
             ("socket.nagle.disable", "true"), ("socket.keepalive.enable", "true"),
             ("reconnect.backoff.max.ms", "1000"),
+            ("socket.timeout.ms", String(Self.requestMilliseconds)),
         ]
+        options += library.constantBackoff
         if let (mechanism, user, file) = cluster.sasl {
             options += [("sasl.mechanism", mechanism), ("sasl.username", user)]
             options.append(("sasl.password", try context.secrets.line(of: file)))

@@ -4,11 +4,23 @@ import Sinks
 
 /// A producer or consumer of librdkafka, with its queues and topics.
 ///
-/// librdkafka's handles are thread-safe. Beside the connector, only a metadata query uses them.
+/// librdkafka's handles are thread-safe. Any call that waits for the library's own threads may never
+/// return, so `KafkaClient.wait` makes those on other threads.
 final class KafkaHandle: @unchecked Sendable {
     typealias Options = [(name: String, value: String)]
 
+    /// What a broker knows of a topic.
+    struct Topic: Equatable {
+        var partitionCount: Int32 = 0
+        /// The partitions that have no leader.
+        var offline: Set<Int32> = []
+    }
+
+    /// How long the release of a handle waits for librdkafka. It usually takes a few milliseconds.
+    private static let destroyMilliseconds: Int32 = 200
+
     let library: KafkaLibrary
+    let sockets = KafkaSockets()
     let client: OpaquePointer
     /// Delivery reports, results of commits, and errors.
     let events: OpaquePointer?
@@ -25,6 +37,11 @@ final class KafkaHandle: @unchecked Sendable {
         let settings = call.conf_new()
         call.conf_set_events(settings, RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR)
         call.conf_set_log_cb(settings, nil)
+        call.conf_set_opaque(settings, Unmanaged.passUnretained(sockets).toOpaque())
+        call.conf_set_socket_cb(settings) { domain, type, transport, sockets in
+            KafkaSockets.from(sockets)?.open(domain: domain, type: type, transport: transport) ?? -1
+        }
+        call.conf_set_closesocket_cb(settings) { KafkaSockets.from($1)?.close($0) ?? -1 }
         var text = [CChar](repeating: 0, count: 512)
         let isValid = options.allSatisfy {
             call.conf_set(settings, $0.name, $0.value, &text, text.count) == RD_KAFKA_CONF_OK
@@ -44,15 +61,26 @@ final class KafkaHandle: @unchecked Sendable {
         }
     }
 
+    /// librdkafka 2.0.2 never finishes destroying a consumer whose topic was deleted. Its thread is
+    /// then left behind.
     deinit {
-        let call = library.call
-        if records == nil {
-            _ = call.purge(client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT)
+        nonisolated(unsafe) let parts = (client, events, records, topics + named.values)
+        sockets.disconnect()
+        let destroyed = try? Handoff.start { [library, sockets] in
+            let (call, (client, events, records, topics)) = (library.call, parts)
+            if records == nil {
+                _ = call.purge(client, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT)
+            }
+            while let event = call.queue_poll(events, 0) { call.event_destroy(event) }
+            for topic in topics { call.topic_destroy(topic) }
+            for queue in [events, records] where queue != nil { call.queue_destroy(queue) }
+            withExtendedLifetime(sockets) {
+                call.destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE)
+            }
         }
-        while let event = call.queue_poll(events, 0) { call.event_destroy(event) }
-        for topic in topics + named.values { call.topic_destroy(topic) }
-        for queue in [events, records] where queue != nil { call.queue_destroy(queue) }
-        call.destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE)
+        // Without a thread the handle lives on, and still opens its sockets through this object.
+        if destroyed == nil { _ = Unmanaged.passRetained(sockets) }
+        _ = destroyed?.take(waiting: Self.destroyMilliseconds)
     }
 
     func topic(named name: String) -> OpaquePointer? {
@@ -60,24 +88,27 @@ final class KafkaHandle: @unchecked Sendable {
         return named[name]
     }
 
-    /// Asks a broker for the number of partitions of a topic, or without one only whether it
-    /// responds. The call cannot be interrupted.
-    func partitionCount(ofTopic name: String?, milliseconds: Int32) -> Result<
-        Int32, ConnectorFailure
-    > {
+    /// Asks a broker about a topic, or without one only whether it responds.
+    func describe(topic name: String?, milliseconds: Int32) -> Result<Topic, KafkaError> {
         var metadata: UnsafePointer<rd_kafka_metadata>?
         let asked = name.flatMap { library.call.topic_new(client, $0, nil) }
         defer { if let asked { library.call.topic_destroy(asked) } }
         let code = library.call.metadata(client, 0, asked, &metadata, milliseconds)
-        let subject = name.map { "Kafka topic " + $0 } ?? "Kafka"
-        guard let metadata else { return .failure(library.failure(code, subject)) }
+        guard let metadata else { return .failure(KafkaError(code)) }
         defer { library.call.metadata_destroy(metadata) }
-        if name == nil { return .success(0) }
+        if name == nil { return .success(Topic()) }
         let topic = metadata.pointee.topic_cnt > 0 ? metadata.pointee.topics?.pointee : nil
         guard let topic, topic.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
-            return .failure(
-                library.failure(topic?.err ?? RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC, subject))
+            return .failure(KafkaError(topic?.err ?? RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC))
         }
-        return .success(topic.partition_cnt)
+        let all = UnsafeBufferPointer(start: topic.partitions, count: Int(topic.partition_cnt))
+        let offline = all.filter { $0.leader < 0 }.map(\.id)
+        return .success(Topic(partitionCount: topic.partition_cnt, offline: Set(offline)))
+    }
+}
+
+extension KafkaSockets {
+    fileprivate static func from(_ opaque: UnsafeMutableRawPointer?) -> KafkaSockets? {
+        opaque.map { Unmanaged.fromOpaque($0).takeUnretainedValue() }
     }
 }

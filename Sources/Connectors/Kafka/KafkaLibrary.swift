@@ -1,25 +1,13 @@
 import CKafka
 import Sinks
 
-/// The functions of librdkafka, and what its errors mean for a connector.
+/// The functions of librdkafka.
 ///
 /// The table never changes after it is loaded, so any thread may use it.
 final class KafkaLibrary: @unchecked Sendable {
-    private static let messageErrors = [
-        RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE,
-        RD_KAFKA_RESP_ERR_INVALID_RECORD, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
-        RD_KAFKA_RESP_ERR_INVALID_MSG,
-    ]
-    private static let configurationErrors = [
-        RD_KAFKA_RESP_ERR__AUTHENTICATION, RD_KAFKA_RESP_ERR__SSL, RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC,
-        RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART,
-        RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
-        RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED, RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID,
-        RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED,
-        RD_KAFKA_RESP_ERR_SASL_AUTHENTICATION_FAILED,
-    ]
     /// 2.6.1, the first version whose SCRAM messages Kafka 4.0 accepts.
     private static let scramVersionMin: Int32 = 0x0206_0100
+    private static let backoffVersionMin: Int32 = 0x0203_0000
 
     let call: apus_kafka
 
@@ -34,12 +22,13 @@ final class KafkaLibrary: @unchecked Sendable {
         call = table
     }
 
-    func failure(_ code: rd_kafka_resp_err_t, _ subject: String) -> ConnectorFailure {
-        let isConfiguration = Self.configurationErrors.contains(code)
-        return ConnectorFailure(
-            Self.messageErrors.contains(code)
-                ? .message : isConfiguration ? .configuration : .temporary,
-            "\(subject): \(String(nullable: call.err2str(code)))")
+    func failure(_ error: KafkaError, _ subject: String) -> ConnectorFailure {
+        ConnectorFailure(error.kind, "\(subject): \(String(nullable: call.err2str(error.code)))")
+    }
+
+    /// Keeps the pauses between retries equal. Earlier versions do that, and lack the option.
+    var constantBackoff: KafkaHandle.Options {
+        call.version() < Self.backoffVersionMin ? [] : [("retry.backoff.max.ms", "100")]
     }
 
     /// What to do about a failed login.

@@ -1,42 +1,43 @@
 import Base
 import CKafka
-import Glibc
 import Sinks
 
 /// Reads every partition of some topics, and stores its offsets in a consumer group.
 ///
+/// ```
+///   fetched ──receive──> received ──commit──> published ──Kafka agrees──> stored
+/// ```
 /// It does not join the group. The cluster has chosen one owner already, and a new owner would
-/// otherwise wait until Kafka has noticed that the old one is gone.
+/// otherwise wait until Kafka has noticed that the old one is gone. Invariant: it reads nothing
+/// while published offsets are not stored, because a new handle starts from the stored ones.
 final class KafkaSource: SourceConnector {
-    private struct Partition: Hashable {
-        let topic: OpaquePointer?
-        let number: Int32
-    }
-
     private static let batchMessagesMax = 1_000
     private static let batchBytesMax = 1 << 20
     private static let prefetchKilobytes = 16_384
-    private static let headersMax = 128
-    /// A query for offsets blocks the source's thread for at most this long.
-    private static let queryMilliseconds: Int32 = 3_000
 
     private let definition: SourceDefinition
     private let client: KafkaClient
-    /// The handle that has been assigned its partitions, and their numbers for each topic.
+    private let offsets: KafkaOffsets
+    /// The handle that has been assigned its partitions, and those partitions.
     private weak var assigned: KafkaHandle?
-    private var assignedCounts: [Int32] = []
-    /// The next offset of each partition of `assigned` that has advanced since the last commit.
-    private var offsets: [Partition: Int64] = [:]
-    private var hasUncommittedRecords = false
-    private let startsAtEnd: Bool
+    private var assignment: [KafkaPartition] = []
+    /// The topics of `start: latest` that this source has not begun to read.
+    private var unstartedTopics: Set<String>
     /// The offset that should come next in each partition, and whether it is from the group.
-    private var expected: [Partition: (offset: Int64, isStored: Bool)] = [:]
+    private var expected: [KafkaPartition: (offset: Int64, isStored: Bool)] = [:]
+    /// The next offsets of the partitions that have advanced, at each stage.
+    private var received: KafkaOffsets.Table = [:]
+    private var published: KafkaOffsets.Table = [:]
+    private var stored: KafkaOffsets.Table = [:]
+    private var stalls = KafkaStallWatch()
+    private var nextRenewal = Instant.zero
+    private var nextReview = Instant.zero
 
     init(_ definition: SourceDefinition, _ origin: KafkaOrigin, _ context: ConnectorContext)
         throws(ConnectorFailure)
     {
         self.definition = definition
-        startsAtEnd = origin.start == "latest"
+        unstartedTopics = origin.start == "latest" ? Set(definition.topics) : []
         let name = context.remoteName(definition.name)
         let options = [
             ("client.id", name), ("group.id", origin.group ?? name),
@@ -44,199 +45,219 @@ final class KafkaSource: SourceConnector {
             ("enable.auto.offset.store", "false"),
             // This applies when retention has removed the stored offset.
             ("auto.offset.reset", "earliest"),
-            // With `latest`, a partition needs a stored offset before its first record. The next
-            // owner would otherwise start at a later end.
-            ("enable.partition.eof", String(origin.start == "latest")),
+            // Only the end of a partition gets its offset past the markers of transactions.
+            ("enable.partition.eof", "true"),
             ("queued.max.messages.kbytes", String(Self.prefetchKilobytes)),
+            // Other requests wait behind a fetch. Kafka still returns a larger record.
+            ("fetch.max.bytes", String(Self.batchBytesMax)),
             ("fetch.wait.max.ms", "100"),
         ]
         client = try KafkaClient(
             RD_KAFKA_CONSUMER, origin.cluster, topics: definition.topics, options: options, context)
+        offsets = KafkaOffsets(client: client, group: origin.group ?? name)
     }
 
     var descriptor: Int32? { nil }
+    var obstacle: ConnectorFailure? { client.topicFailure ?? stalls.problem }
     private var call: apus_kafka { client.library.call }
 
-    func maintain() throws(ConnectorFailure) { _ = try client.open() }
     func close() { client.close() }
 
-    func receive(waiting: Duration) throws(ConnectorFailure) -> SourceBatch {
+    /// Kafka deletes an offset of a group without members a week after its last commit. So all are
+    /// committed again and again, also while the source is paused or its topics are quiet.
+    func maintain() throws(ConnectorFailure) {
         let handle = try open()
-        var batch = SourceBatch()
-        var (count, bytes) = (0, 0)
-        let wait = Int32(clamping: waiting.nanoseconds / 1_000_000)
-        while count < Self.batchMessagesMax, bytes < Self.batchBytesMax,
-            let record = call.consume_queue(handle.records, count == 0 ? wait : 0)
-        {
-            defer { withExtendedLifetime(handle) { call.message_destroy(record) } }
-            count += 1
-            let partition = Partition(topic: record.pointee.rkt, number: record.pointee.partition)
-            if record.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF {
-                batch.warning =
-                    gap(before: record.pointee.offset, in: partition, handle) ?? batch.warning
-                expected[partition] = (record.pointee.offset, false)
-                offsets[partition] = record.pointee.offset
-                continue
-            }
-            guard record.pointee.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
-                throw client.close(
-                    after: client.library.failure(record.pointee.err, "cannot read from Kafka"))
-            }
-            batch.warning =
-                gap(before: record.pointee.offset, in: partition, handle) ?? batch.warning
-            expected[partition] = (record.pointee.offset + 1, false)
-            let message = message(record)
-            bytes += record.pointee.len + record.pointee.key_len + message.properties.count
-            batch.add(message, if: definition.condition, as: definition.publish)
-            offsets[partition] = record.pointee.offset + 1
-            hasUncommittedRecords = true
-        }
-        if !hasUncommittedRecords { try commit() }
-        return batch
+        guard Deadline.now >= nextRenewal else { return }
+        // An offset that an operator has changed stays as it is.
+        let known = try storedOffsets(handle)
+        try offsets.commit(known.merging(handle === assigned ? stored : [:]) { known, _ in known })
+        nextRenewal = Deadline.now + KafkaClient.probeInterval
     }
 
     func commit() throws(ConnectorFailure) {
-        defer { (offsets, hasUncommittedRecords) = ([:], false) }
-        guard let handle = client.handle, handle === assigned, !offsets.isEmpty else { return }
-        var outcome: rd_kafka_resp_err_t? = withList(offsets) {
-            call.commit_queue(handle.client, $0, handle.events, nil, nil)
-        }
-        if outcome == RD_KAFKA_RESP_ERR_NO_ERROR { outcome = nil }
-        do throws(ConnectorFailure) {
-            let deadline = client.deadline
-            while outcome == nil {
-                client.poll(milliseconds: try deadline.slice()) { outcome = call.event_error($0) }
-            }
-            guard let outcome, outcome != RD_KAFKA_RESP_ERR_NO_ERROR else { return }
-            throw client.library.failure(
-                outcome, "cannot commit to kafka.group, which no other consumer may use")
-        } catch {
-            throw client.close(after: error)
-        }
+        published.merge(exchange(&received, with: [:])) { $1 }
+        try storePublished()
+    }
+
+    private func storePublished() throws(ConnectorFailure) {
+        guard !published.isEmpty else { return }
+        _ = try open()
+        try offsets.commit(published)
+        stored.merge(exchange(&published, with: [:])) { $1 }
     }
 
     private func open() throws(ConnectorFailure) -> KafkaHandle {
-        let handle = try client.open()
-        let isNew = handle !== assigned
-        guard isNew || (assignedCounts != client.partitionCounts && offsets.isEmpty) else {
-            return handle
-        }
-        var starts: [Partition: Int64] = [:]
-        for (index, count) in client.partitionCounts.enumerated() {
-            for number in 0..<max(count, 0) {
-                // All records of a partition that has just been added are new.
-                let isAdded = !isNew && number >= assignedCounts[index]
-                starts[Partition(topic: handle.topics[index], number: number)] =
-                    Int64(isAdded ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_STORED)
+        defer {
+            // The offsets of a deleted topic would skip the records of its successor.
+            if client.topicFailure != nil {
+                let usable = Set(partitions)
+                published = published.filter { usable.contains($0.key) }
+                stored = stored.filter { usable.contains($0.key) }
             }
         }
-        try resolve(&starts, handle)
-        let code = withList(starts) { call.assign(handle.client, $0) }
-        guard code == RD_KAFKA_RESP_ERR_NO_ERROR else {
-            throw client.close(after: client.library.failure(code, "cannot read from Kafka"))
+        return try client.open()
+    }
+
+    /// Those of the usable topics, as of the last query.
+    private var partitions: [KafkaPartition] {
+        zip(definition.topics, client.states).flatMap { topic, state in
+            (0..<((try? state.get())?.partitionCount ?? 0)).map { .init(topic: topic, number: $0) }
         }
-        (assigned, assignedCounts, offsets) = (handle, client.partitionCounts, [:])
+    }
+
+    // MARK: Starting
+
+    /// Changing the assignment of a handle would have it wait for partitions that may be gone.
+    private func assignedHandle() throws(ConnectorFailure) -> KafkaHandle {
+        var handle = try open()
+        if handle === assigned {
+            if assignment == partitions { return handle }
+            client.close()
+            handle = try open()
+        }
+        var starts = try storedOffsets(handle)
+        try storeEnds(in: &starts)
+        assignment = partitions
+        stored = starts
+        expected = starts.mapValues { ($0, true) }
+        for partition in assignment where starts[partition] == nil {
+            starts[partition] = Int64(RD_KAFKA_OFFSET_BEGINNING)
+        }
+        try offsets.assign(starts)
+        assigned = handle
+        client.isFetching = true
+        stalls.begin(assignment)
+        nextReview = Deadline.now + KafkaClient.probeInterval
         return handle
     }
 
-    /// Replaces `OFFSET_STORED` by the group's offset, or by `start` where it has none.
-    private func resolve(_ starts: inout [Partition: Int64], _ handle: KafkaHandle)
+    private func storedOffsets(_ handle: KafkaHandle) throws(ConnectorFailure) -> KafkaOffsets.Table
+    {
+        try offsets.stored(partitions) {
+            guard handle !== assigned, let event = call.consume_queue(handle.records, 0) else {
+                return nil
+            }
+            defer { call.message_destroy(event) }
+            return failure(of: event.pointee)
+        }
+    }
+
+    /// Applies `start: latest` to the topics that have no offset at all. Any other partition
+    /// without one was added later, or its topic was created again, so all its records are new.
+    private func storeEnds(in starts: inout KafkaOffsets.Table) throws(ConnectorFailure) {
+        unstartedTopics.subtract(starts.keys.map(\.topic))
+        let ends = try offsets.ends(partitions.filter { unstartedTopics.contains($0.topic) })
+        try offsets.commit(ends)
+        starts.merge(ends) { $1 }
+        unstartedTopics.subtract(ends.keys.map(\.topic))
+    }
+
+    // MARK: Reading
+
+    func receive(waiting: Duration) throws(ConnectorFailure) -> SourceBatch {
+        try storePublished()
+        let handle = try assignedHandle()
+        var (batch, advanced) = (SourceBatch(), KafkaOffsets.Table())
+        var (count, bytes) = (0, 0)
+        var topic = (pointer: OpaquePointer?.none, name: "")
+        let wait = Int32(clamping: waiting.nanoseconds / 1_000_000)
+        while count < Self.batchMessagesMax, bytes < Self.batchBytesMax,
+            let pointer = call.consume_queue(handle.records, count == 0 ? wait : 0)
+        {
+            defer { withExtendedLifetime(handle) { call.message_destroy(pointer) } }
+            count += 1
+            let record = pointer.pointee
+            if record.rkt != topic.pointer {
+                topic = (record.rkt, record.rkt.map { String(nullable: call.topic_name($0)) } ?? "")
+            }
+            let partition = KafkaPartition(topic: topic.name, number: record.partition)
+            let isAtEnd = record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF
+            guard isAtEnd || record.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
+                try handleError(record, in: partition)
+                continue
+            }
+            batch.warning = gap(before: record.offset, in: partition, handle) ?? batch.warning
+            let next = record.offset + (isAtEnd ? 0 : 1)
+            if advanced.updateValue(next, forKey: partition) == nil || isAtEnd {
+                stalls.recordProgress(of: partition, isAtEnd: isAtEnd)
+            }
+            expected[partition] = (next, false)
+            if isAtEnd { continue }
+            let message = client.library.message(pointer)
+            bytes += record.len + record.key_len + message.properties.count
+            batch.add(message, if: definition.condition, as: definition.publish)
+        }
+        received.merge(advanced.filter { stored[$0.key] != $0.value }) { $1 }
+        if handle.sockets.hasTransferred() { stalls.recordTransfer() }
+        // The caller commits only a batch that has something.
+        guard batch.isEmpty else { return batch }
+        try commit()
+        if count == 0, Deadline.now >= nextReview { try reviewStalls() }
+        return batch
+    }
+
+    /// librdkafka retries a fetch that a broker has refused, so the other partitions can go on. It
+    /// skips records that it cannot decode, which only a new handle prevents.
+    private func handleError(_ event: rd_kafka_message_t, in partition: KafkaPartition)
         throws(ConnectorFailure)
     {
-        let asked = starts.filter { $0.value == RD_KAFKA_OFFSET_STORED }
-        expected = [:]
-        guard !asked.isEmpty else { return }
-        let code = withList(asked) { list in
-            let code = call.committed(handle.client, .init(mutating: list), Self.queryMilliseconds)
-            guard code == RD_KAFKA_RESP_ERR_NO_ERROR, let list = list?.pointee else { return code }
-            for entry in UnsafeBufferPointer(start: list.elems, count: Int(list.cnt)) {
-                guard entry.err == RD_KAFKA_RESP_ERR_NO_ERROR else { return entry.err }
-                let index = definition.topics.firstIndex(of: String(nullable: entry.topic))
-                let partition = Partition(
-                    topic: index.map { handle.topics[$0] }, number: entry.partition)
-                if entry.offset >= 0 { expected[partition] = (entry.offset, true) }
-                starts[partition] =
-                    expected[partition]?.offset
-                    ?? Int64(startsAtEnd ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING)
-            }
-            return code
+        let (error, failure) = (KafkaError(event.err), failure(of: event))
+        let isAssigned = assignment.contains(partition)
+        if isAssigned { stalls.record(failure, of: partition) }
+        if !isAssigned || error.isLocal || error.isMissingTopic {
+            throw client.close(after: failure)
         }
-        guard code != RD_KAFKA_RESP_ERR_NO_ERROR else { return }
-        throw client.close(
-            after: client.library.failure(code, "cannot read the offsets of kafka.group"))
+    }
+
+    private func failure(of event: rd_kafka_message_t) -> ConnectorFailure {
+        let topic = event.rkt.map { String(nullable: call.topic_name($0)) }
+        let subject =
+            topic.map { "cannot read from Kafka topic \($0)" }
+            ?? "cannot use Kafka group \(offsets.group)"
+        var failure = client.library.failure(KafkaError(event.err), subject)
+        // A source cannot set a record aside that it cannot fetch.
+        if failure.kind == .message { failure.kind = .configuration }
+        return failure
+    }
+
+    private func reviewStalls() throws(ConnectorFailure) {
+        nextReview = Deadline.now + KafkaClient.probeInterval
+        guard !stalls.isCatchingUp else { return stalls.review(unread: [], offline: []) }
+        var offline: Set<KafkaPartition> = []
+        for case (let topic, .success(let state)) in zip(definition.topics, client.states) {
+            offline.formUnion(state.offline.map { KafkaPartition(topic: topic, number: $0) })
+        }
+        let ends = try offsets.ends(assignment.filter { !offline.contains($0) })
+        let unread = ends.filter { expected[$0.key]?.offset ?? -1 < $0.value }
+        stalls.review(unread: Set(unread.keys), offline: offline)
+        // A new handle shows whether the problem has ended, even if no record is waiting.
+        if stalls.problem != nil { client.close() }
     }
 
     /// Describes the records that retention has removed before they were read. Compaction and
     /// transactions leave gaps too, but those lie after the start of the partition.
-    private func gap(before offset: Int64, in partition: Partition, _ handle: KafkaHandle)
+    private func gap(before offset: Int64, in partition: KafkaPartition, _ handle: KafkaHandle)
         -> String?
     {
         guard let next = expected[partition], offset != next.offset else { return nil }
-        let name = String(nullable: call.topic_name(partition.topic))
-        let subject = "partition \(partition.number) of Kafka topic \(name)"
         if offset < next.offset {
-            return "\(subject) has gone back from offset \(next.offset) to \(offset)"
+            return "\(partition) has gone back from offset \(next.offset) to \(offset)"
         }
-        var low = offset
-        var high = offset
-        _ =
-            next.isStored
-            ? call.query_watermark_offsets(
-                handle.client, name, partition.number, &low, &high, Self.queryMilliseconds)
-            : call.get_watermark_offsets(handle.client, name, partition.number, &low, &high)
+        var (low, high) = (offset, offset)
+        if next.isStored {
+            let start = try? client.wait { handle, milliseconds in
+                var (low, high) = (offset, offset)
+                _ = handle.library.call.query_watermark_offsets(
+                    handle.client, partition.topic, partition.number, &low, &high, milliseconds)
+                return low
+            }
+            low = start ?? low
+        } else {
+            _ = call.get_watermark_offsets(
+                handle.client, partition.topic, partition.number, &low, &high)
+        }
         guard low > next.offset else { return nil }
         return
-            "\(subject) has a gap: offsets \(next.offset) to \(offset - 1) were removed unread"
-    }
-
-    private func withList(
-        _ offsets: [Partition: Int64],
-        _ body: (UnsafePointer<rd_kafka_topic_partition_list_t>?) -> rd_kafka_resp_err_t
-    ) -> rd_kafka_resp_err_t {
-        let list = call.topic_partition_list_new(Int32(clamping: offsets.count))
-        defer { call.topic_partition_list_destroy(list) }
-        for (partition, offset) in offsets where partition.topic != nil {
-            call.topic_partition_list_add(list, call.topic_name(partition.topic), partition.number)?
-                .pointee.offset = offset
-        }
-        return body(list)
-    }
-
-    private func message(_ pointer: UnsafePointer<rd_kafka_message_t>) -> SinkMessage {
-        let record = pointer.pointee
-        var message = SinkMessage(
-            topic: Self.bytes(call.topic_name(record.rkt)),
-            payload: Self.bytes(record.payload, record.len))
-        message.key = record.key.map { Self.bytes($0, record.key_len) }
-        message.id.partition = Int(record.partition)
-        message.id.sequence = UInt64(clamping: record.offset)
-        message.time = WallTime(
-            milliseconds: UInt64(clamping: call.message_timestamp(pointer, nil)))
-        var headers: OpaquePointer?
-        guard call.message_headers(pointer, &headers) == RD_KAFKA_RESP_ERR_NO_ERROR else {
-            return message
-        }
-        var (name, value, size): (UnsafePointer<CChar>?, UnsafeRawPointer?, Int) = (nil, nil, 0)
-        for index in 0... {
-            guard
-                call.header_get_all(headers, index, &name, &value, &size)
-                    == RD_KAFKA_RESP_ERR_NO_ERROR
-            else { break }
-            let pair = [Self.bytes(name), Self.bytes(value, size)]
-            // A user property must be text. Loop prevention depends on `apus-via`, which is last.
-            guard pair.allSatisfy({ $0.count <= UInt16.max && $0.withUnsafeBytes(\.isText) }),
-                index < Self.headersMax || pair[0].elementsEqual("apus-via".utf8)
-            else { continue }
-            message.appendUserProperty(name: pair[0], value: pair[1])
-        }
-        return message
-    }
-
-    private static func bytes(_ start: UnsafeRawPointer?, _ count: Int) -> [UInt8] {
-        start == nil ? [] : Array(UnsafeRawBufferPointer(start: start, count: count))
-    }
-
-    private static func bytes(_ text: UnsafePointer<CChar>?) -> [UInt8] {
-        bytes(text, text.map { strlen($0) } ?? 0)
+            "\(partition) has a gap: offsets \(next.offset) to \(offset - 1) were removed unread"
     }
 }

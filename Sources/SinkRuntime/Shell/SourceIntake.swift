@@ -33,7 +33,7 @@ final class SourceIntake {
             return ConnectorFailure(
                 .temporary, "publishing waits for a full sink, a slow subscriber or a quorum")
         }
-        return machine.backoff.failure ?? backoff.failure
+        return machine.backoff.failure ?? backoff.failure ?? connector.obstacle
     }
 
     func retryNow() { backoff.retryNow() }
@@ -45,7 +45,7 @@ final class SourceIntake {
         if !machine.isEmpty { return forward() }
         _ = machine.takeFinished()
         do {
-            // After a failed commit, the connector receives the batch again.
+            // After a failed commit, the connector repeats it, or receives the batch again.
             if exchange(&isBusy, with: false) { try connector.commit() }
             guard !orders.isPaused, orders.stopBy == nil else { return .distantFuture }
             guard run.channel.now >= backoff.retryAt else { return backoff.retryAt }

@@ -19,7 +19,7 @@ import tempfile
 import threading
 
 import harness
-from mqtt_client import Client
+from mqtt_client import Client, prefixed
 
 MOSQUITTO = shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin")
 INITDB = max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default=shutil.which("initdb"))
@@ -226,6 +226,8 @@ class PgBouncer(Program):
 class Kafka:
     """librdkafka's mock cluster, in this process. It keeps only 5 MiB for each partition."""
 
+    PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR = 0, 1, 8, 9, 10
+
     def __init__(self):
         self.library = library = ctypes.CDLL("librdkafka.so.1")
         for function in (library.rd_kafka_conf_new, library.rd_kafka_new, library.rd_kafka_mock_cluster_new):
@@ -247,9 +249,40 @@ class Kafka:
         self.library.rd_kafka_mock_cluster_destroy(self.cluster)
         self.library.rd_kafka_destroy(self.client)
 
-    def fail_produce(self, *codes):
+    def fail(self, request, *codes):
+        """The next requests of this kind get these errors."""
         errors = (ctypes.c_int * len(codes))(*codes)
-        self.library.rd_kafka_mock_push_request_errors_array(self.cluster, 0, ctypes.c_size_t(len(codes)), errors)
+        self.library.rd_kafka_mock_push_request_errors_array(self.cluster, request, ctypes.c_size_t(len(codes)), errors)
+
+    def fail_produce(self, *codes):
+        self.fail(self.PRODUCE, *codes)
+
+    def heal(self, request):
+        self.library.rd_kafka_mock_clear_request_errors(self.cluster, request)
+
+    def create_topic(self, topic, partitions):
+        self.library.rd_kafka_mock_topic_create(self.cluster, topic.encode(), partitions, 1)
+
+    def set_leader(self, topic, partition, broker):
+        self.library.rd_kafka_mock_partition_set_leader(self.cluster, topic.encode(), partition, broker)
+
+    def request(self, kind, version, body):
+        """Returns the response without its size and correlation ID."""
+        host, port = self.address.split(":")
+        with socket.create_connection((host, int(port)), harness.PATIENCE_SECONDS) as link:
+            framed = struct.pack("!hhih", kind, version, 0, -1) + body
+            link.sendall(struct.pack("!I", len(framed)) + framed)
+            return link.recv(int.from_bytes(link.recv(4, socket.MSG_WAITALL), "big"), socket.MSG_WAITALL)[4:]
+
+    def offset(self, group, topic, partition=0):
+        """Returns -1 if the group has none."""
+        body = prefixed(group) + struct.pack("!i", 1) + prefixed(topic) + struct.pack("!ii", 1, partition)
+        return struct.unpack_from("!q", self.request(self.OFFSET_FETCH, 1, body), 14 + len(topic))[0]
+
+    def set_offset(self, group, topic, offset, partition=0):
+        """An offset of -1 is as good as an expired one."""
+        self.request(self.OFFSET_COMMIT, 0, prefixed(group) + struct.pack("!i", 1) + prefixed(topic)
+                     + struct.pack("!iiq", 1, partition, offset) + prefixed(""))
 
     def fail_topic(self, topic, code):
         self.library.rd_kafka_mock_topic_set_error(self.cluster, topic.encode(), code)
@@ -258,8 +291,8 @@ class Kafka:
         return subprocess.run([KCAT, "-b", self.address, *arguments], input=stdin, capture_output=True, text=True,
                               check=True, timeout=harness.PATIENCE_SECONDS).stdout
 
-    def produce(self, topic, pairs):
-        self.kcat("-P", "-t", topic, "-K:", "-H", "from=kcat", "-X", "enable.idempotence=true",
+    def produce(self, topic, pairs, partition=-1):
+        self.kcat("-P", "-t", topic, "-p", str(partition), "-K:", "-H", "from=kcat", "-X", "enable.idempotence=true",
                   stdin="".join(f"{key}:{value}\n" for key, value in pairs))
 
     def records(self, topic):

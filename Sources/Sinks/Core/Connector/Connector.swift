@@ -54,4 +54,10 @@ package protocol SourceConnector: Connector {
     func receive(waiting: Duration) throws(ConnectorFailure) -> SourceBatch
     /// Acknowledges everything that `receive` has returned.
     func commit() throws(ConnectorFailure)
+    /// Why a part of the input cannot be read, while `receive` returns the rest.
+    var obstacle: ConnectorFailure? { get }
+}
+
+extension SourceConnector {
+    package var obstacle: ConnectorFailure? { nil }
 }

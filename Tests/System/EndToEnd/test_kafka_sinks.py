@@ -1,0 +1,105 @@
+"""A Kafka sink against each class of error that Kafka gives for Produce and Metadata."""
+
+import threading
+import unittest
+
+import destinations
+from destinations import Kafka, running
+from test_connectors import NUMBERS, ConnectorTest
+
+CORRUPT, UNKNOWN_TOPIC, NO_LEADER, NOT_LEADER, TIMED_OUT, TOO_LARGE, INVALID_TOPIC = 2, 3, 5, 6, 7, 10, 17
+LIST_TOO_LARGE, FEW_REPLICAS, INVALID_ACKS, TOPIC_DENIED, INVALID_TIMESTAMP, POLICY_VIOLATION = 18, 19, 21, 29, 32, 44
+STORAGE_ERROR, UNSUPPORTED_COMPRESSION, INVALID_RECORD = 56, 76, 87
+ALWAYS = 5000
+
+
+@unittest.skipUnless(destinations.KCAT, destinations.REMEDY)
+class SinkTest(ConnectorTest):
+    def setUp(self):
+        super().setUp()
+        self.kafka = running(self, Kafka())
+
+    def sink(self, topic="t", **options):
+        self.create(kafka={"servers": [self.kafka.address], "topic": topic, **options})
+
+    def values(self, topic="t"):
+        return [value for _, value in self.kafka.messages(topic)]
+
+
+class ErrorClassTests(SinkTest):
+    def test_passing_errors_are_retried(self):
+        self.sink()
+        self.kafka.fail_produce(NOT_LEADER, NO_LEADER, FEW_REPLICAS, STORAGE_ERROR, TIMED_OUT, -1)
+        self.publish(*NUMBERS)
+        self.expect(backlog=0, deadLetters=0)
+        self.assertEqual(self.values(), NUMBERS)
+
+    def test_an_error_of_the_message_makes_one_dead_letter(self):
+        self.sink()
+        for count, code in enumerate([CORRUPT, TOO_LARGE, LIST_TOO_LARGE, INVALID_TIMESTAMP, INVALID_RECORD], 1):
+            self.kafka.fail_produce(code)
+            self.publish("refused")
+            self.expect(deadLetters=count)
+            self.publish(str(count))
+            self.expect(backlog=0)
+        self.assertEqual(self.values(), NUMBERS[1:6])
+
+    def test_an_error_of_the_setup_is_named_and_loses_nothing(self):
+        for code, text in [(TOPIC_DENIED, "authorization failed"), (INVALID_ACKS, "Invalid required acks"),
+                           (POLICY_VIOLATION, "Policy violation"), (UNSUPPORTED_COMPRESSION, "Unsupported compression")]:
+            with self.subTest(code=code):
+                self.sink(f"t{code}")
+                self.kafka.fail_produce(*[code] * ALWAYS)
+                self.publish("kept")
+                self.expect(text, state="blocked", backlog=1)
+                self.kafka.heal(Kafka.PRODUCE)
+                self.expect(backlog=0, deadLetters=0, delivered=1)
+
+    def test_too_few_replicas_are_named_and_blame_no_message(self):
+        self.sink(timeout="4s")
+        self.kafka.fail_produce(*[FEW_REPLICAS] * ALWAYS)
+        self.publish("kept")
+        self.expect("Not enough in-sync replicas", state="retrying")
+        self.assertNotIn("skip", self.status["lastError"])
+
+    def test_a_confirmed_record_is_not_sent_again(self):
+        self.kafka.create_topic("t", 6)
+        self.sink()
+        self.node.api("POST", self.path + "/pause")
+        for number in NUMBERS:
+            self.publish(number, topic=f"t/{number}")
+        self.kafka.fail_produce(0, 0, TOO_LARGE)
+        self.node.api("POST", self.path + "/resume")
+        self.expect(backlog=0)
+        self.assertEqual(sorted(self.values(), key=int), NUMBERS)
+
+
+class TemplateTests(SinkTest):
+    def setUp(self):
+        super().setUp()
+        self.sink("${topic[1]}")
+
+    def test_a_topic_that_may_not_be_written_stops_no_other(self):
+        self.kafka.fail_produce(*[TOPIC_DENIED] * ALWAYS)
+        self.publish("denied", topic="t/south")
+        self.expect("topic south")
+        self.kafka.heal(Kafka.PRODUCE)
+        self.kafka.fail_topic("south", TOPIC_DENIED)
+        self.publish(*NUMBERS, topic="t/north")
+        self.expect(delivered=len(NUMBERS))
+        self.assertEqual(self.values("north"), NUMBERS)
+
+    def test_a_topic_that_is_being_created_gets_all_its_messages(self):
+        self.kafka.fail_topic("south", UNKNOWN_TOPIC)
+        threading.Timer(1, self.kafka.fail_topic, ("south", 0)).start()
+        for number in NUMBERS:
+            self.publish(number, topic="t/south")
+            self.publish(number, topic="t/north")
+        self.expect(backlog=0, deadLetters=0)
+        self.assertEqual(self.values("south"), NUMBERS)
+
+    def test_an_invalid_topic_makes_a_dead_letter(self):
+        self.kafka.fail_topic("south", INVALID_TOPIC)
+        self.publish("refused", topic="t/south")
+        self.publish("accepted", topic="t/north")
+        self.expect(backlog=0, deadLetters=1, delivered=1)

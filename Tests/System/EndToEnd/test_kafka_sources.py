@@ -1,0 +1,112 @@
+"""A Kafka source against the answers of a real Kafka: expired offsets, deleted topics and each class of error."""
+
+import unittest
+
+import destinations
+from destinations import Kafka, running
+from harness import wait_until
+from test_connectors import NUMBERS, ConnectorTest
+
+UNKNOWN_TOPIC, NOT_LEADER, COORDINATOR_LOADING, NOT_COORDINATOR, UNKNOWN_MEMBER = 3, 6, 14, 16, 25
+INVALID_GROUP, TOPIC_DENIED, GROUP_DENIED, STORAGE_ERROR = 24, 29, 30, 56
+ALWAYS = 5000
+
+
+@unittest.skipUnless(destinations.KCAT, destinations.REMEDY)
+class SourceTest(ConnectorTest):
+    def setUp(self):
+        super().setUp()
+        self.kafka = running(self, Kafka())
+        self.kafka.create_topic("orders", 2)
+        self.reader = self.subscriber(self.node, "#")
+
+    def source(self, topics=("orders",), **options):
+        self.create("sources", topics, kafka={"servers": [self.kafka.address], "group": "g", **options})
+
+    def produce(self, *values, topic="orders", partition=0):
+        self.kafka.produce(topic, [("key", value) for value in values], partition)
+
+    def assert_once(self, *values):
+        """A later record shows that nothing has been repeated."""
+        self.assert_receives(self.reader, *values)
+        self.produce("last")
+        self.assert_receives(self.reader, "last")
+        self.expect(state="running")
+
+
+class OffsetTests(SourceTest):
+    def test_the_offset_of_a_quiet_partition_is_committed_again(self):
+        self.produce(*NUMBERS)
+        self.source()
+        wait_until(lambda: self.kafka.offset("g", "orders") == len(NUMBERS))
+        self.kafka.set_offset("g", "orders", -1)
+        self.node.api("POST", self.path + "/pause")
+        wait_until(lambda: self.kafka.offset("g", "orders") == len(NUMBERS), "the offset is back")
+
+    def test_latest_skips_only_what_precedes_the_first_start(self):
+        self.produce("old")
+        self.source(start="latest")
+        wait_until(lambda: [self.kafka.offset("g", "orders", number) for number in (0, 1)] == [1, 0])
+        self.node.api("DELETE", self.path + "?purge=true")
+        # A partition that is added meanwhile has no offset.
+        self.kafka.set_offset("g", "orders", -1, partition=1)
+        self.produce("added", partition=1)
+        self.source(start="latest")
+        self.assert_once("added")
+
+    def test_a_refused_commit_repeats_no_record(self):
+        self.produce(*NUMBERS)
+        self.kafka.fail(Kafka.OFFSET_COMMIT, *[UNKNOWN_MEMBER] * ALWAYS)
+        self.source()
+        self.expect("no other consumer", state="blocked", delivered=len(NUMBERS))
+        self.kafka.heal(Kafka.OFFSET_COMMIT)
+        self.assert_once(*NUMBERS)
+
+
+class ErrorTests(SourceTest):
+    def test_passing_errors_are_retried(self):
+        self.produce(*NUMBERS)
+        self.kafka.fail(Kafka.OFFSET_FETCH, COORDINATOR_LOADING, NOT_COORDINATOR)
+        self.kafka.fail(Kafka.FETCH, NOT_LEADER, STORAGE_ERROR, -1)
+        self.kafka.fail(Kafka.OFFSET_COMMIT, COORDINATOR_LOADING, NOT_COORDINATOR, -1)
+        self.source()
+        self.assert_once(*NUMBERS)
+
+    def test_an_error_of_the_setup_is_named(self):
+        for request, code, text in [
+            (Kafka.FIND_COORDINATOR, GROUP_DENIED, "group g: Broker: Group authorization failed"),
+            (Kafka.OFFSET_FETCH, GROUP_DENIED, "group g: Broker: Group authorization failed"),
+            (Kafka.OFFSET_COMMIT, INVALID_GROUP, "Invalid group.id"),
+            (Kafka.FETCH, TOPIC_DENIED, "orders: Broker: Topic authorization failed"),
+        ]:
+            with self.subTest(request=request):
+                self.kafka.fail(request, *[code] * ALWAYS)
+                self.source()
+                self.expect(text, state="blocked")
+                self.node.api("DELETE", self.path + "?purge=true")
+                self.kafka.heal(request)
+
+
+class StallTests(SourceTest):
+    def test_a_fetch_that_keeps_failing_is_not_shown_as_running(self):
+        self.produce(*NUMBERS)
+        self.kafka.fail(Kafka.FETCH, *[STORAGE_ERROR] * ALWAYS)
+        self.source()
+        self.expect("gives no records", state="retrying")
+        self.kafka.heal(Kafka.FETCH)
+        self.assert_once(*NUMBERS)
+
+
+class DeletedTopicTests(SourceTest):
+    def test_the_other_topics_go_on_and_the_source_recovers(self):
+        self.kafka.create_topic("prices", 2)
+        self.produce("old", topic="prices")
+        self.source(("orders", "prices"))
+        self.assert_receives(self.reader, "old")
+        self.kafka.fail_topic("prices", UNKNOWN_TOPIC)
+        self.expect("Unknown topic", state="blocked")
+        self.produce("meanwhile")
+        self.assert_receives(self.reader, "meanwhile")
+        self.kafka.fail_topic("prices", 0)
+        self.produce("new", topic="prices")
+        self.assert_once("new")
