@@ -133,11 +133,7 @@ package final class AdminServer {
             },
             configuration: HTTP1Channel.Configuration(
                 additionalChannelHandlers: [ConnectionWatch(connections)],
-                idleTimeout: .nanoseconds(options.idleTime.nanoseconds),
-                httpDecoderConfiguration: .init(
-                    maxHeaderFieldSize: AdminLimits.headBytesMax,
-                    maxHeaderListSize: AdminLimits.headBytesMax,
-                    maxHeaderFieldCount: AdminLimits.headerFieldsMax)))
+                idleTimeout: .nanoseconds(options.idleTime.nanoseconds)))
         return Server(
             childChannelSetup: ClientChannel(
                 http: channel, options: options, connections: connections),

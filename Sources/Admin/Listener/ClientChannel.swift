@@ -6,7 +6,7 @@ import NIOCore
 ///
 /// ```
 ///   socket -> FirstInputMeter -> ProxyHeaderHandler -> TLSHandler (optional)
-///          -> RequestLineHandler -> Hummingbird
+///          -> RequestLineHandler -> RequestDecoder -> Hummingbird
 /// ```
 struct ClientChannel: ServerChildChannel {
     let http: HTTP1Channel
@@ -21,11 +21,12 @@ struct ClientChannel: ServerChildChannel {
             try pipeline.addHandler(ProxyHeaderHandler(peer: channel.remoteAddress, options))
             if let tls = options.tls { try pipeline.addHandler(TLSHandler(tls)) }
             try pipeline.addHandler(RequestLineHandler())
-        }.flatMap { http.setup(channel: channel, logger: logger) }.map { value in
+        }.flatMap { http.setup(channel: channel, logger: logger) }.flatMap { value in
             // A server that is stopping drops the connections that it has not begun to handle, and
             // NIO traps if the writer of an open connection is freed.
             channel.closeFuture.whenComplete { _ in withExtendedLifetime(value) {} }
-            return value
+            return channel.eventLoop.makeCompletedFuture { try RequestDecoder.install(in: channel) }
+                .flatMap { $0 }.map { value }
         }
     }
 
