@@ -31,16 +31,15 @@ struct PublishTests {
 
     @Test(
         """
-        [MQTT-3.4.2-1, MQTT-3.5.2-1, MQTT-3.6.2-1, MQTT-3.7.2-1] PUBREL and PUBREC with an unknown \
-        identifier are answered with 0x92, and PUBACK and PUBCOMP are ignored
+        [MQTT-3.4.2-1, MQTT-3.5.2-1, MQTT-3.6.2-1, MQTT-3.7.2-1] PUBREL with an unknown \
+        identifier succeeds, PUBREC is answered with 0x92, and PUBACK and PUBCOMP are ignored
         """, arguments: Host.all)
     func unknownIdentifiers(host: Host) throws {
         let client = try Scene(host).connected()
         client.send(.pubrel, 77)
         #expect(
             try client.acknowledgement()
-                == Acknowledgement(
-                    type: .pubcomp, packetID: 77, code: .packetIdentifierNotFound, size: 5))
+                == Acknowledgement(type: .pubcomp, packetID: 77, code: .success, size: 4))
         client.send(.pubrec, 78)
         #expect(
             try client.acknowledgement()

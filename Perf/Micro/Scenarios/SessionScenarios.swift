@@ -43,7 +43,7 @@ enum SessionScenarios {
                     sum &+= UInt64(entry.packetID)
                 }
                 if qos == .exactlyOnce {
-                    sum &+= UInt64(holder.machine.receivePubrel(packetID: packetID).rawValue)
+                    sum &+= holder.machine.releaseInbound(packetID) ? 0 : 1
                 }
             }
             return sum

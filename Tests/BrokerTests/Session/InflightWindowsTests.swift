@@ -25,8 +25,8 @@ struct InflightWindowsTests {
         #expect(publish() == .ignoreRepeat)
         same(machine.nextAcknowledgement()?.packetID, 5)
         #expect(publish() == .respondToRepeat)
-        same(machine.receivePubrel(packetID: 5), .success)
-        same(machine.receivePubrel(packetID: 5), .packetIdentifierNotFound)
+        same(machine.releaseInbound(5), true)
+        same(machine.releaseInbound(5), false)
         #expect(publish() == .publish(serial: 1, isLast: false))
     }
 
@@ -36,7 +36,7 @@ struct InflightWindowsTests {
         _ = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
         machine.completeInbound(0, .quotaExceeded)
         same(machine.nextAcknowledgement()?.reasonCode, .quotaExceeded)
-        same(machine.receivePubrel(packetID: 5), .packetIdentifierNotFound)
+        same(machine.releaseInbound(5), false)
         let again = machine.receivePublish(packetID: 5, qos: .exactlyOnce, limit: 10)
         #expect(again == .publish(serial: 1, isLast: false))
     }
@@ -142,7 +142,7 @@ struct InflightWindowsTests {
         machine.restoreInbound(unreleased: 77)
         let verdict = machine.receivePublish(packetID: 77, qos: .exactlyOnce, limit: 10)
         #expect(verdict == .respondToRepeat)
-        same(machine.receivePubrel(packetID: 77), .success)
+        same(machine.releaseInbound(77), true)
     }
 
     @Test(
@@ -164,7 +164,7 @@ struct InflightWindowsTests {
             case 2: _ = machine.receivePubrec(packetID: id, reasonCode: code)
             case 3: _ = machine.receivePubcomp(packetID: id)
             case 4: _ = machine.completeReceived(UInt64(random.below(200)))
-            default: _ = machine.receivePubrel(packetID: id)
+            default: _ = machine.releaseInbound(id)
             }
             same(machine.outbound.inFlight <= 10, true)
         }

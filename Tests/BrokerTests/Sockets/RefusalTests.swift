@@ -365,7 +365,7 @@ struct RefusalTests {
     ]
 
     static let acknowledgements: [Row] = [
-        row("[refusal A01] PUBREL with unknown ID, 5.0", .v5, ack(0x62, 9), .pubcomp(0x92)),
+        row("[refusal A01] PUBREL with unknown ID, 5.0", .v5, ack(0x62, 9), .pubcomp(0)),
         row("[refusal A01] PUBREL with unknown ID, 3.1.1", .v311, ack(0x62, 9), .pubcomp(0)),
         row("[refusal A02] PUBREC with unknown ID, 5.0", .v5, ack(0x50, 9), .pubrel(0x92)),
         row(

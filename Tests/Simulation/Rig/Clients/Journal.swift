@@ -156,11 +156,8 @@ struct Journal: Sendable {
             sent[payload]?.acknowledgedAt = step
         }
         for (payload, code) in actor.client.acknowledged {
-            // A PUBREL that is resent after its PUBCOMP was lost finds the exchange already
-            // complete.
-            let isEnded = code == .packetIdentifierNotFound
             // `ReasonChecker` judges the refusal.
-            if code.isFailure, !isEnded { continue }
+            if code.isFailure { continue }
             sent[payload]?.code = code
             acknowledgedCount += 1
         }

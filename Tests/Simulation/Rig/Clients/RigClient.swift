@@ -275,7 +275,7 @@ package final class RigClient {
     }
 
     private func report(_ kind: Refusal.Kind, _ code: ReasonCode?) {
-        guard code?.isFailure != false, code != .packetIdentifierNotFound else { return }
+        guard code?.isFailure != false else { return }
         rig.observeRefusal?(Refusal(kind: kind, code: code, client: self))
     }
 
@@ -367,9 +367,7 @@ package final class RigClient {
             let message = sending[index].message
             acknowledged[message.payload] = packet.reasonCode
             acknowledgedInOrder.append(message.payload)
-            if message.isRetained, packet.reasonCode.isFailure,
-                packet.reasonCode != .packetIdentifierNotFound
-            {
+            if message.isRetained, packet.reasonCode.isFailure {
                 refusedRetained[message.topic, default: []].insert(message.number)
             }
             sending.remove(at: index)

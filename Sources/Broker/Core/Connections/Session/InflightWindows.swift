@@ -94,11 +94,6 @@ package struct InflightWindows: ~Copyable {
         return room > 0 && qos == .atLeastOnce && isAnswered ? .max : room
     }
 
-    /// Handles PUBREL and returns the reason code for PUBCOMP [MQTT-4.3.3-11].
-    package mutating func receivePubrel(packetID: UInt16) -> ReasonCode {
-        inbound.release(packetID) ? .success : .packetIdentifierNotFound
-    }
-
     /// Opens an exchange without the checks of `receivePublish`, and returns its serial.
     package mutating func openInbound(packetID: UInt16, qos: QoS, readAt: UInt32 = 0) -> UInt32? {
         inbound.open(packetID: packetID, qos: qos, readAt: readAt)

@@ -89,11 +89,12 @@ extension Worker {
     }
 
     private func handlePubrel(_ packetID: UInt16, _ session: SessionHandle) {
-        let reasonCode = session.pointee.windows.receivePubrel(packetID: packetID)
-        if session.pointee.windows.isStored, reasonCode == .success {
+        if session.pointee.windows.releaseInbound(packetID), session.pointee.windows.isStored {
             releaseStored(packetID, session)
         } else {
-            sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: reasonCode)
+            // An unknown ID is that of a client that has missed its PUBCOMP. The standard allows
+            // 0x92, but libraries then report a delivered message as failed [MQTT-4.3.3-11].
+            sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: .success)
         }
     }
 

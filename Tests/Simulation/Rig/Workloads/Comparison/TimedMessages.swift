@@ -71,7 +71,7 @@ final class TimedMessages {
             let began = message.time - start
             experience.record(.acknowledgement, from: began, to: time - start)
             let code = senders[message.sender].client.acknowledged[message.payload]
-            if code?.isFailure == true, code != .packetIdentifierNotFound {
+            if code?.isFailure == true {
                 experience.record(.refusal, at: began)
                 continue
             }
