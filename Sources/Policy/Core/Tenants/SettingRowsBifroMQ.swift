@@ -123,9 +123,10 @@ let bifroMQSettingRows: [SettingRow] = [
         "See MaxResendTimes."),
     SettingRow(
         29, "MaxTopicFiltersPerSub",
-        .number(\.topicFiltersPerSubscribeMax, 1...1_000, unlimited: nil),
+        .number(\.topicFiltersPerSubscribeMax, 0...Int.max, unlimited: 0),
         .none, .nextPacket,
-        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE."),
+        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE. Without it, a packet may have "
+            + "65,535, or MaxTopicFiltersPerInbox if that is higher."),
     SettingRow(
         30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,

@@ -44,9 +44,14 @@ package struct StoredFeature: Hashable, Sendable {
     }
 
     private static func features(of tenant: StoredTenant) -> [Self] {
-        ["CompatibleWithRelease6", "RefuseWhenQueuesFull"].flatMap { name -> [Self] in
-            let isSet = tenant.settings.listing.contains { $0.row.name == name }
-            return isSet ? [Self("stored values of \(name)", .retention)] : []
+        tenant.settings.listing.compactMap { setting in
+            switch (setting.row.name, setting.value) {
+            case ("CompatibleWithRelease6", _), ("RefuseWhenQueuesFull", _):
+                Self("stored values of \(setting.row.name)", .retention)
+            case ("MaxTopicFiltersPerSub", .number(let most)) where !(1...1_000).contains(most):
+                Self("stored values of MaxTopicFiltersPerSub above 1000", .fingerprints)
+            default: nil
+            }
         }
     }
 

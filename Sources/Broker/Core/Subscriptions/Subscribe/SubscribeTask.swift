@@ -1,3 +1,4 @@
+import Base
 import Inbox
 import MQTT
 import Policy
@@ -94,12 +95,36 @@ final class SubscribeTask {
     /// The SUBSCRIBE whose rejected filters this task rolls back. Its SUBACK is sent after the
     /// rollback.
     var origin: SubscribeTask?
+    /// The filters that `divide` has left out, each with the position of its last occurrence.
+    private(set) var repeats: [(position: Int, last: Int)] = []
 
     init(session: SessionRef, packetID: UInt16, isSubscribe: Bool, subscriptionID: UInt32 = 0) {
         self.session = session
         self.packetID = packetID
         self.isSubscribe = isSubscribe
         self.subscriptionID = subscriptionID
+    }
+
+    /// Divides more filters than one command of the inbox takes. Only the last occurrence of a
+    /// filter is kept, because its intent in one command would block it in another.
+    func divide(_ positions: [Int]) -> [[Int]] {
+        var last: [ByteKey: Int] = [:]
+        for position in positions { last[ByteKey(entries[position].filter)] = position }
+        var kept: [Int] = []
+        for position in positions {
+            let final = last[ByteKey(entries[position].filter)] ?? position
+            if final != position { repeats.append((position, final)) }
+            if final == position { kept.append(position) }
+        }
+        let most = InboxLimits.itemsPerCommandMax
+        return stride(from: 0, to: kept.count, by: most).map { Array(kept[$0...].prefix(most)) }
+    }
+
+    /// A filter that was left out fails with its last occurrence.
+    func settleRepeats() {
+        for (position, last) in repeats where entries[last].code.isFailure {
+            entries[position].code = entries[last].code
+        }
     }
 
     /// Whether the session was granted a filter. The packet may contain the same filter twice.

@@ -96,6 +96,15 @@ extension Worker {
 
     /// Tells the inbox that the route changes are complete.
     func complete(_ task: IntentTask) {
+        let (intents, most) = (task.message.intents, InboxLimits.itemsPerCommandMax)
+        guard intents.count <= most else {
+            for start in stride(from: 0, to: intents.count, by: most) {
+                let part = IntentReadyMessage(
+                    session: task.message.session, intents: Array(intents[start...].prefix(most)))
+                complete(IntentTask(part, isOwn: task.isOwn))
+            }
+            return
+        }
         let command = CompleteIntentsCommand(
             session: task.message.session,
             intents: task.message.intents.map {

@@ -9,6 +9,7 @@ extension Worker {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
         subscribing.release(&task.charge)
+        task.settleRepeats()
         removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {

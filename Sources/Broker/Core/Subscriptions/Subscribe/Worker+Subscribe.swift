@@ -22,12 +22,11 @@ extension Worker {
         isAutomatic: Bool = false
     ) {
         let settings = tenants[session.pointee.tenant].pointee.settings
-        if packet.entryCount > settings.topicFiltersPerSubscribeMax, !isAutomatic {
+        let most = settings.filtersPerPacketMax
+        if packet.entryCount > most, !isAutomatic {
             disconnect(
                 session, .quotaExceeded,
-                .disconnect(
-                    .tooLargeSubscription(
-                        max: settings.topicFiltersPerSubscribeMax, actual: packet.entryCount)))
+                .disconnect(.tooLargeSubscription(max: most, actual: packet.entryCount)))
             return
         }
         let task = SubscribeTask(
@@ -224,5 +223,14 @@ extension Session {
             || code == .sharedSubscriptionsNotSupported && flags.contains(.announcedNoShares)
             || code == .subscriptionIdentifiersNotSupported
                 && flags.contains(.announcedNoSubscriptionIDs)
+    }
+}
+
+extension TenantSettings {
+    /// Without a setting, a client can restore all its subscriptions at once. The bound remains,
+    /// because a packet of tiny filters would take a hundred times its size in memory.
+    var filtersPerPacketMax: Int {
+        guard topicFiltersPerSubscribeMax == 0 else { return topicFiltersPerSubscribeMax }
+        return max(topicFiltersPerSessionMax, WorkerLimits.filtersPerPacketMax)
     }
 }

@@ -61,6 +61,12 @@ extension Worker {
         _ task: SubscribeTask, _ positions: [Int], filtersMax: UInt32, _ session: SessionHandle
     ) {
         guard !positions.isEmpty else { return }
+        guard positions.count <= InboxLimits.itemsPerCommandMax else {
+            for part in task.divide(positions) {
+                putSubscriptions(task, part, filtersMax: filtersMax, session)
+            }
+            return giveBackReservations(task, task.repeats.map(\.position), session.pointee.tenant)
+        }
         let name = sessionName(session)
         let command = SubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, filtersMax: filtersMax,

@@ -8,7 +8,7 @@ extension Worker {
     func handleUnsubscribe(
         _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: SessionHandle
     ) {
-        let most = tenants[session.pointee.tenant].pointee.settings.topicFiltersPerSubscribeMax
+        let most = tenants[session.pointee.tenant].pointee.settings.filtersPerPacketMax
         if packet.entryCount > most {
             disconnect(
                 session, .quotaExceeded,
@@ -133,6 +133,9 @@ extension Worker {
     }
 
     func removeSubscriptions(_ task: SubscribeTask, _ valid: [Int], _ session: SessionHandle) {
+        guard valid.count <= InboxLimits.itemsPerCommandMax else {
+            return task.divide(valid).forEach { removeSubscriptions(task, $0, session) }
+        }
         let name = sessionName(session)
         session.pointee.stored?.expectsResubscribe = false
         let command = UnsubscribeCommand(
