@@ -48,7 +48,7 @@ extension Problem {
             .subscribe(let name, _):
             subject(name)
         case .connection(let name), .connectionSubscriptions(let name, _), .disconnect(let name),
-            .subscribeConnection(let name, _):
+            .subscribeConnection(let name, _), .sendRetained(let name, _):
             subject(name.session)
         case .unsubscribe(let name, let filter): "subscription '\(filter.text)' of " + subject(name)
         case .unsubscribeConnection(let name, let filter):

@@ -127,6 +127,13 @@ enum BifroMQSubscriptions {
                 try await request.send(.subscribe(session.name, wanted), errors: errors)
             }
         guard case .subscribed(let qos, let isNew) = response else { throw Problem(.unavailable) }
+        if let (name, worker) = session.connection {
+            var granted = wanted
+            granted.options = SubscriptionOptions(
+                maximumQoS: qos, noLocal: false, retainAsPublished: false, retainHandling: .send)
+            // The subscription holds even if the client has gone meanwhile.
+            _ = await request.client.ask(.sendRetained(name, granted), worker)
+        }
         return (qos, isNew)
     }
 

@@ -15,6 +15,8 @@ package struct BifroMQConfiguration {
         "logins and permissions come from a plugin, so only stored users can log in; add them with "
             + "'apus ctl users import', after you have restricted their topics with "
             + "'apus ctl rules import'",
+        "BifroMQ accepts a load balancer's PROXY header on any port; if yours sends one, set "
+            + "proxyProtocol and trustedNetworks on its listeners",
         "the defaults of tenant settings differ; see Docs/Compare/FROM-BIFROMQ.md",
     ]
     private var lines: [String] = []
@@ -31,7 +33,7 @@ package struct BifroMQConfiguration {
         let root = try ConfigurationFile.parse(
             SecretFile.utf8(bytes), path: path, allowsNestedLists: true)
         guard case .map(let sections, _) = root,
-            sections.contains(where: { $0.name.hasSuffix("Config") })
+            sections.contains(where: { $0.name.hasSuffix("Config") || $0.name.hasSuffix("FQN") })
         else {
             throw PolicyFileError(
                 path: path, problem: "has no section such as mqttServiceConfig",

@@ -268,6 +268,16 @@ class BifroMQTests(harness.ClusterTest):
             self.expect(400, "TOPIC_FILTER_INVALID", "DELETE", "/unsub", topic_filter="#/a", **session)
         self.expect(501, None, "PUT", "/sub", topic_filter="$share/g/a", sub_qos=1, user_id="alice", client_id="kept")
 
+    def test_subscribe_sends_retained_messages_also_when_it_is_repeated(self):
+        self.expect(200, "RETAINED", "POST", "/retain", b"kept", topic="r/1", qos=1)
+        for name, options in [("c5", {}), ("p5", {"clean": False}), ("c4", {"version": 4})]:
+            client = self.client(name, **options)
+            for word in ("OK", "EXISTS"):
+                self.expect(200, word, "PUT", "/sub", topic_filter="r/#", sub_qos=2, user_id="alice", client_id=name)
+                self.assertEqual(client.receive()[:4], ("r/1", b"kept", 1, True))
+        self.expect(200, "OK", "PUT", "/sub", topic_filter="$share/g/r/#", sub_qos=1, user_id="alice", client_id="c4")
+        self.assertEqual(client.pending(), [])
+
     def test_subscribe_refusals(self):
         self.leave("away")
         self.client("here")

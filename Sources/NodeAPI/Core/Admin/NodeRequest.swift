@@ -43,6 +43,9 @@ package enum NodeRequest: Equatable, Sendable {
     /// Adds a subscription to a transient session. Sent to the session's worker.
     case subscribeConnection(AdminConnectionName, AdminSubscription)
     case unsubscribeConnection(AdminConnectionName, filter: [UInt8])
+    /// Sends a connection the retained messages of a subscription that it has just been given. It
+    /// goes to another node from `ClusterVersion.fingerprints` on.
+    case sendRetained(AdminConnectionName, AdminSubscription)
     /// Applies a batch of changes to the replicated configuration, completely or not at all. The
     /// response is `configurationChanged`, or a refusal such as `unavailable` or `tooLarge`.
     case changeConfiguration([StoredChange])
@@ -193,6 +196,7 @@ extension NodeRequest {
         case connector = 110
         case rebalance = 120
         case repair = 130
+        case sendRetained = 140
     }
 
     private var kind: Kind {
@@ -219,6 +223,7 @@ extension NodeRequest {
         case .unsubscribe: .unsubscribe
         case .subscribeConnection: .subscribeConnection
         case .unsubscribeConnection: .unsubscribeConnection
+        case .sendRetained: .sendRetained
         case .recover: .recover
         case .changeConfiguration: .changeConfiguration
         case .snapshot: .snapshot
@@ -294,7 +299,8 @@ extension NodeRequest {
         case .unsubscribe(let name, let filter):
             name.encode(into: &writer)
             writer.append(lengthPrefixed16: filter)
-        case .subscribeConnection(let name, let subscription):
+        case .subscribeConnection(let name, let subscription),
+            .sendRetained(let name, let subscription):
             name.encode(into: &writer)
             subscription.encode(into: &writer)
         case .unsubscribeConnection(let name, let filter):
@@ -386,6 +392,9 @@ extension NodeRequest {
             .unsubscribe(try AdminSessionName(bytes, &reader), filter: try reader.bytes16(bytes))
         case .subscribeConnection:
             .subscribeConnection(
+                try AdminConnectionName(bytes, &reader), try AdminSubscription(bytes, &reader))
+        case .sendRetained:
+            .sendRetained(
                 try AdminConnectionName(bytes, &reader), try AdminSubscription(bytes, &reader))
         case .unsubscribeConnection:
             .unsubscribeConnection(

@@ -16,6 +16,10 @@ extension AdminHandler {
         else {
             return respond(envelope.ticket, .refused(.moved))
         }
+        if case .sendRetained? = envelope.request, worker.sendBuffer.versions.active < .fingerprints
+        {
+            return respond(envelope.ticket, .done)
+        }
         guard forwarded.add(envelope.ticket, to: node, now: worker.now) else {
             return respond(envelope.ticket, .refused(.busy))
         }

@@ -54,7 +54,7 @@ struct AdminStoredChange {
 
 /// Subscribes and unsubscribes on behalf of a session. The tenant's limits apply. The filter is not
 /// authorized against the client's access rules, but those rules withhold the messages that
-/// the client is denied. Retained messages are not sent.
+/// the client is denied. Retained messages take a request of their own.
 extension AdminHandler {
     // MARK: Persistent sessions
 
@@ -234,6 +234,26 @@ extension AdminHandler {
                 ]
                 worker.subscribeTransient(task, session)
             }
+        }
+    }
+
+    /// `subscription` has the granted QoS. The response does not wait for the messages.
+    func sendRetained(
+        _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
+    ) {
+        withConnection(name, ticket) { session in
+            respond(ticket, .done)
+            var subscription = subscription
+            let syntax = worker.syntax(of: session.pointee.tenant)
+            guard subscription.parse(syntax) != nil else { return }
+            let entry = SubscribeTask.Entry(
+                filter: subscription.filter, options: subscription.options,
+                code: .granted(subscription.options.maximumQoS), isNew: false)
+            guard worker.mayReplay(entry, session) else { return }
+            let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: true)
+            task.admin = ticket
+            worker.cancelReplays(of: [entry.filter], session)
+            worker.startReplays([entry], task, session)
         }
     }
 

@@ -84,6 +84,7 @@ final class AdminHandler {
         case .unsubscribe(let name, let filter): changeStored(name, .remove(filter), ticket)
         case .subscribeConnection(let name, let subscription):
             subscribeConnection(name, subscription, ticket)
+        case .sendRetained(let name, let subscription): sendRetained(name, subscription, ticket)
         case .unsubscribeConnection(let name, let filter):
             unsubscribeConnection(name, filter, ticket)
         case .recover(let request): recover(request, ticket)
