@@ -216,6 +216,12 @@ package final class RigClient {
         unreleased = []
     }
 
+    /// Discards what a program loses when it restarts, although the server keeps the session.
+    func forgetPacketIDs() {
+        forgetSession()
+        lastPacketID = 0
+    }
+
     /// Sends DISCONNECT. The server then closes the connection.
     package func leave(_ reasonCode: ReasonCode = .normalDisconnection) {
         hasLeft = true

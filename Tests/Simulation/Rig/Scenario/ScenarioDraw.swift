@@ -72,7 +72,7 @@ package struct ScenarioDraw {
         if scenario.has(.frontNodes) {
             draw(.storeNodes, [0, 1, scenario[.nodes]])
         } else {
-            draw(.version, [1, 2, 3, 4, 4, 5, 5], percent: 12)
+            draw(.version, [1, 2, 3, 4, 5, 6, 6], percent: 12)
         }
         draw(.loadMilliseconds, [3_000, 6_000, 10_000])
         draw(.lingerMilliseconds, [12_000], percent: 5)

@@ -22,12 +22,17 @@ final class OrderWorkload: Workload {
     private let rig: Rig
     private var publishers: [(steady: SteadyClient, qos: QoS)] = []
     private var subscribers: [SteadyClient] = []
+    /// Nil in a version that takes a reused packet ID for a repeat.
+    private let forgetful: ForgetfulPublisher?
     private var due = Instant.zero
     private var qos0Due = Instant.zero
 
     init(_ world: World) {
         self.world = world
         rig = world.rig
+        forgetful =
+            world.scenario[.version] < ClusterVersion.fingerprints.rawValue
+            ? nil : ForgetfulPublisher(world, in: tenant, topic: "order/restarts")
         let kinds: [(ProtocolVersion, QoS)] = [
             (.v5, .exactlyOnce), (.v311, .atLeastOnce), (.v311, .exactlyOnce), (.v5, .atLeastOnce),
         ]
@@ -51,10 +56,15 @@ final class OrderWorkload: Workload {
             && subscribers.allSatisfy { $0.actor.isSettled }
     }
 
-    var isSettled: Bool { isConnected && publishers.allSatisfy { $0.steady.actor.isSettled } }
+    var isSettled: Bool { isConnected && senders.allSatisfy(\.isSettled) }
+
+    private var senders: [SimulatedActor] {
+        publishers.map(\.steady.actor) + (forgetful.map { [$0.actor] } ?? [])
+    }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         for subscriber in subscribers { subscriber.act(&random, &journal) }
+        forgetful?.act(&random, &journal)
         let isDue = world.isLoaded && rig.now >= due
         if isDue { due = rig.now + Self.interval }
         for (steady, qos) in publishers {
@@ -83,9 +93,9 @@ final class OrderWorkload: Workload {
     }
 
     func verify(_ journal: inout Journal) {
-        for (steady, _) in publishers {
-            for complaint in steady.client.complaints { journal.fail(complaint) }
-            journal.recordAcknowledged(steady.actor)
+        for sender in senders {
+            for complaint in sender.client.complaints { journal.fail(complaint) }
+            journal.recordAcknowledged(sender)
         }
         for subscriber in subscribers {
             journal.checkReceived(subscriber.actor)
