@@ -6,10 +6,12 @@ import Simulation
 /// failure like any other, which can be shrunk.
 struct IsolatedRun {
     static let marksPrefix = "reached: "
+    static let owedPrefix = "owed: "
     private static let secondsMax = 280
 
     let text: String
     let marks: [CoverageMark]
+    let owed: OwedShares
     let faultCount: Int
     /// The first failure without its numbers and lists. Nil if the scenario has passed.
     let failureKind: String?
@@ -17,7 +19,11 @@ struct IsolatedRun {
     init(_ scenario: SimulatedScenario) {
         let (output, status) = Self.execute(scenario.description)
         var lines = output.split(separator: "\n")
-        let reached = lines.last?.hasPrefix(Self.marksPrefix) == true ? lines.removeLast() : ""
+        func takeLast(_ prefix: String) -> Substring {
+            lines.last?.hasPrefix(prefix) == true ? lines.removeLast().dropFirst(prefix.count) : ""
+        }
+        let reached = takeLast(Self.marksPrefix)
+        owed = OwedShares(parsing: takeLast(Self.owedPrefix))
         if lines.first?.hasPrefix("seed ") != true {
             lines.insert("seed \(scenario.seed): ended with status \(status)", at: 0)
         }

@@ -16,6 +16,7 @@ struct SimulateCommand {
         var faults = 0
         var failed: [UInt64] = []
         var marks: Set<CoverageMark> = []
+        var owed = OwedShares()
     }
 
     static let usage = """
@@ -96,12 +97,17 @@ struct SimulateCommand {
 
     private func show(_ report: SimulationReport) -> Bool {
         line(report.text)
+        show(report.owed)
         if !report.marks.isEmpty {
             line(
                 IsolatedRun.marksPrefix
                     + report.marks.map(\.rawValue).sorted().joined(separator: " "))
         }
         return report.failures.isEmpty
+    }
+
+    private func show(_ owed: OwedShares) {
+        if !owed.description.isEmpty { line(IsolatedRun.owedPrefix + owed.description) }
     }
 
     private func runAndSummarize(_ scenarios: [SimulatedScenario]) throws -> Bool {
@@ -115,6 +121,7 @@ struct SimulateCommand {
             missed.removeAll(where: totals.marks.contains)
         }
         for mark in missed { line("no scenario has reached the mark \(mark)") }
+        show(totals.owed)
         line(
             "\(totals.started) scenarios, \(totals.faults) faults, "
                 + "\(totals.marks.count) of \(CoverageMark.allCases.count) marks, "
@@ -140,6 +147,7 @@ struct SimulateCommand {
                 totals.withLock {
                     $0.faults += run.faultCount
                     $0.marks.formUnion(run.marks)
+                    $0.owed.merge(run.owed)
                     if !passes { $0.failed.append(scenario.seed) }
                 }
             }

@@ -50,8 +50,7 @@ struct Journal: Sendable {
     var repeated: Set<String> = []
     private(set) var failures: [String] = []
     private(set) var acknowledgedCount = 0
-    /// The number of required deliveries that were checked.
-    private(set) var owedCount = 0
+    private(set) var deliveries = OwedShares.Count()
 
     /// The steps in which nodes crashed or were partitioned.
     private var deaths: [Int] = []
@@ -78,6 +77,17 @@ struct Journal: Sendable {
 
     mutating func failRegardless(_ text: String) {
         if failures.count < Self.failuresMax { failures.append(text) }
+    }
+
+    /// Counts one delivery of an acknowledged message, and fails if it is missing without excuse.
+    /// The excuse must not depend on whether the message has arrived.
+    mutating func expectDelivery(
+        _ hasArrived: Bool, isExcused: Bool = false, _ failure: @autoclosure () -> String
+    ) {
+        deliveries.all += 1
+        guard !isExcused, !allowsDataLoss else { return }
+        deliveries.owed += 1
+        if !hasArrived { failRegardless(failure()) }
     }
 
     mutating func recordSent(
@@ -238,18 +248,12 @@ struct Journal: Sendable {
     mutating func checkDelivered(_ actor: SimulatedActor) {
         guard let since = actor.subscribedSince else { return }
         let received = Set(actor.client.received.map(\.payload))
-        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(actor.filter, $0) }
-        var lost: [(payload: String, one: Sent)] = []
-        for (payload, one) in sent
-        where one.step > since && one.code != nil && topics.contains(one.topic) {
-            owedCount += 1
-            if !received.contains(payload) { lost.append((payload, one)) }
-        }
-        for (payload, one) in lost.sorted(by: { $0.payload < $1.payload }) {
-            fail(
-                "\(actor.client.clientID) never received \(payload), acknowledged with "
-                    + "\(one.code.map { "\($0)" } ?? ""), subscribed at step \(since), "
-                    + "sent at \(one.step)")
+        let first = actor.firstSubscribed.values.min() ?? since
+        for message in acknowledged(actor.filter) where message.step > first {
+            expectDelivery(
+                received.contains(message.payload), isExcused: message.step <= since,
+                "\(actor.client.clientID) never received \(message.payload), subscribed at step "
+                    + "\(since), sent at \(message.step)")
         }
     }
 
@@ -283,7 +287,8 @@ struct Journal: Sendable {
 
     /// The acknowledged messages whose topics match the filter.
     func acknowledged(_ filter: String) -> [AcknowledgedMessage] {
-        sent.filter { $0.value.code != nil && Self.matches(filter, $0.value.topic) }
+        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(filter, $0) }
+        return sent.filter { $0.value.code != nil && topics.contains($0.value.topic) }
             .map { payload, sent in
                 AcknowledgedMessage(
                     payload: payload, qos: sent.qos, step: sent.step,

@@ -73,7 +73,7 @@ final class ReasonChecker {
         let code = refusal.code.map { "\($0)" } ?? "no code"
         world.fail(
             "\(refusal.client.tenant): nothing explains \(code) in a \(refusal.kind) "
-                + "of \(refusal.client.clientID)"
+                + "of \(refusal.client.clientID) \(world.obstacles)"
         )
     }
 

@@ -43,6 +43,7 @@ final class ScenarioRun {
     private var rangeChangeCount = 0
     private var actionCount = 0
     private var acknowledgedCount = 0
+    private var owed = OwedShares()
     private var checkDue = 0
     private var haveClientsLeft = false
 
@@ -80,7 +81,7 @@ final class ScenarioRun {
                 ("seconds", world.now / 1_000), ("acknowledged", acknowledgedCount),
             ],
             failures: world.failures, digest: world.rig.digest, marks: Set(marks.keys),
-            timeline: timeline)
+            owed: owed, timeline: timeline)
         world.rig.observeRefusal = nil
         world.services.end()
         return report
@@ -229,6 +230,7 @@ final class ScenarioRun {
                 return journal.failures.isEmpty
             }
             acknowledgedCount += journal.acknowledgedCount
+            owed.add(journal.deliveries, to: slot.kind.rawValue)
             for failure in journal.failures { world.fail("\(slot.kind): \(failure)") }
         }
         reasons.checkDrops()

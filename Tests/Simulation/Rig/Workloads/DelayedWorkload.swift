@@ -38,10 +38,11 @@ final class DelayedWorkload: Workload {
         journal.recordAcknowledged(sender.actor)
         journal.checkReceived(receiver.actor)
         let times = receiver.actor.firstArrivals
-        for message in journal.acknowledged(Self.topic)
-        where times[message.payload] ?? 0 < message.step + Self.seconds * 1_000 {
+        for message in journal.acknowledged(Self.topic) {
             let outcome = times[message.payload].map { "came at \($0)" } ?? "is lost"
-            journal.fail("\(message.payload), sent at \(message.step), \(outcome)")
+            journal.expectDelivery(
+                times[message.payload] ?? 0 >= message.step + Self.seconds * 1_000,
+                "\(message.payload), sent at \(message.step), \(outcome)")
         }
     }
 }

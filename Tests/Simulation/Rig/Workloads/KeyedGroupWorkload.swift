@@ -209,8 +209,10 @@ final class KeyedGroupWorkload: Workload {
                 let ends = connectTimes.count { $0 >= message.step }
                 guard record.deliveriesMax == 0 || ends < record.deliveriesMax else { continue }
                 journal.fail("\(message.payload) is a dead letter after \(ends) disconnects")
-            } else if !processed.contains(message.payload), !mayHaveEnded {
-                journal.fail("\(message.payload) is lost, sent at \(message.step)")
+            } else {
+                journal.expectDelivery(
+                    processed.contains(message.payload), isExcused: mayHaveEnded,
+                    "\(message.payload) is lost, sent at \(message.step)")
             }
         }
     }

@@ -128,12 +128,12 @@ final class FleetWorkload: Workload {
             }
             journal.checkReceived(actor)
             for command in commands {
+                journal.expectDelivery(
+                    arrivals[command.payload] != nil,
+                    isExcused: mayLose(command, sentCount: journal.sentCount),
+                    "\(name) lost '\(command.payload)' of \(command.step) without a reason")
                 guard let time = arrivals[command.payload] else {
                     missingCount += 1
-                    if !mayLose(command, sentCount: journal.sentCount) {
-                        journal.fail(
-                            "\(name) lost '\(command.payload)' of \(command.step) without a reason")
-                    }
                     continue
                 }
                 if command.payload.contains(Self.secretTopic), denial.contains(command.step),

@@ -28,8 +28,6 @@ struct GroupJournal: Sendable {
     /// The step of the steady member's SUBACK, while that connection lasts.
     private(set) var since: Int?
     private var steadyConnection = 0
-    /// The number of messages that were checked for delivery to a member.
-    private(set) var owedCount = 0
 
     /// The number of distinct messages that members have received.
     var receivedCount: Int { copies.count }
@@ -71,64 +69,58 @@ struct GroupJournal: Sendable {
 
     // MARK: Checks
 
-    /// Returns a failure for each duplicate that is not allowed.
-    /// - QoS 2 is delivered exactly once, except to an ordered group before the upgrade.
+    /// Checks that each duplicate is allowed.
+    /// - QoS 2 is delivered exactly once, except to an ordered group before the upgrade. A restore
+    ///   forgets unfinished exchanges, and so adds one copy of what publishers then send again.
     /// - QoS 1 may be delivered again if the connection that received it has closed, if its
     ///   publisher resent it, or if leaders have changed. Only the leader knows which member holds
     ///   a message.
-    func repeats(
-        precedesUpgrade: (String) -> Bool = { _ in false }, isRepeated: (String) -> Bool,
-        mayComeAgain: (String, Int) -> Bool
-    ) -> [String] {
-        var failures: [String] = []
+    func checkRepeats(_ journal: inout Journal) {
         for (payload, list) in copies.sorted(by: { $0.key < $1.key }) where list.count > 1 {
             guard let qos = list.map(\.qos).max() else { continue }
+            let mayComeAgain = journal.mayComeAgain(payload, at: list[list.count - 1].step)
             let isExcused: Bool
             switch qos {
             case .atMostOnce: isExcused = false
             case .exactlyOnce:
                 isExcused =
-                    precedesUpgrade(payload) && filter.hasPrefix("$oshare/")
-                    && mayComeAgain(payload, list[list.count - 1].step)
+                    journal.precedesUpgrade(payload) && filter.hasPrefix("$oshare/") && mayComeAgain
+                    || list.count == 2 && journal.isRepeatedAfterRestore(payload)
             case .atLeastOnce:
                 isExcused =
-                    isRepeated(payload) || mayComeAgain(payload, list[list.count - 1].step)
+                    journal.repeated.contains(payload) || mayComeAgain
                     || zip(list, list.dropFirst()).allSatisfy { one, next in
                         ends[one.member][one.connection].map { $0 <= next.step } ?? false
                     }
             }
             if !isExcused {
-                failures.append(
+                journal.fail(
                     "\(filter): \(payload) came \(list.count) times: "
                         + list.map { "member \($0.member) at \($0.step)" }
                         .joined(separator: ", "))
             }
         }
-        return failures
     }
 
-    /// Returns a failure for each acknowledged message that was sent after the steady member's
-    /// SUBACK and that no member received.
+    /// Checks that some member received each acknowledged message that was sent after the steady
+    /// member's SUBACK.
     ///
-    /// A QoS 2 message may be discarded with a member's session [MQTT-4.8.2-5], so it is checked
-    /// only if, from the server's view, no session ended later. A message that a transient member
-    /// has not acknowledged may be lost with that member's node.
-    mutating func losses(
-        _ owed: [AcknowledgedMessage], isStored: [Bool],
-        mayEndWithNode: (AcknowledgedMessage) -> Bool
-    ) -> [String] {
-        guard let since else { return [] }
-        let lastEnd = zip(unsettled, isStored).filter { !$0.1 }.map(\.0).max() ?? 0
-        var failures: [String] = []
-        for message in owed where message.step > since {
-            if message.qos == .exactlyOnce, message.step <= lastEnd { continue }
-            if mayEndWithNode(message) { continue }
-            owedCount += 1
-            if copies[message.payload] == nil {
-                failures.append(
-                    "\(filter): no member received \(message.payload), sent at \(message.step)")
-            }
+    /// A QoS 2 message may be discarded with a member's session [MQTT-4.8.2-5], so it is owed only
+    /// if, from the server's view, no session ended later. A message that a transient member has
+    /// not acknowledged may be lost with that member's node.
+    func checkLosses(
+        _ messages: [AcknowledgedMessage], _ members: [SimulatedActor], _ journal: inout Journal
+    ) {
+        let lastEnd = zip(unsettled, members).filter { !$0.1.isStored }.map(\.0).max() ?? 0
+        for message in messages {
+            let isExcused =
+                message.step <= since ?? .max
+                || message.qos == .exactlyOnce && message.step <= lastEnd
+                || journal.mayEndWithNode(message)
+                || members.contains { $0.mayHaveHeld(message.step) }
+            journal.expectDelivery(
+                copies[message.payload] != nil, isExcused: isExcused,
+                "\(filter): no member received \(message.payload), sent at \(message.step)")
         }
-        return failures
     }
 }

@@ -215,9 +215,7 @@ final class SessionWorkload: Workload {
             journal.checkDelivered(actor)
             journal.checkGaps(actor)
         }
-        for group in groups {
-            group.verify(journal.acknowledged(group.innerFilter), journal.repeated, &journal)
-        }
+        for group in groups { group.verify(&journal) }
         var retained = retained
         retained.repeated = journal.repeated
         retained.areClocksApart = rig.areClocksApart

@@ -26,7 +26,7 @@ final class SimulatedGroup {
     }
 
     /// The filter without the share prefix and the group name.
-    var innerFilter: String {
+    private var innerFilter: String {
         journal.filter.split(separator: "/", maxSplits: 2).last.map(String.init) ?? ""
     }
 
@@ -35,20 +35,8 @@ final class SimulatedGroup {
         journal.note(members, steady: steady, step)
     }
 
-    func verify(
-        _ owed: [AcknowledgedMessage], _ repeated: Set<String>,
-        _ journal: inout Journal
-    ) {
-        let failures =
-            self.journal.losses(
-                owed, isStored: members.map(\.isStored),
-                mayEndWithNode: { [members] message in
-                    journal.mayEndWithNode(message)
-                        || members.contains { $0.mayHaveHeld(message.step) }
-                })
-            + self.journal.repeats(
-                precedesUpgrade: journal.precedesUpgrade, isRepeated: repeated.contains,
-                mayComeAgain: journal.mayComeAgain)
-        for failure in failures { journal.fail(failure) }
+    func verify(_ journal: inout Journal) {
+        self.journal.checkLosses(journal.acknowledged(innerFilter), members, &journal)
+        self.journal.checkRepeats(&journal)
     }
 }

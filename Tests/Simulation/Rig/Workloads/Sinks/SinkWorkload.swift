@@ -158,15 +158,18 @@ final class SinkWorkload: Workload {
             journal.fail("\(payload) is a dead letter without a reason")
         }
         let ageMax = 1_000 * world.scenario[.outageMaxAgeSeconds]
-        let missing = journal.acknowledged(Self.filter).filter {
-            !delivered.contains($0.payload) && !letters.contains($0.payload)
-        }
-        for message in missing where ageMax == 0 || message.step + ageMax > outageEnd {
-            journal.fail("\(message.payload) is lost, sent at \(message.step)")
+        var missingCount = 0
+        for message in journal.acknowledged(Self.filter) {
+            let hasArrived =
+                delivered.contains(message.payload) || letters.contains(message.payload)
+            if !hasArrived { missingCount += 1 }
+            journal.expectDelivery(
+                hasArrived, isExcused: ageMax > 0 && message.step + ageMax <= outageEnd,
+                "\(message.payload) is lost, sent at \(message.step)")
         }
         let counted = world.dropCount(of: tenant)
-        if counted < missing.count {
-            journal.fail("\(missing.count) messages are missing, but \(counted) drops are counted")
+        if counted < missingCount {
+            journal.fail("\(missingCount) messages are missing, but \(counted) drops are counted")
         }
     }
 }

@@ -104,11 +104,11 @@ final class StreamWorkload: Workload {
     func verify(_ journal: inout Journal) {
         journal.recordAcknowledged(sender.actor)
         absent?.verify(&journal)
-        if !trims { checkMessages(searched, &journal) }
-        for reader in readers { reader.verify(ends: ends, &journal) }
-        for reader in readers where !trims {
+        checkMessages(searched, &journal)
+        for reader in readers {
+            reader.verify(ends: ends, &journal)
             // A restored stream cannot know what was appended after its backup.
-            if reader.gapCount > 0, !journal.hasRestore {
+            if reader.gapCount > 0, !trims, !journal.hasRestore {
                 journal.fail("a reader was told of a gap, although nothing is trimmed")
             }
             checkMessages(reader.payloads, &journal)
@@ -123,10 +123,11 @@ final class StreamWorkload: Workload {
             let count = copies[message.payload] ?? 0
             let mayRepeat =
                 message.qos == .atLeastOnce || journal.isRepeatedAfterRestore(message.payload)
-            if count == 0 || count > 1 && !mayRepeat {
-                journal.fail("\(count) copies of \(message.payload), sent at \(message.step)")
-            }
+            journal.expectDelivery(
+                count == 1 || count > 1 && mayRepeat, isExcused: trims,
+                "\(count) copies of \(message.payload), sent at \(message.step)")
         }
+        guard !trims else { return }
         var order = ArrivalOrder()
         for payload in payloads where owed.remove(payload) != nil {
             let key = record.partitions == 1 ? "" : String(payload.split(separator: " ")[1])
