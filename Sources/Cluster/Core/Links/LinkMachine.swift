@@ -99,7 +99,7 @@ package final class LinkMachine<Port: LinkPort> {
         resetBackoff(index)
     }
 
-    func incarnation(of node: NodeID) -> LivenessEpoch? {
+    package func incarnation(of node: NodeID) -> LivenessEpoch? {
         find(node).flatMap { peers[pointer: $0].pointee.incarnation }
     }
 
@@ -109,13 +109,13 @@ package final class LinkMachine<Port: LinkPort> {
     }
 
     /// The node that sends blocks on an accepted connection.
-    func sender(on slot: Int32) -> NodeID? {
+    package func sender(on slot: Int32) -> NodeID? {
         let connection = connections[pointer: slot].pointee
         return connection.phase == .open && !connection.isOutgoing ? connection.sender.node : nil
     }
 
     /// The outgoing connection to a node, while it is being opened.
-    func pendingConnection(to node: NodeID) -> LinkKey? {
+    package func pendingConnection(to node: NodeID) -> LinkKey? {
         guard let index = find(node), peers[pointer: index].pointee.connection >= 0 else {
             return nil
         }

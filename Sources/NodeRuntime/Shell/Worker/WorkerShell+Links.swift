@@ -20,17 +20,9 @@ extension WorkerShell: LinkOwner {
         worker.beginTurn(now: loop.now, wallTime: loop.wallTime)
         switch event {
         case .reachable(let node, let epoch):
-            worker.peerChanged(node, to: epoch)
-            worker.recordLink(to: node, epoch)
-            worker.sendNodeRegistry(to: node)
+            worker.linkOpened(to: node, epoch)
             sendTicketSecrets(to: node, includingOthers: true)
-        case .ended(let node, let epoch):
-            // Discard the mail that was waiting for room, because it was addressed to the process
-            // that has stopped.
-            for block in worker.sendBuffer.blocks where block.address.node == node {
-                block.empty()
-            }
-            worker.peerEnded(node, epoch)
+        case .ended(let node, let epoch): worker.linkEnded(to: node, epoch)
         case .isHandshakeDone(let node, let address): worker.nodeAddressLearned(node, from: address)
         case .turnedAway(let hello, let verdict):
             if verdict == .outdated, let hello {
@@ -96,14 +88,7 @@ extension WorkerShell: LinkOwner {
         if loop.worker == WorkerIndex(0), let own = nodeRegistry[options.node] {
             markDirectory(own, before: nodeRegistryLinks.nodeRegistry[options.node])
         }
-        nodeRegistryLinks.follow(nodeRegistry, links, besides: options.node)
-        // A registry from before this node's current epoch may list epochs that have since been
-        // fenced.
-        if worker.host.isKnown {
-            for node in nodeRegistry.alive where node != options.node {
-                if let life = nodeRegistry[node] { links.meet(node, life.epoch) }
-            }
-        }
+        nodeRegistryLinks.follow(worker.host, links, besides: options.node)
         remember(nodeRegistry)
         if loop.worker == WorkerIndex(0) {
             options.peerDirectory.follow(nodeRegistry)

@@ -4,11 +4,6 @@ import Policy
 
 /// Reports the changes of the cluster's members and of its quorum. Runs on the first worker only.
 extension Worker {
-    package func recordLink(to node: NodeID, _ epoch: LivenessEpoch) {
-        cluster.membership.recordLink(to: node, epoch)
-        cluster.fronts.recordLink(to: node)
-    }
-
     /// Called when a node was turned away because this node knows a later epoch of it.
     package func recordOldEpoch(of node: NodeID) {
         cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)

@@ -5,6 +5,20 @@ import KV
 /// Reacts to changes on other nodes: re-announces client ID owners to a new leader, and stops
 /// waiting for nodes that are gone.
 extension Worker {
+    package func linkOpened(to node: NodeID, _ epoch: LivenessEpoch) {
+        peerChanged(node, to: epoch)
+        cluster.membership.recordLink(to: node, epoch)
+        cluster.fronts.recordLink(to: node)
+        sendNodeRegistry(to: node)
+    }
+
+    /// Also discards the mail that was waiting for room, because it was addressed to the process
+    /// that has stopped.
+    package func linkEnded(to node: NodeID, _ epoch: LivenessEpoch?) {
+        for block in sendBuffer.blocks where block.address.node == node { block.empty() }
+        peerEnded(node, epoch)
+    }
+
     /// Records that messages to `node` now go to its process with this epoch. Called when a link to
     /// that process opens, or when the log shows that the epoch has begun.
     package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
