@@ -92,10 +92,11 @@ extension InboxMachine {
             packLater(index)
         }
         let session = sessions[index]
-        // Page out only under `backpressure`. A stored policy from format 1 means that a log of
-        // that format may be replaying.
-        guard session.pointee.limits.policy == .backpressure || maySweep(index),
-            let queue = session.pointee.queue
+        // Before version 7, another policy than `backpressure` means that a log of format 1 may be
+        // replaying.
+        guard let queue = session.pointee.queue,
+            session.pointee.limits.policy == .backpressure
+                || maySweep(index) && queue.messages > InboxLimits.unparkedMessagesMax
         else { return }
         queue.pageOut(keeping: residentMax(index), pagingTerms(index, queue))
     }
