@@ -7,7 +7,7 @@ import Sinks
 /// |---|---|
 /// | the message | Kafka refuses a record or its batch, and would refuse it again. |
 /// | the setup | A right, a topic, a login or a feature is missing, or the group has members. |
-/// | nothing | All others: elections, outages, too few replicas, and codes that are not known yet. |
+/// | nothing | All others: elections, outages, too few replicas, and unknown codes. |
 struct KafkaError: Error, Equatable {
     private static let ofMessage = [
         RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE,

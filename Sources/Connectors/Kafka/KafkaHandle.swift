@@ -4,8 +4,8 @@ import Sinks
 
 /// A producer or consumer of librdkafka, with its queues and topics.
 ///
-/// librdkafka's handles are thread-safe. Any call that waits for the library's own threads may never
-/// return, so `KafkaClient.wait` makes those on other threads.
+/// librdkafka's handles are thread-safe. Any call that waits for the library's own threads may
+/// never return, so `KafkaClient.wait` makes those on other threads.
 final class KafkaHandle: @unchecked Sendable {
     typealias Options = [(name: String, value: String)]
 
