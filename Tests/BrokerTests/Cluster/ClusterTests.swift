@@ -483,6 +483,36 @@ struct ClusterTests {
         #expect(rig.settle([publisher], 20_000) { publisher.sending.isEmpty })
     }
 
+    @Test("a dead process takes no client ID, however late its announcement arrives")
+    func lateAnnouncement() throws {
+        let rig = Self.rig(3)
+        let dead = rig.rigWorkers[4].worker
+        rig.kill(2, losesPower: false)
+        let survivors = rig.rigWorkers[..<4].map(\.worker)
+        let isFenced = rig.run(20_000) {
+            survivors.allSatisfy { $0.isReady && $0.host.nodeRegistry[NodeID(3)]?.isOver == true }
+        }
+        try #require(isFenced)
+        _ = rig.run(500) { false }
+        let name = SessionName(tenant: Array(TenantName.standard.text.utf8), clientID: [0x61])
+        let key = InboxKeys.routingKey(name)
+        let range = try #require(survivors[0].host.map.descriptor(.inbox, at: key))
+        let leader = try #require(survivors.first { $0.address == range.leader })
+        dead.sendBuffer.block(to: leader.address).empty()
+        dead.sendBuffer.send(.ownerAnnounce, to: leader.address) { writer in
+            MachineMessage.encodeHead(
+                range: range.id, boundaryVersion: 0, key: key.span.bytes, into: &writer)
+            OwnerAnnounceMessage(
+                session: name, principal: [], ownerEpoch: OwnerEpoch(1), connectionToken: 1
+            ).encode(into: &writer)
+        }
+        let mail = dead.sendBuffer.block(to: leader.address).bytes.bytes
+        leader.mail(mail, from: dead.address, in: dead.host.epoch)
+        let client = RigClient(rig, "a")
+        client.connect(to: 0)
+        #expect(rig.settle([client]) { client.isConnected })
+    }
+
     @Test("every loop learns the address of a node whose handshake precedes the node registry")
     func earlyHandshake() {
         let rig = Rig(seed: 7)

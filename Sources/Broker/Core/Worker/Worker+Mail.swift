@@ -14,6 +14,8 @@ extension Worker {
             isFenced = epoch <= ended
         }
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
+            // A fence has released that epoch's client IDs, and nothing would release them again.
+            if kind == .ownerAnnounce, let epoch, host.hasFenced(sender.node, epoch) { return }
             switch isFenced ? FencedMail(kind, body) : .handled {
             case .handled: handle(kind, body, from: sender)
             case .ignored: break

@@ -103,6 +103,11 @@ extension RangeHost {
         }
     }
 
+    /// Whether a local replica has fenced this epoch, which the node registry may show only later.
+    package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool {
+        replicas.contains { $0.lanes.floor(of: node) >= epoch }
+    }
+
     /// Whether the range has fenced this node's earlier epochs. Until then its machine refers to
     /// receivers and owners on workers that may no longer exist.
     func hasFencedEarlierEpochs(_ replica: RangeReplica) -> Bool {
