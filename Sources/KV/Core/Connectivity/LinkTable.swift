@@ -94,9 +94,10 @@ struct LinkTable {
         }
     }
 
-    /// Whether all peers are in the serving majority, except those already declared dead.
+    /// Whether all nodes are in the serving majority, except those already declared dead. This
+    /// node must be in it too: what only peers report may date from before an outage.
     var isWhole: Bool {
-        !nodeRegistry.nodes.isEmpty
+        !nodeRegistry.nodes.isEmpty && majority.contains(own.node)
             && peers.allSatisfy { majority.contains($0) || nodeRegistry[$0]?.isOver == true }
     }
 
