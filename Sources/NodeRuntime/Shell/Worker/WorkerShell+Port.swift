@@ -115,6 +115,10 @@ extension WorkerShell {
             : links?.backlog(to: address.node) ?? 0
     }
 
+    func takeLargeTurn(size: Int) -> Bool {
+        largeMessages.takeTurn(size: size, options, now: loop.now)
+    }
+
     func mailInTransit(to address: WorkerAddress) -> Int {
         address.node == options.node
             ? loop.mailInTransit(to: address.worker)

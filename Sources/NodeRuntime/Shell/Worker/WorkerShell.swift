@@ -97,6 +97,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     var isLeaving = false
     var hasLeft = false
     private var nextTrim = Instant.zero
+    var largeMessages = LargeMessageMeter()
     private(set) var machine = MachineWatch()
     /// When a full disk may next reclaim the space of messages that clients have consumed.
     private var nextDiskReclaim = Instant.zero

@@ -72,6 +72,7 @@ package final class NodeLoad: Sendable {
     private let connects = SharedBucket()
     let drainDisconnects = SharedBucket()
     let redirected = RedirectedClients()
+    package let largeMessages = LargeMessagePace()
 
     package init() {}
 

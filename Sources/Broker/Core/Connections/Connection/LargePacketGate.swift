@@ -7,15 +7,18 @@ import Base
 ///   complete -> waiting -> cleared -> in progress -> released
 /// ```
 /// A connection is not read while its packet waits, and `Uploads` still has that packet. Owned by
-/// one worker. Invariant: a packet is always cleared when none is in progress.
+/// one worker. Invariant: when no packet is in progress, only `LargeMessagePace` delays the next.
 struct LargePacketGate {
+    /// Whether a packet may start behind the bytes that are ahead of it.
+    typealias Fits = (_ size: Int, _ ahead: Int) -> Bool
+
     /// Packets up to this size pass freely.
     static var smallBytesMax: Int { 256 << 10 }
     /// The maximum bytes in progress on one worker. This is well below the amount that ranges and
     /// links queue before they reject messages.
     static let inProgressBytesMax = 16 << 20
-    /// The packets in progress on a node take at most this fraction of `limits.memory`. A stored
-    /// one has about eight copies on its way through batch, log and state.
+    /// The packets in progress on a node take at most this fraction of `limits.memory`, because
+    /// each has several copies.
     private static var memoryDivisor: Int { 64 }
     /// The longest time that a packet counts as in progress. A publish that takes longer is waiting
     /// for a subscriber, and must not hold up other publishers.
@@ -51,9 +54,9 @@ struct LargePacketGate {
 
     /// Returns true if a complete packet may be handled. Otherwise its connection must pause until
     /// `review` returns it.
-    mutating func admit(_ session: SessionHandle, size: Int, most: Int, now: Instant) -> Bool {
+    mutating func admit(_ session: SessionHandle, size: Int, now: Instant, fits: Fits) -> Bool {
         requestReview(now: now)
-        guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size, most)) else {
+        guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size, fits)) else {
             if packets.updateValue((size, false), forKey: session.ref) == nil {
                 waiting.append(session.ref, for: session.pointee.tenant)
             }
@@ -70,14 +73,14 @@ struct LargePacketGate {
 
     /// Releases finished packets, and returns the connections whose packets fit now.
     mutating func review(
-        now: Instant, most: Int, committing: @autoclosure () -> Int, isBusy: (SessionRef) -> Bool
+        now: Instant, committing: @autoclosure () -> Int, fits: Fits, isBusy: (SessionRef) -> Bool
     ) -> [SessionRef] {
         guard releaseFinished(now, isBusy) || now >= nextReview else { return [] }
         committingBytes = committing()
         var cleared: [SessionRef] = []
         var line = exchange(&waiting, with: TenantRotation())
         while let session = line.nextElement(where: {
-            packets[$0].map { takeTurn($0.size, most) } ?? true
+            packets[$0].map { takeTurn($0.size, fits) } ?? true
         }) {
             packets[session]?.isCleared = true
             cleared.append(session)
@@ -116,9 +119,8 @@ struct LargePacketGate {
         return released > 0
     }
 
-    private mutating func takeTurn(_ size: Int, _ most: Int) -> Bool {
-        let ahead = max(inProgressBytes, committingBytes)
-        guard ahead == 0 || ahead + size <= most else { return false }
+    private mutating func takeTurn(_ size: Int, _ fits: Fits) -> Bool {
+        guard fits(size, max(inProgressBytes, committingBytes)) else { return false }
         inProgressBytes += size
         return true
     }

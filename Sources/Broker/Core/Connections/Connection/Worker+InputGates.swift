@@ -4,8 +4,11 @@ import Policy
 
 /// Delays the packets that must wait. See `Uploads`, `LargePacketGate` and `PacketOrder`.
 extension Worker {
-    /// The bytes of large messages that this worker may have on their way into the ranges.
-    var largeBytesMax: Int { LargePacketGate.bytesMax(limits, workers: host.workers) }
+    /// Whether a large message may start on its way into the ranges, behind this worker's others.
+    func mayStartLarge(_ size: Int, behind ahead: Int) -> Bool {
+        (ahead == 0 || ahead + size <= LargePacketGate.bytesMax(limits, workers: host.workers))
+            && port.takeLargeTurn(size: size)
+    }
 
     /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
     /// not, the connection is paused.
@@ -15,7 +18,7 @@ extension Worker {
         let isReady =
             received == size
             && (size <= LargePacketGate.smallBytesMax
-                || largePackets.admit(session, size: size, most: largeBytesMax, now: now))
+                || largePackets.admit(session, size: size, now: now, fits: mayStartLarge))
         if isReady {
             if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
             return true
@@ -75,8 +78,8 @@ extension Worker {
 
     private func reviewLargePackets() {
         let resumed = largePackets.review(
-            now: now, most: largeBytesMax,
-            committing: max(client.largeBatchBytes(at: now), fanOuts.stored.largeBytes),
+            now: now, committing: max(client.largeBatchBytes(at: now), fanOuts.stored.largeBytes),
+            fits: mayStartLarge,
             isBusy: { publisher in
                 guard let session = find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0

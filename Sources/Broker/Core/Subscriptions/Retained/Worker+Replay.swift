@@ -592,8 +592,7 @@ extension Worker {
         while let message = replays.shared.next(now: now) {
             let size = message.record.block.count
             let isLarge = size > LargePacketGate.smallBytesMax
-            let ahead = isLarge ? client.largeBatchBytes(at: now) : 0
-            guard ahead == 0 || ahead + size <= largeBytesMax else { return }
+            if isLarge, !mayStartLarge(size, behind: client.largeBatchBytes(at: now)) { return }
             let range = inboxRange(of: message.copies[0])
             let copies = replays.shared.take { !isLarge || inboxRange(of: $0) == range }
             withExtendedLifetime(message.record) { storeReplayed($0.block, for: copies) }
