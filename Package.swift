@@ -176,7 +176,7 @@ var targets: [Target] = [
         dependencies: [
             "Base", "MQTT", "KV", "Dist", "Inbox", "Retain", "Policy", "NodeAPI", "Sinks",
             "Broker", "NodeRuntime", "Queues", "SinkRuntime", "RangeSimulation", "NodeServices",
-            "NodeSetup", "Backups",
+            "NodeSetup", "Backups", "Cluster",
         ],
         path: "Tests/Simulation/Rig", swiftSettings: sourceSettings),
     tests(

@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Cluster
 import KV
 import NodeRuntime
 import Policy
@@ -11,7 +12,7 @@ import RangeSimulation
 /// This is the core of the simulator. In each step, every worker takes one turn, in random order. A
 /// turn delivers mail, then the input of the worker's connections (in random order, split at random
 /// offsets), and then runs the end-of-turn work. Frames between two workers stay in order, as in
-/// the real shell.
+/// the real shell. Between nodes they travel through `RigLinks`.
 package final class Rig {
     /// The rig's state of a node, apart from its loops.
     private struct NodeState {
@@ -21,8 +22,6 @@ package final class Rig {
         /// Neither dead nor paused.
         var isRunning = true
         var isServing = false
-        /// The nodes with which this process has had no handshake, because the link is severed.
-        var unmet: [Int] = []
         /// The last step in which the node was paused or affected by a partition.
         var lastUnreachableStep: Int?
         /// How far the node's wall clock is ahead, in milliseconds.
@@ -57,11 +56,13 @@ package final class Rig {
     /// The tenants' resource usage, unless each process has its own.
     package let accounts: TenantAccountTable
     /// The mail in flight, by receiving loop.
-    private let mail: [RigMailbox]
+    let mail: [RigMailbox]
+    /// The links of each loop. Nil on a single node.
+    private(set) var links: [RigLinks?]
     private var nodes: [NodeState]
     /// The node of each loop.
     private let loopNodes: [Int]
-    /// Whether mail is blocked, for each pair of sending and receiving loop.
+    /// Whether the network is down, for each pair of sending and receiving loop.
     private var cuts: [Bool]
     /// Scratch arrays for the shuffled workers, senders and connections, reused to avoid
     /// allocations.
@@ -71,7 +72,7 @@ package final class Rig {
     /// The disks and cluster loops of a multi-node rig. In `mail`, the cluster loops come after all
     /// workers.
     private(set) var disks: [RigDisk] = []
-    private var consensus: [RigConsensus] = []
+    private(set) var consensus: [RigConsensus] = []
     /// The options with which each node is started.
     private var settings = NodeOptions()
     /// The indices, from 0, of the nodes whose process is not running.
@@ -84,25 +85,18 @@ package final class Rig {
     package private(set) var startedAfter = Duration.zero
     private var nextKey: UInt64 = 1
     /// Whether any work was done in this step. If so, the next step is only one millisecond later.
-    private var isMoving = false
+    var isMoving = false
     private(set) var steps = 0
     /// The number of mail blocks that were delayed.
     package private(set) var lateBlocks = 0
     /// A counter that changes whenever the leader of a range changes.
     package var leaderChanges: UInt64 { rigWorkers.reduce(0) { $0 &+ $1.worker.host.homeChanges } }
     /// The workers whose mail is blocked in both directions, which makes their ranges unreachable.
-    package var isolated: Set<Int> = [] { didSet { recordFaults() } }
+    package var isolated: Set<Int> = []
     /// The indices, from 0, of the nodes that are partitioned from all other nodes.
     package var cutOff: Set<Int> = [] { didSet { recordFaults() } }
     /// The directions in which mail is blocked.
-    package var severed: Set<Direction> = [] {
-        didSet {
-            for node in nodes.indices where !nodes[node].unmet.isEmpty && !dead.contains(node) {
-                openLinks(of: node, to: nodes[node].unmet)
-            }
-            recordFaults()
-        }
-    }
+    package var severed: Set<Direction> = [] { didSet { recordFaults() } }
     /// The nodes whose process is suspended.
     package var paused: Set<Int> = [] { didSet { recordFaults() } }
     /// The latency of mail between a node and any other node.
@@ -112,8 +106,8 @@ package final class Rig {
     private(set) var restoreCount = 0
     /// When the last block of a slow link arrives.
     private var slowUntil = Instant.zero
-    /// The workers whose links to a newly started process open late. They learn of that process
-    /// only from the node registry.
+    /// The workers that are not told when a link opens. They learn of a newly started process only
+    /// from the node registry.
     package var lateLinks: Set<Int> = []
     /// The number of steps within which a node must learn what it missed, once it is reachable
     /// again.
@@ -132,6 +126,7 @@ package final class Rig {
         let hasDisks = options.nodes > 1 || options.hasDisk
         let loops = options.nodes * options.workers + (hasDisks ? options.nodes : 0)
         mail = (0..<loops).map { _ in RigMailbox(loops: loops) }
+        links = Array(repeating: nil, count: loops)
         cuts = Array(repeating: false, count: loops * loops)
         let numbers = 0..<options.nodes
         loopNodes = numbers.flatMap { repeatElement($0, count: options.workers) } + numbers
@@ -245,29 +240,25 @@ package final class Rig {
             consensus.append(loop)
             rigWorkers += workers
         }
+        if options.nodes > 1 { openLinks(of: node) }
         services?.start(node, of: self, clock: nodes[node].clock)
-        openLinks(of: node, to: disks.indices.filter { $0 != node })
     }
 
-    /// A handshake needs both directions.
-    private func canShakeHands(_ node: Int, _ other: Int) -> Bool {
-        let way = Direction(from: node, to: other)
-        return !severed.contains(way) && !severed.contains(way.reversed)
-    }
-
-    /// Opens the links to and from a newly started process.
-    private func openLinks(of node: Int, to others: [Int]) {
-        nodes[node].unmet = others.filter { !canShakeHands(node, $0) }
-        let met = others.filter { !nodes[node].unmet.contains($0) }
-        for index in rigWorkers.indices where !lateLinks.contains(index) {
-            let own = self.node(of: index)
-            guard own == node || met.contains(own) else { continue }
-            let peers = own == node ? met.filter { !dead.contains($0) } : [node]
-            let worker = rigWorkers[index].worker
-            if options.mimicsShell { beginTurn(index) }
-            for peer in peers {
-                worker.peerChanged(disks[peer].node, to: disks[peer].epoch)
-                if options.mimicsShell { worker.sendNodeRegistry(to: disks[peer].node) }
+    /// A process knows the nodes that store data from its disk or from its seeds.
+    private func openLinks(of node: Int) {
+        for loop in workers(of: node) + [clusterLoop(of: node)] {
+            let worker = isWorker(loop) ? rigWorkers[loop] : nil
+            let own = RigLinks(
+                self, loop: loop, worker?.worker.address ?? consensus[node].address,
+                disks[node].epoch, versions: settings.versions ?? .supported, seed: random.next())
+            for (id, address) in settings.initialMembers.sorted(by: { $0.key < $1.key }) {
+                own.setPeer(id, at: address)
+            }
+            links[loop] = own
+            if let host = worker?.worker.host {
+                worker?.port.observeRegistry = { [unowned host, weak own] in own?.follow(host) }
+            } else {
+                consensus[node].links = own
             }
         }
     }
@@ -279,6 +270,14 @@ package final class Rig {
 
     func workers(of node: Int) -> Range<Int> {
         node * options.workers..<(node + 1) * options.workers
+    }
+
+    func isWorker(_ loop: Int) -> Bool { loop < options.nodes * options.workers }
+
+    func clusterLoop(of node: Int) -> Int { options.nodes * options.workers + node }
+
+    func loop(_ worker: WorkerIndex, of node: Int) -> Int {
+        worker == .consensus ? clusterLoop(of: node) : node * options.workers + Int(worker.rawValue)
     }
 
     package func configuration(of node: Int) -> ConfigurationStore { nodes[node].configuration }
@@ -327,6 +326,9 @@ package final class Rig {
         for index in rigWorkers.indices where self.node(of: index) == node {
             rigWorkers[index].port.die()
         }
+        for loop in links.indices where self.node(of: loop) == node {
+            links[loop]?.die(losesPower: losesPower)
+        }
         if losesPower { disks[node].losePower() }
     }
 
@@ -342,31 +344,18 @@ package final class Rig {
     /// Restarts a node. A front node stays dead until it has been admitted.
     package func revive(_ node: Int) { if roles?.beginJoin(of: node) != true { restart(node) } }
 
-    /// Drops the mail in flight to or from the earlier processes with the node's index or ID.
+    /// Drops the mail that the loops of the node's earlier process have not read.
     func restart(_ node: Int, emptyAs new: FrontAdmission? = nil) {
         if let new {
             disks[node] = RigDisk(new.node, [], seed: random.next(), firstEpoch: new.epoch.rawValue)
         }
         nodes[node].restarts += 1
-        for loop in mail.indices where id(of: self.node(of: loop)) == id(of: node) {
-            for other in mail.indices {
-                if new != nil || !makesFirstContact(other, with: node) {
-                    mail[loop].drop(from: other)
-                }
-                mail[other].drop(from: loop)
-            }
+        for loop in mail.indices where self.node(of: loop) == node {
+            mail.indices.forEach(mail[loop].drop)
         }
         start(node)
         dead.remove(node)
         isMoving = true
-    }
-
-    /// Whether a loop has met no process of `node` yet. Its mail is then for no earlier process,
-    /// and `LinkMachine.meet` keeps it.
-    private func makesFirstContact(_ loop: Int, with node: Int) -> Bool {
-        let own = self.node(of: loop)
-        return loop < rigWorkers.count && own != node && !dead.contains(own)
-            && !rigWorkers[loop].worker.knowsEpoch(of: id(of: node))
     }
 
     /// Gives the only node, which must be dead, a new identity and a disk that is restored from its
@@ -416,14 +405,13 @@ package final class Rig {
     }
 
     /// The index of an address in `mail`, or nil if its node was replaced or has not started yet.
-    private func index(of address: WorkerAddress) -> Int? {
+    func index(of address: WorkerAddress) -> Int? {
         var node = (Int(address.node.rawValue) - 1) % nodes.count
         if roles != nil {
             node = disks.indices.first { id(of: $0) == address.node && !dead.contains($0) } ?? node
         }
         guard disks.isEmpty || disks[node].node == address.node else { return nil }
-        return address.worker == .consensus
-            ? rigWorkers.count + node : node * options.workers + Int(address.worker.rawValue)
+        return loop(address.worker, of: node)
     }
 
     /// Recomputes the fault tables that every step reads.
@@ -435,10 +423,8 @@ package final class Rig {
             for receiver in mail.indices {
                 let (from, to) = (node(of: sender), node(of: receiver))
                 cuts[sender * mail.count + receiver] =
-                    isolated.contains(sender) || isolated.contains(receiver)
-                    || from != to && (cutOff.contains(from) || cutOff.contains(to))
+                    from != to && (cutOff.contains(from) || cutOff.contains(to))
                     || severed.contains(Direction(from: from, to: to))
-                    || nodes[from].unmet.contains(to) || nodes[to].unmet.contains(from)
             }
         }
     }
@@ -651,6 +637,9 @@ package final class Rig {
             for (index, loop) in consensus.enumerated() where nodes[index].isRunning {
                 earliest = min(earliest, loop.nextDeadline)
             }
+            for case let own? in links where nodes[node(of: own.loop)].isRunning {
+                earliest = min(earliest, own.hasInput ? now : own.machine.nextDeadline)
+            }
             next = max(next, min(earliest, now + idleStepMax))
         }
         let milliseconds = (next.nanoseconds(since: now) + 999_999) / 1_000_000
@@ -667,6 +656,7 @@ package final class Rig {
         let rigWorker = rigWorkers[index]
         runningNode = node(of: index)
         rigWorker.wakesAt = .zero
+        links[index]?.machine.now = now
         rigWorker.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
     }
 
@@ -678,12 +668,14 @@ package final class Rig {
     private func hasMail(_ loop: Int) -> Bool {
         let box = mail[loop]
         return box.senders.contains { !isCut($0, loop) && box.lanes[$0].due <= now }
+            || links[loop]?.isReady == true
     }
 
     private func turn(_ index: Int) {
         let rigWorker = rigWorkers[index]
         beginTurn(index)
         deliverMail(index)
+        links[index]?.poll()
         for envelope in exchange(&rigWorker.port.requests, with: []) {
             envelope.withUnsafeBytes { rigWorker.worker.receiveOutside($0) }
         }
@@ -732,25 +724,34 @@ package final class Rig {
         let (loop, box) = (consensus[index], mail[own])
         guard !options.mimicsShell || loop.nextDeadline <= now || hasMail(own) else { return }
         runningNode = index
+        links[own]?.poll()
         for sender in box.senders where !isCut(sender, own) {
             let lane = box.lanes[sender]
-            while lane.due <= now { lane.takeFirst { loop.receive($0, from: $1) } }
-            if thinLink?.node == index, !lane.isEmpty {
-                loop.hearBytes(from: id(of: node(of: sender)))
+            while lane.due <= now {
+                lane.takeFirst { block, from, _ in loop.receive(block, from: from) }
             }
         }
         box.settle()
-        loop.endTurn(now: now, wallTime: wallTime(of: index)) { peer in
-            paused.contains { id(of: $0) == peer && !isCut(own, rigWorkers.count + $0) }
-        }
+        loop.endTurn(now: now, wallTime: wallTime(of: index))
         carry(loop.sendBuffer, from: loop.address, own)
     }
 
-    private func isCut(_ sender: Int, _ receiver: Int) -> Bool {
-        cuts[sender * mail.count + receiver]
+    func isSevered(_ sender: Int, _ receiver: Int) -> Bool { cuts[sender * mail.count + receiver] }
+
+    func isCut(_ sender: Int, _ receiver: Int) -> Bool {
+        isSevered(sender, receiver)
+            || !isolated.isEmpty && (isolated.contains(sender) || isolated.contains(receiver))
     }
 
-    private func node(of loop: Int) -> Int { loopNodes[loop] }
+    func node(of loop: Int) -> Int { loopNodes[loop] }
+
+    /// Draws whether what has arrived for a loop is left for a later turn.
+    func delaysBlock() -> Bool {
+        guard random.chance(percent: options.lateMailPercent) else { return false }
+        lateBlocks += 1
+        isMoving = true
+        return true
+    }
 
     private func deliverMail(_ index: Int) {
         let (worker, box) = (rigWorkers[index].worker, mail[index])
@@ -759,15 +760,8 @@ package final class Rig {
         senders.shuffle(using: &random)
         for sender in senders where !isCut(sender, index) {
             let lane = box.lanes[sender]
-            while lane.due <= now {
-                if random.chance(percent: options.lateMailPercent) {
-                    lateBlocks += 1
-                    isMoving = true
-                    break
-                }
-                let epoch =
-                    node(of: sender) == node(of: index) ? nil : disks[node(of: sender)].epoch
-                lane.takeFirst { worker.mail($0, from: $1, in: epoch) }
+            while lane.due <= now, !delaysBlock() {
+                lane.takeFirst { worker.mail($0, from: $1, in: $2) }
             }
         }
         box.settle()
@@ -813,50 +807,33 @@ package final class Rig {
         if count - consumed > connection.inputLimit { connection.isLost = true }
     }
 
+    /// A block for which a link has no room stays in the buffer.
     private func carry(_ sendBuffer: SendBuffer, from address: WorkerAddress, _ sender: Int) {
-        dropMailForEndedProcesses(from: sender)
+        defer { links[sender]?.machine.endTurn() }
         guard sendBuffer.mayHaveMail || !options.mimicsShell else { return }
+        var isSettled = true
         for block in sendBuffer.blocks where !block.bytes.isEmpty {
-            if let receiver = index(of: block.address), !isForEndedProcess(sender, receiver) {
-                let route = UInt64(sender * mail.count + receiver)
-                runningDigest.add(.mail, step: steps, source: route, block.bytes.bytes)
-                let due = arrival(from: node(of: sender), at: node(of: receiver))
-                if let link = thinLink, receiver == rigWorkers.count + link.node,
-                    node(of: sender) != link.node
-                {
-                    if let due = thinLink?.arrival(of: block.bytes.count, from: sender, now: now) {
-                        mail[receiver].append(
-                            block.bytes.bytes, by: sender, from: address, due: due)
-                    }
-                } else {
-                    mail[receiver].append(block.bytes.bytes, by: sender, from: address, due: due)
+            let (bytes, receiver) = (block.bytes.bytes, index(of: block.address))
+            if block.address.node != address.node {
+                let delivery: LinkDelivery = isWorker(sender) ? .reliable : .bestEffort
+                if links[sender]?.machine.send(bytes, to: block.address, delivery) == .full {
+                    isSettled = false
+                    continue
                 }
+            } else {
+                let own = node(of: sender)
+                mail[loop(block.address.worker, of: own)]
+                    .append(bytes, by: sender, from: address, due: arrival(from: own, at: own))
             }
+            let route = UInt64(sender * mail.count + (receiver ?? sender))
+            runningDigest.add(.mail, step: steps, source: route, bytes)
             block.bytes.removeAll()
             isMoving = true
         }
-        sendBuffer.settled()
+        if isSettled { sendBuffer.settled() }
     }
 
-    /// Mail from before a first contact is lost if that contact was with an ended process.
-    private func dropMailForEndedProcesses(from sender: Int) {
-        guard nodes.indices.contains(where: { !nodes[$0].unmet.isEmpty }) else { return }
-        for receiver in mail.indices where isForEndedProcess(sender, receiver) {
-            mail[receiver].drop(from: sender)
-        }
-    }
-
-    /// Whether the sender does not know that the receiver has restarted. Its link drops such mail.
-    private func isForEndedProcess(_ sender: Int, _ receiver: Int) -> Bool {
-        let (from, to) = (node(of: sender), node(of: receiver))
-        guard nodes[to].unmet.contains(from), !makesFirstContact(sender, with: to) else {
-            return false
-        }
-        let worker = sender < rigWorkers.count ? sender : from * options.workers
-        return rigWorkers[worker].worker.host.nodeRegistry[id(of: to)]?.epoch != disks[to].epoch
-    }
-
-    private func arrival(from sender: Int, at receiver: Int) -> Instant {
+    func arrival(from sender: Int, at receiver: Int) -> Instant {
         if options.mailDelayMilliseconds > 0, latencies.isEmpty, random.chance(percent: 3) {
             return now + .milliseconds(random.below(options.mailDelayMilliseconds))
         }

@@ -6,6 +6,8 @@ import RangeSimulation
 final class RigConsensus {
     let address: WorkerAddress
     let sendBuffer = SendBuffer()
+    /// Nil on a single node.
+    var links: RigLinks?
     private let log: SimulatedLogPort
     private let snapshots: SimulatedSnapshotPort
     private let machine: ConsensusMachine
@@ -45,22 +47,31 @@ final class RigConsensus {
 
     func hearBytes(from node: NodeID) { machine.hearBytes(from: node) }
 
+    func sendHealth(to node: NodeID) { machine.sendHealth(to: node) }
+
     func receive(_ block: UnsafeRawBufferPointer, from sender: WorkerAddress) {
-        let isWhole = SendBuffer.forEachFrame(in: block) { machine.receive($0, $1, from: sender) }
+        let isWhole = SendBuffer.forEachFrame(in: block) { kind, body in
+            if kind == .nodeRegistry, sender.node == address.node,
+                let registry = try? NodeRegistry(body)
+            {
+                links?.follow(registry)
+            }
+            machine.receive(kind, body, from: sender)
+        }
         precondition(isWhole, "a mail block is corrupt")
     }
 
     /// Starts a graceful shutdown of the node.
     func beginShutdown() { machine.beginShutdown() }
 
-    func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime, isStalled: (NodeID) -> Bool) {
+    func endTurn(now: Instant, wallTime: @autoclosure () -> WallTime) {
         step += 1
         if nextTick <= now {
             machine.recordDiskSpace(isFull: disk.isFull, freeBytes: disk.space.available)
             machine.tick(now: now, wallTime: wallTime())
             let conflict = machine.health.copies.conflict
             precondition(conflict == nil, "an intact log is in conflict: \(conflict as Any)")
-            machine.noteStalledPeers(isStalled)
+            if let links { machine.noteStalledPeers(links.awaitsHandshake) }
             nextTick = now + machine.options.tick
         }
         do throws(StoreError) {

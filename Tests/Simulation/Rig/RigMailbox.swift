@@ -3,12 +3,14 @@ import Base
 /// The mail blocks in flight to one loop of a rig, in order for each sender.
 ///
 /// Buffers are reused, because a run carries hundreds of thousands of blocks. The size is bounded
-/// by what a run sends during a partition.
+/// by what a run sends to a loop that is paused or isolated.
 final class RigMailbox {
     /// The blocks of one sender.
     final class Lane {
         private var bytes = ByteWriter(capacity: 256)
-        private var blocks: [(part: Range<Int>, from: WorkerAddress, due: Instant)] = []
+        /// The epoch is that of another node's process.
+        private var blocks:
+            [(part: Range<Int>, from: WorkerAddress, epoch: LivenessEpoch?, due: Instant)] = []
         /// The index of the first undelivered block.
         private var head = 0
 
@@ -19,16 +21,18 @@ final class RigMailbox {
 
         var waiting: [[UInt8]] { blocks[head...].map { Array(bytes.bytes[$0.part]) } }
 
-        fileprivate func append(_ block: UnsafeRawBufferPointer, from: WorkerAddress, due: Instant)
-        {
-            blocks.append((bytes.count..<bytes.count + block.count, from, due))
+        fileprivate func append(
+            _ block: UnsafeRawBufferPointer, from: WorkerAddress, in epoch: LivenessEpoch?,
+            due: Instant
+        ) {
+            blocks.append((bytes.count..<bytes.count + block.count, from, epoch, due))
             bytes.append(block)
         }
 
-        func takeFirst(_ body: (UnsafeRawBufferPointer, WorkerAddress) -> Void) {
+        func takeFirst(_ body: (UnsafeRawBufferPointer, WorkerAddress, LivenessEpoch?) -> Void) {
             let first = blocks[head]
             head += 1
-            body(UnsafeRawBufferPointer(rebasing: bytes.bytes[first.part]), first.from)
+            body(UnsafeRawBufferPointer(rebasing: bytes.bytes[first.part]), first.from, first.epoch)
             if isEmpty { removeAll() }
         }
 
@@ -46,13 +50,14 @@ final class RigMailbox {
     init(loops: Int) { lanes = (0..<loops).map { _ in Lane() } }
 
     func append(
-        _ block: UnsafeRawBufferPointer, by sender: Int, from address: WorkerAddress, due: Instant
+        _ block: UnsafeRawBufferPointer, by sender: Int, from address: WorkerAddress,
+        in epoch: LivenessEpoch? = nil, due: Instant
     ) {
         let lane = lanes[sender]
         if lane.isEmpty {
             senders.insert(sender, at: senders.firstIndex { $0 > sender } ?? senders.count)
         }
-        lane.append(block, from: address, due: due)
+        lane.append(block, from: address, in: epoch, due: due)
     }
 
     /// Removes the senders that have no blocks left. Call it after taking blocks.

@@ -64,6 +64,7 @@ package final class RigPort: WorkerPort {
     package private(set) var adminResponses: [(ticket: UInt64, response: [UInt8])] = []
     /// Whether the cluster has fenced this node.
     package private(set) var isNodeFenced = false
+    var observeRegistry: (() -> Void)?
     /// The mail backlog to other workers that is reported to this worker, in bytes.
     package var backlog = 0
     /// The mail that other workers have not handled yet, as reported to this worker, in bytes.
@@ -281,7 +282,7 @@ package final class RigPort: WorkerPort {
     package func mailInTransit(to address: WorkerAddress) -> Int { unhandledMail }
 
     package func nodeWasFenced() { isNodeFenced = true }
-    package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) {}
+    package func nodeRegistryChanged(_ nodeRegistry: NodeRegistry) { observeRegistry?() }
     package func nodeMoved(_ moved: MovedNode) {}
     package func ticketSecretsReceived(_ encoded: RawSpan) {}
 

@@ -68,7 +68,7 @@ package final class RigRoles {
         }
     }
 
-    /// The rig has no handshakes, so a node starts only when every worker would accept its links.
+    /// A node starts only when every worker would accept its links.
     private func join(_ node: Int, _ ticket: UInt64, _ rig: Rig) {
         guard configured[node] == .front else {
             guard rig.replace(node, as: NodeID(ticket)) else { return }
@@ -94,16 +94,9 @@ package final class RigRoles {
             .front(FrontRequest(ticket: ticket)), from: .ip(.v4Loopback, port: UInt16(node + 1)))
     }
 
-    /// Whether another node would reject the links of a front node as `removed`.
     private func isForgotten(_ node: Int, _ rig: Rig) -> Bool {
-        guard disposable.contains(node) else { return false }
-        let (id, epoch) = (rig.id(of: node), rig.host(of: node).epoch)
-        return configured.indices.contains { other in
-            guard !rig.dead.contains(other), rig.areLinked(node, other),
-                let known = rig.host(of: other).nodeRegistry[id]
-            else { return false }
-            return known.ended >= epoch
-        }
+        disposable.contains(node)
+            && rig.workers(of: node).contains { rig.links[$0]?.isRemoved == true }
     }
 
     private func hasLeft(_ node: Int, _ rig: Rig) -> Bool {

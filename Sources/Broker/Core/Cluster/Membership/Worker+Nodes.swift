@@ -37,9 +37,6 @@ extension Worker {
         forgetDeliveries(of: node)
     }
 
-    /// Whether a link or the node registry has reported any epoch of the node.
-    package func knowsEpoch(of node: NodeID) -> Bool { cluster.epoch(of: node) != nil }
-
     /// Stops waiting for the deliveries that a node's process has not acknowledged. It never will,
     /// and its sessions are gone. Shared-group messages that may go to another member are returned
     /// to their groups.
