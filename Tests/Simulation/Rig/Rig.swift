@@ -49,6 +49,9 @@ package final class Rig {
     let services: RigServices?
     /// Told of each failure code and disconnect that a `RigClient` sees.
     var observeRefusal: ((Refusal) -> Void)?
+    /// The tenants that have had such a `RigClient`, which can lose messages with its connection.
+    var tenantsWithCleanSubscribers: Set<TenantName> = []
+    var tenantsWithWills: Set<TenantName> = []
     /// The node whose loop has last begun a turn.
     private(set) var runningNode = 0
     /// Limits an idle step, so that time does not run far past the condition that a test waits for.

@@ -1,12 +1,14 @@
 import Base
 import MQTT
 
-/// An acknowledged message, with the steps in which it was sent and acknowledged.
-struct AcknowledgedMessage: Sendable {
+/// A message, with the steps in which it was sent and acknowledged.
+struct SentMessage: Sendable {
     var payload: String
     var qos: QoS
     var step: Int
+    /// `Int.max` if it has had no answer.
     var acknowledgedAt: Int
+    var attemptCount: Int
 }
 
 /// Records the publishes, acknowledgements and deliveries of a run's clients, and checks the
@@ -30,12 +32,14 @@ struct Journal: Sendable {
         var resentBefore = 0
         /// The same for the last repetition of an attempt that full disks may have refused.
         var renewedBefore = 0
+        var attemptCount = 1
+        var isResentAfterRestore = false
     }
 
     private var sent: [String: Sent] = [:]
     /// The operator has accepted that acknowledged data may be lost.
     var allowsDataLoss = false
-    /// A backup is restored, which forgets the unfinished QoS 2 exchanges of publishers.
+    /// A backup is restored at some time.
     var hasRestore = false
     /// Messages that a rule may have denied. If its drop is not stored before a crash, such a
     /// message comes after later ones once the rule is lifted.
@@ -97,7 +101,10 @@ struct Journal: Sendable {
             topic: topic, qos: qos, step: step, number: sent.count, connection: connection)
     }
 
-    mutating func recordResent(_ payload: String, mayHaveMissedRefusal: Bool) {
+    mutating func recordResent(_ payload: String, mayHaveMissedRefusal: Bool, followsRestore: Bool)
+    {
+        sent[payload]?.attemptCount += 1
+        sent[payload]?.isResentAfterRestore = followsRestore
         let next = sent.count
         sent[payload]?.resentBefore = next
         if mayHaveMissedRefusal { sent[payload]?.renewedBefore = next }
@@ -114,8 +121,9 @@ struct Journal: Sendable {
         sent[payload].map { ("\(payload.prefix { $0 != " " }) \($0.qos.rawValue)", $0.number) }
     }
 
+    /// A restore forgets the unfinished QoS 2 exchanges of publishers.
     func isRepeatedAfterRestore(_ payload: String) -> Bool {
-        hasRestore && repeated.contains(payload)
+        sent[payload]?.isResentAfterRestore == true
     }
 
     mutating func recordDeath(_ step: Int) { deaths.append(step) }
@@ -154,7 +162,7 @@ struct Journal: Sendable {
     /// Whether a node crashed while only a group member may have held the message, or while the
     /// message was being returned to the group. A partition can block the return for as long as it
     /// lasts.
-    func mayEndWithNode(_ message: AcknowledgedMessage) -> Bool {
+    func mayEndWithNode(_ message: SentMessage) -> Bool {
         let start =
             separations.first { $0.contains(message.acknowledgedAt) }?.upperBound
             ?? message.acknowledgedAt
@@ -228,9 +236,10 @@ struct Journal: Sendable {
                 original.step > actor.firstSubscribed[orderingKey.connection] ?? .max
             // A full queue may have rejected the message, and the publisher may have disconnected
             // before it received the rejection. The queue may then accept the messages that were
-            // sent before the repetition.
+            // sent before the repetition. At QoS 2 only a restore forgets the rejection.
             let mayHaveBeenRefused =
-                allowsFullQueues && actor.isStored && original.qos == .atLeastOnce
+                allowsFullQueues && actor.isStored
+                && (original.qos == .atLeastOnce || original.isResentAfterRestore)
             let connections = "\(orderingKey.connection) \(orderingKey.publisherConnection)"
             if isFirst, let later = order.record(message.payload, key: connections, self),
                 !mayReorder, isLater,
@@ -286,16 +295,24 @@ struct Journal: Sendable {
     }
 
     /// The acknowledged messages whose topics match the filter.
-    func acknowledged(_ filter: String) -> [AcknowledgedMessage] {
-        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(filter, $0) }
-        return sent.filter { $0.value.code != nil && topics.contains($0.value.topic) }
-            .map { payload, sent in
-                AcknowledgedMessage(
-                    payload: payload, qos: sent.qos, step: sent.step,
-                    acknowledgedAt: sent.acknowledgedAt ?? sent.step)
-            }
-            .sorted { $0.payload < $1.payload }
+    func acknowledged(_ filter: String) -> [SentMessage] {
+        messages(filter).filter { sent[$0.payload]?.code != nil }
     }
+
+    /// All messages whose topics match the filter, in the order in which they were sent.
+    func messages(_ filter: String) -> [SentMessage] {
+        let topics = Set(sent.values.map(\.topic)).filter { Self.matches(filter, $0) }
+        return sent.filter { topics.contains($0.value.topic) }
+            .sorted { ($0.value.number, $0.key) < ($1.value.number, $1.key) }
+            .map { payload, one in
+                SentMessage(
+                    payload: payload, qos: one.qos, step: one.step,
+                    acknowledgedAt: one.acknowledgedAt ?? (one.code == nil ? .max : one.step),
+                    attemptCount: one.attemptCount)
+            }
+    }
+
+    func step(of payload: String) -> Int? { sent[payload]?.step }
 
     /// A minimal matcher for the workload's filters: `+` matches one level, and a final `#` matches
     /// the rest.

@@ -49,6 +49,8 @@ package final class RigClient {
     var acknowledgesEarly = false
     private var hasAcknowledgedEarly = false
     private var hasLeft = false
+    /// Whether its session ends with its connection.
+    private var isClean = true
     package let version: ProtocolVersion
     package let clientID: String
     package private(set) var link: Rig.Link? {
@@ -74,7 +76,6 @@ package final class RigClient {
     private var retainedCounts: [String: Int] = [:]
     /// Payloads of PUBLISH packets that were sent again.
     package private(set) var repeated: Set<String> = []
-    private(set) var resendCount = 0
     /// The in-flight publishes, in the order in which they were sent.
     package private(set) var sending: [(packetID: UInt16, message: Sending)] = []
     private var unreleased: Set<UInt16> = []
@@ -128,6 +129,8 @@ package final class RigClient {
         packet.properties.sessionExpiryInterval = expirySeconds
         if tenant != .standard { packet.username = Array("\(tenant)/\(user)".utf8) }
         change(&packet)
+        isClean = version == .v5 ? packet.properties.sessionExpiryInterval == 0 : cleanStart
+        if packet.will != nil { rig.tenantsWithWills.insert(tenant) }
         send { packet.encode(into: &$0) }
         return link != nil
     }
@@ -136,6 +139,7 @@ package final class RigClient {
         _ filters: [String], qos: QoS = .exactlyOnce, subscriptionID: UInt32 = 0,
         retainHandling: SubscriptionOptions.RetainHandling = .send, noLocal: Bool = false
     ) -> UInt16 {
+        if isClean { rig.tenantsWithCleanSubscribers.insert(tenant) }
         let options = SubscriptionOptions(
             maximumQoS: qos, noLocal: noLocal, retainAsPublished: false,
             retainHandling: retainHandling)
@@ -202,7 +206,6 @@ package final class RigClient {
             if message.isReleased {
                 acknowledge(.pubrel, packetID)
             } else {
-                resendCount += 1
                 repeated.insert(message.payload)
                 write(message, packetID, isDuplicate: true)
             }

@@ -208,7 +208,8 @@ final class SimulatedActor {
         if isResumed {
             for (_, message) in client.sending where !message.isReleased {
                 journal.recordResent(
-                    message.payload, mayHaveMissedRefusal: client.mayHaveMissedRefusal(of: message))
+                    message.payload, mayHaveMissedRefusal: client.mayHaveMissedRefusal(of: message),
+                    followsRestore: rig.restoreCount > 0)
             }
             client.resumeSending()
             journal.repeated.formUnion(client.repeated)

@@ -6,9 +6,8 @@ struct FaultHistory {
     /// The faults of nodes that have begun and not ended.
     private(set) var active: [Fault] = []
     private(set) var count = 0
-    /// Whether the cluster has not been whole since a fault began.
-    private(set) var isRecovering = false
-    private var recoveredAt: Int?
+    /// Each runs from a fault until the aftermath of the recovery. The last may still be open.
+    private var disturbances: [Range<Int>] = []
     /// The nodes that have restarted because the cluster had declared them dead.
     var fenced: [Int] = []
     var rebooted: Set<Int> = []
@@ -17,18 +16,41 @@ struct FaultHistory {
     var lost: Set<Int> = []
     /// Set by `ServiceChecker` while the cluster must serve despite an outage.
     var mustServe = false
+    /// When the faults or actions of each kind that have begun will have ended, or `Int.max`.
+    private var ends: [(kind: Fault.Kind, time: Int)] = []
+
+    /// Whether the cluster has not been whole since a fault began.
+    var isRecovering: Bool { disturbances.last?.upperBound == .max }
 
     var hasHealed: Bool { count > 0 && active.isEmpty }
 
     /// Whether a fault of nodes may have interrupted the service at some time from `time` on.
-    func isDisturbed(since time: Int) -> Bool {
-        isRecovering || recoveredAt.map { time < $0 + Self.aftermath } == true
+    func isDisturbed(since time: Int) -> Bool { time < disturbances.last?.upperBound ?? .min }
+
+    /// The end of the first stretch of this length, from `time` on, that no fault has disturbed.
+    func endOfCalm(_ length: Int, from time: Int) -> Int {
+        var start = time
+        for span in disturbances where span.overlaps(start...start + length) {
+            guard span.upperBound < .max else { return .max }
+            start = span.upperBound
+        }
+        return start + length
     }
 
-    mutating func begin(_ fault: Fault) {
+    /// When the last fault or action of this kind ended, `Int.max` while one lasts, or nil if none
+    /// has begun.
+    func end(of kind: Fault.Kind) -> Int? { ends.filter { $0.kind == kind }.map(\.time).max() }
+
+    mutating func recordStart(of kind: Fault.Kind) { ends.append((kind, .max)) }
+
+    mutating func recordEnd(of kind: Fault.Kind, now: Int) {
+        if let index = ends.firstIndex(where: { $0 == (kind, .max) }) { ends[index].time = now }
+    }
+
+    mutating func begin(_ fault: Fault, now: Int) {
         active.append(fault)
         count += 1
-        isRecovering = true
+        if !isRecovering { disturbances.append(now ..< .max) }
     }
 
     mutating func end(_ fault: Fault) {
@@ -36,7 +58,7 @@ struct FaultHistory {
     }
 
     mutating func recordRecovery(now: Int) {
-        isRecovering = false
-        recoveredAt = now
+        guard let open = disturbances.popLast() else { return }
+        disturbances.append(open.lowerBound..<now + Self.aftermath)
     }
 }

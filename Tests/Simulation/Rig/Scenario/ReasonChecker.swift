@@ -4,8 +4,9 @@ import Policy
 /// Demands a reason in the scenario for every drop, refusal and disconnect. That a drop was
 /// counted is no excuse.
 ///
-/// It knows only the settings and the faults, and calls none of the product's rules. Workloads
-/// check the single messages and dead letters.
+/// It knows only the settings, the faults and the kinds of clients, and calls none of the product's
+/// rules. A fault excuses only what happens during it and its aftermath. Workloads check the single
+/// messages and dead letters.
 final class ReasonChecker {
     /// Nodes measure their disks once a second, and gossip needs five to report a death.
     private static let diskReportTime = 7_000
@@ -19,6 +20,9 @@ final class ReasonChecker {
     /// When each node was last seen with a full disk, and unable to store for any reason.
     private var fullAt: [Int: Int] = [:]
     private var unableAt: [Int: Int] = [:]
+    /// The drops that have been judged, and when.
+    private var judged = EventTotals()
+    private var judgedAt = 0
 
     init(_ world: World) {
         self.world = world
@@ -56,11 +60,11 @@ final class ReasonChecker {
             && 2 * unableAt.values.count { $0 > since } >= voters
     }
 
-    private func limitsQueues(of workload: WorkloadKind?) -> Bool {
+    private func limitsQueues(of workload: WorkloadKind?, since time: Int) -> Bool {
         switch workload {
         case .sessions: scenario.has(.slowQueueLength)
         case .streams: scenario.has(.queueLength)
-        case .fleet: scenario.has(.queueLength) || scenario.has(.quota)
+        case .fleet: scenario.has(.queueLength) || world.isAffected(by: .quota, since: time)
         default: false
         }
     }
@@ -68,7 +72,6 @@ final class ReasonChecker {
     // MARK: Refusals and disconnects
 
     func judge(_ refusal: Refusal) {
-
         guard !hasReason(refusal) else { return }
         let code = refusal.code.map { "\($0)" } ?? "no code"
         world.fail(
@@ -80,9 +83,10 @@ final class ReasonChecker {
     private func hasReason(_ refusal: Refusal) -> Bool {
         let workload = WorkloadKind(of: refusal.client.tenant)
         let isDisturbed = world.isDisturbed(since: world.now)
+        let limitsQueues = limitsQueues(of: workload, since: world.now)
         // A DISCONNECT cannot be sent in the middle of a download.
         guard let code = refusal.code else {
-            return isDisturbed || refusal.client.slowLink != nil && limitsQueues(of: workload)
+            return isDisturbed || refusal.client.slowLink != nil && limitsQueues
         }
         if isDisturbed, Self.unavailable.contains(code) { return true }
         // A shortage of memory may refuse those who cause it, before the acknowledgement.
@@ -92,10 +96,11 @@ final class ReasonChecker {
             if refusal.kind == .disconnect, workload == .groups {
                 return scenario.has(.ackTimeoutSeconds)
             }
-            return limitsQueues(of: workload) || lacksMemory || lacksDiskSpace
+            return limitsQueues || lacksMemory || lacksDiskSpace
         case .serverBusy, .implementationSpecificError: return lacksMemory
         case .notAuthorized:
-            return workload == .fleet && refusal.kind == .connect && scenario.has(.denyTopic)
+            return workload == .fleet && refusal.kind == .connect
+                && world.isAffected(by: .denyTopic, since: world.now)
         case .administrativeAction:
             return scenario.allowsDataLoss || workload == .wills
                 || workload == .sessions && scenario.has(.adminRequests)
@@ -105,58 +110,80 @@ final class ReasonChecker {
 
     // MARK: Drops
 
+    /// Judges the drops since the last call.
     func checkDrops() {
-        let totals = world.totals
+        var totals = EventTotals()
+        for one in world.totals { totals.merge(one) }
+        let (before, since) = (
+            exchange(&judged, with: totals), exchange(&judgedAt, with: world.now)
+        )
         for workload in scenario.workloads {
-            for tenant in workload.tenants(in: scenario) {
-                for reason in DropReason.allCases where !hasReason(reason, in: workload) {
-                    let count = totals.reduce(0) { $0 + $1.value(reason, of: tenant) }
-                    let event = world.rig.events.first {
+            for tenant in workload.tenants(in: scenario)
+            where totals.tenants[tenant]?.drops != before.tenants[tenant]?.drops {
+                for reason in DropReason.allCases {
+                    let count = totals.value(reason, of: tenant) - before.value(reason, of: tenant)
+                    guard count > 0, !hasReason(reason, of: tenant, workload, since: since) else {
+                        continue
+                    }
+                    let event = world.rig.events.last {
                         $0.drop?.reason == reason && $0.tenant == tenant.text
                     }
-                    world.expect(
-                        count == 0,
+                    world.fail(
                         "\(workload): nothing explains \(count) drops as \(reason) "
-                            + (event?.logLine ?? "")
-                    )
+                            + (event?.logLine ?? ""))
                 }
             }
         }
     }
 
-    private func hasReason(_ reason: DropReason, in workload: WorkloadKind) -> Bool {
-        let isDisturbed = world.isDisturbed(since: 0)
+    private func hasReason(
+        _ reason: DropReason, of tenant: TenantName, _ workload: WorkloadKind, since time: Int
+    ) -> Bool {
+        func follows(_ kind: Fault.Kind) -> Bool { world.isAffected(by: kind, since: time) }
+        let isDisturbed = world.isDisturbed(since: time)
+        let limitsQueues = limitsQueues(of: workload, since: time)
         switch reason {
-        case .sessionClosed, .channelError: return workload.endsSessions || isDisturbed
-        case .overflow: return limitsQueues(of: workload)
-        case .resourceExhausted, .queueBudget: return workload == .fleet && scenario.has(.quota)
+        case .sessionClosed, .channelError:
+            return workload.endsSessions
+                || isDisturbed && world.rig.tenantsWithCleanSubscribers.contains(tenant)
+        case .overflow: return limitsQueues
+        case .resourceExhausted, .queueBudget: return workload == .fleet && follows(.quota)
         case .noSubPermission:
-            if workload == .sessions { return scenario.has(.denyCleanMembers) }
+            if workload == .sessions { return follows(.denyCleanMembers) }
             return workload == .fleet
-                && (scenario.has(.denyTopic)
-                    || scenario.has(.changeLogins) && limitsQueues(of: workload))
-        case .expired:
-            // Readers and sinks count the gap of a restored stream as one message.
-            if workload == .streams, scenario.has(.restore) { return true }
-            if workload == .sinks, scenario.has(.restore), scenario.has(.sinkReadsStream) {
-                return true
-            }
-            return workload == .expiry || workload == .fleet && scenario.has(.commandExpirySeconds)
-                || workload == .streams && scenario.has(.keepSeconds)
-                || workload == .sinks && scenario.has(.outageMaxAgeSeconds)
-                    && scenario.has(.destinationOutage)
+                && (follows(.denyTopic)
+                    || limitsQueues && world.history.end(of: .changeLogins) != nil)
+        case .expired: return mayExpire(in: workload, since: time)
         case .offlineQoS0: return workload == .sessions || workload == .presence && isDisturbed
         case .slowConsumer: return workload == .sessions
         case .groupUnavailable:
             return workload.endsSessions
-                || workload == .groups && scenario.has(.groupEndsWithMembers) && isDisturbed
-        case .willSuppressed, .storeError: return isDisturbed
-        case .diskFull: return scenario.has(.fullDisk)
+                || workload == .groups && scenario.groupMayEnd && isDisturbed
+        case .willSuppressed: return isDisturbed && world.rig.tenantsWithWills.contains(tenant)
+        case .storeError: return isDisturbed
+        case .diskFull: return follows(.fullDisk)
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)
-        case .noPubPermission: return workload == .fleet && scenario.has(.denyTopic)
+        case .noPubPermission: return workload == .fleet && follows(.denyTopic)
         case .noLocal, .oversize, .mailboxFull, .publishRate, .fanoutLimit,
             .invalidTopic, .retainRefused, .loopLate, .receiverRefused:
             return false
+        }
+    }
+
+    private func mayExpire(in workload: WorkloadKind, since time: Int) -> Bool {
+        // Readers and sinks count the gap of a restored stream as one message.
+        let isRestored = world.rig.restoreCount > 0
+        switch workload {
+        case .expiry: return true
+        case .fleet:
+            let seconds = scenario[.commandExpirySeconds]
+            return seconds > 0 && world.now >= 1_000 * seconds
+        case .streams: return isRestored || scenario.has(.keepSeconds)
+        case .sinks:
+            return isRestored && scenario.has(.sinkReadsStream)
+                || scenario.has(.outageMaxAgeSeconds)
+                    && world.isAffected(by: .destinationOutage, since: time)
+        default: return false
         }
     }
 }

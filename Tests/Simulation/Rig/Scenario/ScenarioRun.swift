@@ -115,7 +115,8 @@ final class ScenarioRun {
     private func checkReadiness() {
         let missing = world.members.filter(world.rig.isServing).flatMap(world.workers).flatMap(
             \.leaderless)
-        guard missing.contains(where: { $0.hasPrefix("part of") || !world.isDisturbed(since: 0) })
+        let isDisturbed = world.isDisturbed(since: world.now)
+        guard missing.contains(where: { $0.hasPrefix("part of") || !isDisturbed })
         else { return }
         world.fail("a change of ranges makes a node unready: \(missing)")
     }
@@ -127,6 +128,7 @@ final class ScenarioRun {
             world.history.recordRecovery(now: world.now)
         }
         reasons.checkMemory()
+        if !haveClientsLeft { reasons.checkDrops() }
         (rig.roleViolations + rig.verificationFaults).forEach(world.fail)
         for node in world.members where !rig.dead.contains(node) {
             for violation in world.workers(of: node).flatMap({ $0.checkInvariants() }) {
@@ -179,9 +181,11 @@ final class ScenarioRun {
         note("\(fault.kind) \(fault.nodes)")
         if !fault.kind.strikesNodes { actionCount += 1 }
         if fault.kind == .rangeChanges { rangeChangeCount += 1 }
+        world.history.recordStart(of: fault.kind)
         world.inject(fault)
         if fault.kind == .rangeChanges { rangeChangeCount -= 1 }
         if let kind = fault.kind.workload { perform(fault, in: kind) }
+        world.history.recordEnd(of: fault.kind, now: world.now)
         note("end of \(fault.kind)")
     }
 

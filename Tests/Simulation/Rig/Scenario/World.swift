@@ -10,6 +10,8 @@ final class World {
     /// The time within which anything must complete in a healthy cluster. It outlasts the longest
     /// pause of a sink, and the probation of a link that has failed repeatedly.
     static let patience = 90_000
+    /// The time within which all nodes of a healthy cluster act on a change, even if leaders move.
+    static let spreadTime = 3_000
 
     let scenario: SimulatedScenario
     let rig: Rig
@@ -53,11 +55,18 @@ final class World {
         history.isDisturbed(since: time) || scenario.has(.hostFaultPercent)
     }
 
+    /// Whether a fault or action of this kind may have had an effect at some time from `time` on.
+    /// A node with a fault learns late that a rule or setting has changed again.
+    func isAffected(by kind: Fault.Kind, since time: Int) -> Bool {
+        guard let end = history.end(of: kind) else { return false }
+        return time - Self.spreadTime < end || isDisturbed(since: time)
+    }
+
     // MARK: Nodes
 
     /// Waits until the fault has ended.
     func inject(_ fault: Fault) {
-        if fault.kind.strikesNodes { history.begin(fault) }
+        if fault.kind.strikesNodes { history.begin(fault, now: now) }
         FaultInjector(fault, self, control).run()
         history.end(fault)
     }

@@ -94,7 +94,7 @@ final class MachineWorkload: Workload {
     private func checkElections() {
         let (survivor, victim) = (healthy, world.members.last { $0 != faulty } ?? 0)
         let crash = Fault(kind: .crash, nodes: [victim])
-        world.history.begin(crash)
+        world.history.begin(crash, now: world.now)
         rig.disks[faulty].syncTime = .seconds(1)
         world.wait(5_000)
         rig.kill(victim, losesPower: false)

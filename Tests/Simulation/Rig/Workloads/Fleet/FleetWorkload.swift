@@ -12,6 +12,8 @@ final class FleetWorkload: Workload {
     private static let secretTopic = "commands/secret"
     /// Bounds the work of a run with large commands.
     private static let commandBytesMax = 1 << 20
+    /// The time in which a PUBACK frees its place in the queue, while no leader moves.
+    private static let acknowledgementTime = 500
 
     private let world: World
     private let backend: SteadyClient
@@ -21,6 +23,7 @@ final class FleetWorkload: Workload {
     private var login: String?
     /// When `secretTopic` was certainly denied, and until when it may have been.
     private var denial = 0..<0
+    private var deniedFrom = Int.max
     private var deniedUntil = 0
     private var quotaSpan = 0..<0
 
@@ -61,6 +64,7 @@ final class FleetWorkload: Workload {
     func perform(_ action: Fault) {
         switch action.kind {
         case .denyTopic:
+            deniedFrom = min(deniedFrom, world.now)
             storeRules(deniesSecret: true)
             let start = world.now
             world.wait(action.length)
@@ -127,10 +131,12 @@ final class FleetWorkload: Workload {
                 continue
             }
             journal.checkReceived(actor)
+            let queue = QueueJournal(
+                journal.messages("commands/#"), actor, settled: settled, mayLinger: mayLinger)
             for command in commands {
                 journal.expectDelivery(
                     arrivals[command.payload] != nil,
-                    isExcused: mayLose(command, sentCount: journal.sentCount),
+                    isExcused: mayLose(command, queue),
                     "\(name) lost '\(command.payload)' of \(command.step) without a reason")
                 guard let time = arrivals[command.payload] else {
                     missingCount += 1
@@ -150,23 +156,43 @@ final class FleetWorkload: Workload {
         }
     }
 
-    private func mayLose(_ command: AcknowledgedMessage, sentCount: Int) -> Bool {
+    private func settled(_ time: Int) -> Int {
         let scenario = world.scenario
-        if command.payload.contains(Self.secretTopic), command.step <= deniedUntil { return true }
+        guard !scenario.has(.hostFaultPercent) else { return .max }
+        let movesLeaders =
+            scenario.has(.balancer) || scenario.has(.rangeChanges) || scenario.has(.homeMoves)
+        return world.history.endOfCalm(
+            movesLeaders ? World.spreadTime : Self.acknowledgementTime, from: time)
+    }
+
+    private func mayLinger(_ command: SentMessage) -> Bool {
+        world.scenario.has(.dropsOldest) || world.scenario.has(.commandExpirySeconds)
+            || command.payload.contains(Self.secretTopic) && world.scenario.has(.denyTopic)
+    }
+
+    private func mayLose(_ command: SentMessage, _ queue: QueueJournal) -> Bool {
+        let scenario = world.scenario
+        let dropsOldest = scenario.has(.dropsOldest)
+        let queued = command.step...min(queue.passedAt(command.payload), world.now)
+        if command.payload.contains(Self.secretTopic), queued.lowerBound <= deniedUntil,
+            queued.upperBound >= deniedFrom
+        {
+            return true
+        }
+        // The expiry is rounded to seconds.
         if scenario.has(.commandExpirySeconds),
-            world.now >= command.step + 1_000 * scenario[.commandExpirySeconds]
+            queued.count > 1_000 * (scenario[.commandExpirySeconds] - 1)
         {
             return true
         }
         // With `dropOldest`, a later message displaces this one.
-        if quotaSpan.overlaps(
-            command.step...(scenario.has(.dropsOldest) ? world.now : command.acknowledgedAt))
-        {
+        if quotaSpan.overlaps(dropsOldest ? queued : command.step...command.acknowledgedAt) {
             return true
         }
         // Before `ClusterVersion.retention`, what the last login may not read gets half of a queue.
         let isHalved = login != nil && scenario[.version] < ClusterVersion.retention.rawValue
-        let room = scenario[.queueLength] / (isHalved ? 2 : 1)
-        return room > 0 && sentCount + backend.client.resendCount > room
+        let length = scenario[.queueLength] / (isHalved ? 2 : 1)
+        return length > 0
+            && queue.mayOverflow(command.payload, length: length, dropsOldest: dropsOldest)
     }
 }

@@ -109,7 +109,7 @@ struct GroupJournal: Sendable {
     /// if, from the server's view, no session ended later. A message that a transient member has
     /// not acknowledged may be lost with that member's node.
     func checkLosses(
-        _ messages: [AcknowledgedMessage], _ members: [SimulatedActor], _ journal: inout Journal
+        _ messages: [SentMessage], _ members: [SimulatedActor], _ journal: inout Journal
     ) {
         let lastEnd = zip(unsettled, members).filter { !$0.1.isStored }.map(\.0).max() ?? 0
         for message in messages {

@@ -8,9 +8,9 @@ private let tenant = WorkloadKind.groups.tenant
 /// A declared group whose members are slow, batch, stall, and come and go. Checks that:
 /// - No key is at two connected members at once, unless the node of the first has lost its epoch.
 /// - The first copies of a key are in order.
-/// - Every acknowledged message is processed or is a dead letter, unless the group has ended with
-///   its members because of a fault of nodes.
-/// - A message becomes a dead letter only after `maxDeliveries` connections have ended.
+/// - Every acknowledged message is processed or is a dead letter, unless it was queued when
+///   faults of nodes may have left the group without members, and `groupMayEnd`.
+/// - A message becomes a dead letter only after `maxDeliveries` failures, two of them alone.
 final class KeyedGroupWorkload: Workload {
     private final class Member {
         let client: RigClient
@@ -19,6 +19,9 @@ final class KeyedGroupWorkload: Workload {
         /// Its unacknowledged messages, oldest first.
         var held: [RigMessage] = []
         var request: UInt16?
+        /// Whether it has a connection whose end is not recorded yet.
+        var isOpen = false
+        var membership: MemberJournal.Membership?
         var connectsAt = 0
         var acknowledgesAt = 0
 
@@ -43,15 +46,14 @@ final class KeyedGroupWorkload: Workload {
     private var record = StoredGroup("keyed", in: tenant, filter: "keyed/+")
     private var order = ArrivalOrder()
     private var delivered: Set<String> = []
-    private var processed: Set<String> = []
+    /// When each payload was first processed.
+    private var processed: [String: Int] = [:]
     private var poison: Set<String> = []
     private var letters: Set<String> = []
-    private var connectTimes: [Int] = []
+    private var connections = MemberJournal()
     private var stallsUntil = 0
     /// A message that a member has passed on may arrive after newer ones.
     private var deniedTopic = ""
-    /// Whether a member's connection has ended for another reason than `ackTimeout`.
-    private var hasLostConnection = false
     private var overlaps: [(text: String, worker: Int, restartCount: Int)] = []
 
     init(_ world: World) {
@@ -119,18 +121,26 @@ final class KeyedGroupWorkload: Workload {
                 connect(member, &random)
             }
             if member.client.isConnected { work(member, &random) }
+            recordEnd(of: member)
         }
     }
 
+    private func recordEnd(of member: Member) {
+        guard member.client.link == nil, exchange(&member.isOpen, with: false) else { return }
+        let others = members.filter(\.client.isConnected).flatMap(\.held)
+        connections.ended.append(
+            .init(
+                time: world.now, membership: member.membership,
+                isTimedOut: member.client.disconnect?.reasonCode == .quotaExceeded,
+                held: member.held.map(\.payload), heldByOthers: others.map(\.payload)))
+    }
+
     private func connect(_ member: Member, _ random: inout SeededRandom) {
-        if member.client.connectionCount > 0, member.client.disconnect?.reasonCode != .quotaExceeded
-        {
-            hasLostConnection = true
-        }
+        member.isOpen = true
+        member.membership = nil
         member.held = []
         member.request = nil
         member.connectsAt = world.now + 250
-        connectTimes.append(world.now)
         member.client.connect(
             to: world.rig.anyWorker(of: nil, &random), cleanStart: !member.isStored,
             expirySeconds: member.isStored ? .max : 0
@@ -154,7 +164,7 @@ final class KeyedGroupWorkload: Workload {
             let payloads = member.held.prefix(batches ? .max : random.below(member.held.count + 1))
                 .map(\.payload)
             guard poison.isDisjoint(with: payloads) else { return member.client.cut() }
-            processed.formUnion(payloads)
+            processed.merge(payloads.map { ($0, world.now) }, uniquingKeysWith: min)
             member.client.sendDeferred(payloads.count)
             member.held.removeFirst(payloads.count)
         }
@@ -162,9 +172,18 @@ final class KeyedGroupWorkload: Workload {
 
     private func read(_ member: Member, _ journal: inout Journal) {
         member.client.receive()
+        if member.subackCode?.isFailure == false, member.membership == nil {
+            member.membership = world.now...world.now
+        }
         for message in member.client.received[member.readCount...] {
             check(message, at: member, &journal)
+            // Only a member gets a message. The cluster may end a membership long before the
+            // client notices.
+            if let known = member.membership, let sentAt = journal.step(of: message.payload) {
+                member.membership = known.lowerBound...max(known.upperBound, sentAt)
+            }
         }
+        recordEnd(of: member)
     }
 
     private func check(_ message: RigMessage, at member: Member, _ journal: inout Journal) {
@@ -203,17 +222,40 @@ final class KeyedGroupWorkload: Workload {
             journal.fail(one.text)
         }
         journal.recordAcknowledged(sender.actor)
-        let mayHaveEnded = !record.keepsWithoutMembers && hasLostConnection
-        for message in journal.acknowledged(record.filter) {
-            if letters.contains(message.payload) {
-                let ends = connectTimes.count { $0 >= message.step }
-                guard record.deliveriesMax == 0 || ends < record.deliveriesMax else { continue }
-                journal.fail("\(message.payload) is a dead letter after \(ends) disconnects")
-            } else {
-                journal.expectDelivery(
-                    processed.contains(message.payload), isExcused: mayHaveEnded,
-                    "\(message.payload) is lost, sent at \(message.step)")
-            }
+        let open = members.filter(\.isOpen).compactMap(\.membership?.lowerBound)
+        let gaps = world.scenario.groupMayEnd ? connections.gaps(openSince: open) : []
+        // For each topic, when the message or a later one was first processed.
+        var passedAt: [Substring: Int] = [:]
+        for message in journal.acknowledged(record.filter).reversed() {
+            let topic = message.payload.split(separator: " ")[1]
+            let (own, later) = (processed[message.payload], passedAt[topic] ?? .max)
+            let passed = min(own ?? .max, topic == deniedTopic ? .max : later)
+            passedAt[topic] = passed
+            if letters.contains(message.payload) { checkLetter(message, before: later, &journal) }
+            journal.expectDelivery(
+                own != nil || letters.contains(message.payload),
+                isExcused: gaps.contains {
+                    message.step <= $0.upperBound && $0.lowerBound < passed
+                },
+                "\(message.payload) is lost, sent at \(message.step)")
         }
+    }
+
+    /// Later messages of its topic wait for a message, unless their acknowledgements were lost too.
+    private func checkLetter(_ message: SentMessage, before later: Int, _ journal: inout Journal) {
+        let isDisturbed = world.isDisturbed(since: message.step)
+        let isOvertaken = isDisturbed || processed[message.payload] != nil || !deniedTopic.isEmpty
+        let objection = connections.objection(
+            toLetter: message.payload, during: message.step...(isOvertaken ? .max : later),
+            deliveriesMax: record.deliveriesMax, isDisturbed: isDisturbed)
+        if let objection { journal.fail("\(message.payload) is a dead letter \(objection)") }
+    }
+}
+
+extension SimulatedScenario {
+    /// The members never leave by themselves. From `ClusterVersion.retention` on, a group waits an
+    /// hour for those that Apus has disconnected or lost.
+    var groupMayEnd: Bool {
+        has(.groupEndsWithMembers) && self[.version] < ClusterVersion.retention.rawValue
     }
 }
