@@ -1,3 +1,4 @@
+import Base
 import CKafka
 import Sinks
 
@@ -15,6 +16,7 @@ struct KafkaPartition: Hashable, Sendable, CustomStringConvertible {
 struct KafkaOffsets {
     typealias Table = [KafkaPartition: Int64]
     private typealias List = UnsafeMutablePointer<rd_kafka_topic_partition_list_t>?
+    private typealias Call = @Sendable (KafkaHandle, List, Int32) -> rd_kafka_resp_err_t
 
     let client: KafkaClient
     let group: String
@@ -35,6 +37,17 @@ struct KafkaOffsets {
         try ask(Self.table(partitions, RD_KAFKA_OFFSET_END), "cannot list Kafka's offsets") {
             $0.library.call.offsets_for_times($0.client, $1, $2)
         }
+    }
+
+    /// The first offsets of records that are not older than `time`. A partition without any is left
+    /// out, and so are all if Kafka cannot search by time.
+    func firsts(_ partitions: [KafkaPartition], since time: WallTime) throws(ConnectorFailure)
+        -> Table
+    {
+        let asked = Dictionary(
+            uniqueKeysWithValues: partitions.map { ($0, Int64(time.milliseconds)) })
+        let found = try request(asked) { $0.library.call.offsets_for_times($0.client, $1, $2) }
+        return ((try? found.get()) ?? [:]).filter { $0.value >= 0 }
     }
 
     func assign(_ starts: Table) throws(ConnectorFailure) {
@@ -68,15 +81,25 @@ struct KafkaOffsets {
 
     private func ask(
         _ offsets: Table, _ subject: String, _ meanwhile: () -> ConnectorFailure? = { nil },
-        _ request: @escaping @Sendable (KafkaHandle, List, Int32) -> rd_kafka_resp_err_t
+        _ call: @escaping Call
     ) throws(ConnectorFailure) -> Table {
-        guard !offsets.isEmpty else { return [:] }
+        switch try request(offsets, meanwhile, call) {
+        case .success(let table): return table
+        case .failure(let error): throw client.close(after: client.library.failure(error, subject))
+        }
+    }
+
+    /// Throws only if Kafka does not answer.
+    private func request(
+        _ offsets: Table, _ meanwhile: () -> ConnectorFailure? = { nil }, _ call: @escaping Call
+    ) throws(ConnectorFailure) -> Result<Table, KafkaError> {
+        guard !offsets.isEmpty else { return .success([:]) }
         do throws(ConnectorFailure) {
             return try client.wait(meanwhile: meanwhile) { handle, milliseconds in
                 Self.withList(offsets, handle.library.call) {
-                    Self.read($0, request(handle, $0, milliseconds))
+                    Self.read($0, call(handle, $0, milliseconds))
                 }
-            }.mapError { client.library.failure($0, subject) }.get()
+            }
         } catch {
             throw client.close(after: error)
         }

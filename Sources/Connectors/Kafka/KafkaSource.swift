@@ -14,11 +14,13 @@ final class KafkaSource: SourceConnector {
     private static let batchMessagesMax = 1_000
     private static let batchBytesMax = 1 << 20
     private static let prefetchKilobytes = 16_384
+    /// No topic is deleted, created and filled beyond its old offsets in less than this.
+    private static let offsetsTrustTime = Duration.milliseconds(250)
 
     private let definition: SourceDefinition
     private let client: KafkaClient
     private let offsets: KafkaOffsets
-    /// The handle that has been assigned its partitions, and those partitions.
+    /// The handle that has been assigned its partitions, and those; none if they must start again.
     private weak var assigned: KafkaHandle?
     private var assignment: [KafkaPartition] = []
     /// The topics of `start: latest` that this source has not begun to read.
@@ -30,6 +32,8 @@ final class KafkaSource: SourceConnector {
     private var published: KafkaOffsets.Table = [:]
     private var stored: KafkaOffsets.Table = [:]
     private var stalls = KafkaStallWatch()
+    /// When the group's offsets were last read.
+    private var offsetsSeenAt = (instant: Instant.zero, time: WallTime(milliseconds: 0))
     private var nextRenewal = Instant.zero
     private var nextReview = Instant.zero
 
@@ -69,8 +73,7 @@ final class KafkaSource: SourceConnector {
         let handle = try open()
         guard Deadline.now >= nextRenewal else { return }
         // An offset that an operator has changed stays as it is.
-        let known = try storedOffsets(handle)
-        try offsets.commit(known.merging(handle === assigned ? stored : [:]) { known, _ in known })
+        try offsets.commit(try storedOffsets(handle))
         nextRenewal = Deadline.now + KafkaClient.probeInterval
     }
 
@@ -133,13 +136,35 @@ final class KafkaSource: SourceConnector {
 
     private func storedOffsets(_ handle: KafkaHandle) throws(ConnectorFailure) -> KafkaOffsets.Table
     {
-        try offsets.stored(partitions) {
+        let askedAt = (Deadline.now, Deadline.wallTime)
+        var known = try offsets.stored(partitions) {
             guard handle !== assigned, let event = call.consume_queue(handle.records, 0) else {
                 return nil
             }
             defer { call.message_destroy(event) }
             return failure(of: event.pointee)
         }
+        let deleted = partitions.filter { stored[$0] != nil && known[$0] == nil }
+        known.merge(try replaceOffsets(of: deleted)) { $1 }
+        offsetsSeenAt = askedAt
+        return known
+    }
+
+    /// Kafka deletes offsets with their group, and with their topic. If the topic was created
+    /// again, all its records are newer than the last sight of the offsets, and must be read.
+    private func replaceOffsets(of deleted: [KafkaPartition]) throws(ConnectorFailure)
+        -> KafkaOffsets.Table
+    {
+        var starts = try offsets.ends(deleted)
+        starts.merge(try offsets.firsts(deleted, since: offsetsSeenAt.time), uniquingKeysWith: min)
+        starts.merge(stored.filter { starts[$0.key] != nil }, uniquingKeysWith: min)
+        try offsets.commit(starts)
+        for (partition, start) in starts where stored.updateValue(start, forKey: partition) != start
+        {
+            (received[partition], published[partition]) = (nil, nil)
+            assignment = []
+        }
+        return starts
     }
 
     /// Applies `start: latest` to the topics that have no offset at all. Any other partition
@@ -187,6 +212,11 @@ final class KafkaSource: SourceConnector {
             bytes += record.len + record.key_len + message.properties.count
             batch.add(message, if: definition.condition, as: definition.publish)
         }
+        if !advanced.isEmpty, Deadline.now >= offsetsSeenAt.instant + Self.offsetsTrustTime {
+            _ = try storedOffsets(handle)
+            // The batch may begin in the middle of a new topic.
+            guard !assignment.isEmpty else { return SourceBatch() }
+        }
         received.merge(advanced.filter { stored[$0.key] != $0.value }) { $1 }
         if handle.sockets.hasTransferred() { stalls.recordTransfer() }
         // The caller commits only a batch that has something.
@@ -227,7 +257,14 @@ final class KafkaSource: SourceConnector {
         for case (let topic, .success(let state)) in zip(definition.topics, client.states) {
             offline.formUnion(state.offline.map { KafkaPartition(topic: topic, number: $0) })
         }
-        let ends = try offsets.ends(assignment.filter { !offline.contains($0) })
+        let ends: KafkaOffsets.Table
+        do throws(ConnectorFailure) {
+            ends = try offsets.ends(assignment.filter { !offline.contains($0) })
+        } catch {
+            // A throttled client gets no answer. Its next handle would seem to run.
+            for partition in assignment { stalls.record(error, of: partition) }
+            throw error
+        }
         let unread = ends.filter { expected[$0.key]?.offset ?? -1 < $0.value }
         stalls.review(unread: Set(unread.keys), offline: offline)
         // A new handle shows whether the problem has ended, even if no record is waiting.

@@ -43,6 +43,16 @@ class OffsetTests(SourceTest):
         self.node.api("POST", self.path + "/pause")
         wait_until(lambda: self.kafka.offset("g", "orders") == len(NUMBERS), "the offset is back")
 
+    def test_a_deleted_group_repeats_no_record(self):
+        self.source()
+        self.produce(*NUMBERS)
+        self.assert_receives(self.reader, *NUMBERS)
+        self.node.api("POST", self.path + "/pause")
+        self.kafka.set_offset("g", "orders", -1)
+        wait_until(lambda: self.kafka.offset("g", "orders") == len(NUMBERS), "the offset is back")
+        self.node.api("POST", self.path + "/resume")
+        self.assert_once()
+
     def test_latest_skips_only_what_precedes_the_first_start(self):
         self.produce("old")
         self.source(start="latest")
