@@ -18,7 +18,7 @@ final class RequestDecoder: ByteToMessageDecoder {
         var isAfterOffer = false
 
         private static func offersUpgrade(_ headers: HTTPHeaders) -> Bool {
-            headers.contains(name: "upgrade")
+            headers["upgrade"].contains { !$0.isEmpty }
                 && ["connection", "proxy-connection"].contains { name in
                     headers[canonicalForm: name].contains { $0.lowercased() == "upgrade" }
                 }

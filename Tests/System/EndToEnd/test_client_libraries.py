@@ -129,6 +129,14 @@ class HTTPClientTests(harness.ClusterTest):
         self.assertEqual([self.status() for _ in "abcd"], [200] * 4)
         self.assert_published(*"abcd")
 
+    def test_an_empty_offer_is_none(self):
+        head, body = self.publish("b", "")
+        self.send(*self.publish("a", "Connection: upgrade\r\nUpgrade:\r\n"), head[:20])
+        self.assertEqual(self.status(), 200)
+        self.send(head[20:], body)
+        self.assertEqual(self.status(), 200)
+        self.assert_published(*"ab")
+
     def test_a_client_may_wait_for_100_continue(self):
         for payload in "ab":
             head, body = self.publish(payload, OFFER + "Expect: 100-continue\r\n", is_chunked=payload == "b")
