@@ -6,6 +6,7 @@ import Base
 /// A turn lasts until the message's copies show in a measurement. If the next message does not fit
 /// even then, the node idles for a while to return freed memory, and takes it regardless.
 package final class LargeMessagePace: Sendable {
+    /// Whether a message may start now.
     package enum Verdict: Sendable {
         /// Memory is ample, or so short that the tenants' shares decide.
         case unpaced
