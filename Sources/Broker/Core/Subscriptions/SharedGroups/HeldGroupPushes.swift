@@ -1,8 +1,8 @@
 /// Keeps the leases of an ordered group behind its older messages in a member's own queue.
 ///
-/// Before `ClusterVersion.fingerprints`, a persistent member gets an ordered group's messages
-/// through its own queue, and afterwards from the group's. Both may hold messages of one publisher
-/// after an upgrade. Owned by the member's connection, and bounded by its credit.
+/// Before `ClusterVersion.fingerprints`, and under a policy that drops messages, a persistent
+/// member gets an ordered group's messages through its own queue. After a change, both queues may
+/// hold messages of one publisher. Owned by the member's connection, and bounded by its credit.
 struct HeldGroupPushes {
     /// The first timer may fire at once, so it takes two to show that no older message follows.
     private static var quietTimers: UInt8 { 2 }

@@ -42,8 +42,10 @@ extension Worker {
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
         // Only the group's queue can give the message to another member if this one never returns.
+        // But a policy that drops messages would drop everyone's there for one slow member.
         if origin.mayRepeat(message.qos) && sendBuffer.versions.active >= .budgets
             || member.isStored && sendBuffer.versions.active >= .fingerprints
+                && tenants[message.tenant].pointee.settings.slowConsumerPolicy.slowsPublishers
         {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
@@ -226,9 +228,9 @@ extension Worker {
         }
     }
 
-    /// Before `ClusterVersion.fingerprints`, stores a message for one persistent member of an
-    /// ordered group. The session may also belong to other groups or have its own subscription. The
-    /// source identity therefore includes the group, or this copy would be dropped as a duplicate.
+    /// Stores a message for one persistent member of an ordered group. The session may also belong
+    /// to other groups or have its own subscription. The source identity therefore includes the
+    /// group; otherwise this copy would be dropped as a duplicate.
     private func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
         _ origin: PublishOrigin, _ progress: inout FanOutProgress
