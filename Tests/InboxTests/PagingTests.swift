@@ -239,6 +239,20 @@ struct PagingTests {
         #expect(pair.leader.store.count == 2)
     }
 
+    @Test("neither do those that wait for the pause between two sweeps")
+    func pauseOfSweeps() throws {
+        let limits = QueueLimits(messagesMax: 21_000, bytesMax: 0, policy: .backpressure)
+        var client = try offline("vehicle", limits)
+        for start in stride(from: 0, to: 21_000, by: 1_000) {
+            let expiry: UInt32? = start == 20_000 ? 1 : nil
+            pair.insert(start..<start + 1_000, to: [client], limits: limits, expiry: expiry)
+        }
+        pair.pass(seconds: 1)
+        pair.insert(21_000..<22_000, to: [client], limits: limits)
+        try pair.connect(&client, limits: limits)
+        #expect(pair.drain(client).suffix(1_000) == Array(21_000..<22_000)[...])
+    }
+
     @Test("a repeated pageIn brings no expired message back")
     func stalePageIn() throws {
         let client = try offline("anna", limits)

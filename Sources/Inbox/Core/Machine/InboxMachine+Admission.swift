@@ -179,7 +179,22 @@ extension InboxMachine {
             || queue.countedQoS0Messages > InboxLimits.nearlyFull(capacity.messages)
             || queue.countedBytes + UInt64(size) > capacity.bytes
         sweep(index, queue, needsRoom: needsRoom, output)
-        if isSweeping(index) { capacity.allowForExpired() }
+        if mayHideExpired(index) { capacity.allowForExpired() }
+    }
+
+    /// For a queue that is unpacked.
+    private func mayHideExpired(_ index: Int32) -> Bool {
+        guard sessions[index].pointee.connection < 0, let queue = sessions[index].pointee.queue
+        else { return false }
+        return queue.paged?.sweep.mayHideExpired(
+            amongMessages: queue.messages, now: time.milliseconds) == true
+    }
+
+    /// The limits to which a drop-oldest queue is cut back after an insert.
+    private func lastingCapacity(_ index: Int32) -> Capacity {
+        var capacity = capacity(index, backlogBytesMax: nil)
+        if mayHideExpired(index) { capacity.allowForExpired() }
+        return capacity
     }
 
     /// The most that a queue may hold, and which of its entries may be dropped for that.
@@ -257,7 +272,7 @@ extension InboxMachine {
         guard sessions[index].pointee.limits.policy == .dropOldest, queue.messages > 0 else {
             return 0
         }
-        let capacity = capacity(index, backlogBytesMax: nil)
+        let capacity = lastingCapacity(index)
         let average = max(queue.bytes / UInt64(queue.messages), 1)
         let byCount = queue.reliableMessages - min(queue.reliableMessages, capacity.messages)
         let byBytes = queue.countedBytes - min(queue.countedBytes, capacity.bytes)
@@ -267,7 +282,7 @@ extension InboxMachine {
     /// Drops the oldest messages that `makeRoom` could not reach because they were paged.
     func dropExcess(_ index: Int32, _ output: MachineOutput) {
         guard sessions[index].pointee.limits.policy == .dropOldest else { return }
-        let capacity = capacity(index, backlogBytesMax: nil)
+        let capacity = lastingCapacity(index)
         var dropped = 0
         shrink(index, to: .bytes(capacity.bytes, isQoS0: nil), &dropped, output)
         shrink(index, to: .messages(capacity.messages, isQoS0: false), &dropped, output)

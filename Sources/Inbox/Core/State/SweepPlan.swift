@@ -17,11 +17,19 @@ struct SweepPlan: Equatable {
     /// Takes note of a paged entry's expiry. Returns whether the plan has changed.
     @discardableResult
     mutating func expect(_ expiry: UInt64, amongMessages count: UInt32, now: UInt64) -> Bool {
-        let pause = max(UInt64(count) / Self.messagesPerMillisecond, Self.pauseMillisecondsMin)
-        let earliest = max(expiry, now + pause)
+        let earliest = max(expiry, now + Self.pause(count))
         guard earliest < time else { return false }
         time = earliest
         return true
+    }
+
+    /// Whether expired messages may be waiting for the running sweep, or for the end of a pause.
+    func mayHideExpired(amongMessages count: UInt32, now: UInt64) -> Bool {
+        isRunning || time <= now + Self.pause(count)
+    }
+
+    private static func pause(_ count: UInt32) -> UInt64 {
+        max(UInt64(count) / messagesPerMillisecond, pauseMillisecondsMin)
     }
 
     mutating func start(until sequence: UInt64) { self = SweepPlan(end: sequence) }
