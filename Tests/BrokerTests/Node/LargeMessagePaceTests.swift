@@ -20,7 +20,7 @@ struct LargeMessagePaceTests {
     @Test("nothing waits while all loops have room for their copies")
     func ample() {
         for _ in 0..<3 { #expect(ask(usedMB: 60, at: 0) == .unpaced) }
-        #expect(ask(usedMB: 82, at: 0, .high) == .unpaced)
+        #expect(ask(usedMB: 74, at: 0, .high) == .unpaced)
     }
 
     @Test("the loops take turns while there is room for only one")

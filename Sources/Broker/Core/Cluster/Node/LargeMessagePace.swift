@@ -32,9 +32,10 @@ package final class LargeMessagePace: Sendable {
         size: Int, used: Int, pressure: MemoryPressure, workers: Int, _ limits: NodeLimits,
         now: Instant
     ) -> Verdict {
-        let next =
-            pressure == .none ? limits.memory / 100 * limits.memoryHighPercent : limits.memory
-        let (room, needed) = (next - used, Self.copies * size)
+        let high = limits.memory / 100 * limits.memoryHighPercent
+        // Under pressure, the aim is to stay well below the limit, where publishes are refused.
+        let ceiling = pressure == .none ? high : (high + limits.memory) / 2
+        let (room, needed) = (ceiling - used, Self.copies * size)
         guard pressure != .over, room < needed * min(workers, Self.concurrentMax) else {
             return .unpaced
         }
