@@ -10,6 +10,12 @@ struct FieldPrinter {
         var printed: Set<String> = []
     }
 
+    /// Optional fields that are newer than their message's records, with the text of an absent one.
+    /// Those are not printed, because a recorded line never changes.
+    private static let laterFields = [
+        "fingerprint": "0", "fingerprints": "[]", "gaps": "(count=0 sequences=0)",
+    ]
+
     private(set) var cases: [String: Cases] = [:]
     /// For each enum whose raw value is a byte: the number and name of all its cases.
     private(set) var numbers: [String: [String]] = [:]
@@ -27,6 +33,7 @@ struct FieldPrinter {
             !($0.label == "bytesPerConnection" && value is LoginGrant)
         }
         let parts = sent.map { (label: $0.label ?? ".", text: text($0.value)) }
+            .filter { Self.laterFields[$0.label] != $0.text }
         if mirror.displayStyle == .collection { return Self.list(parts.map(\.text)) }
         if mirror.displayStyle == .set || mirror.displayStyle == .dictionary {
             return Self.list(parts.map(\.text).sorted())
