@@ -37,6 +37,15 @@ import Testing
         }
     }
 
+    @Test("a file that only names a plugin is converted, with a warning of the PROXY protocol")
+    func plugin() throws {
+        let result = try BifroMQConfiguration(
+            Array("authProviderFQN: a.B\n".utf8), path: "standalone.yml", directory: "/conf")
+        for word in ["authProviderFQN", "proxyProtocol"] {
+            #expect((result.warnings + [result.text]).contains { $0.contains(word) })
+        }
+    }
+
     @Test("an invalid value is an error")
     func errors() {
         Table.expectError("a whole number") { try convert("tcpListener: {port: x}") }
