@@ -28,6 +28,21 @@ struct SimulationTests {
         #expect(report.failures.isEmpty, "simulate \(report.seed)\n\(report.text)")
     }
 
+    /// `simulate WORKLOAD 1 12` prints these shares. A change of timing moves them by a few points.
+    @Test(
+        "the excuses leave enough deliveries owed",
+        arguments: [
+            ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
+            ("sinks", 85), ("order", 80), ("sessions", 45), ("fleet", 40), ("streams", 27),
+        ])
+    func owed(workload: String, percentMin: Int) throws {
+        var owed = OwedShares()
+        for seed in 1...UInt64(12) {
+            owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: [workload])).run().owed)
+        }
+        #expect(owed.percent(of: workload) >= percentMin, "\(owed)")
+    }
+
     @Test("a fleet with short queues survives a change of logins", arguments: Seed.series(4))
     func changedLogins(seed: Seed) throws {
         let words = ["changeLogins", "queueLength"]
