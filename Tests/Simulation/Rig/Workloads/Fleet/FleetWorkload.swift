@@ -96,6 +96,13 @@ final class FleetWorkload: Workload {
             client.cut()
         }
         world.require("the old connections to end") { links.allSatisfy(world.rig.isForgotten) }
+        // A queue drops a denied command while it takes its device for connected, and a fault of
+        // nodes delays the news that the connection has ended.
+        var steadySince = world.now
+        world.require("the queues to learn of it", within: 4 * World.patience) {
+            if world.history.isRecovering { steadySince = world.now }
+            return world.now >= steadySince + Self.acknowledgementTime
+        }
         login = "renamed"
         storeRules(deniesSecret: false)
     }
