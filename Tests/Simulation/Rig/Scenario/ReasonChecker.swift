@@ -1,3 +1,4 @@
+import Base
 import MQTT
 import Policy
 
@@ -23,6 +24,8 @@ final class ReasonChecker {
     /// The drops that have been judged, and when.
     private var judged = EventTotals()
     private var judgedAt = 0
+    /// `Rig.leaderChanges`, and when it was first seen with this value.
+    private var lastMove = (count: UInt64(0), time: 0)
 
     init(_ world: World) {
         self.world = world
@@ -112,6 +115,8 @@ final class ReasonChecker {
 
     /// Judges the drops since the last call.
     func checkDrops() {
+        let moves = world.rig.leaderChanges
+        if moves != lastMove.count { lastMove = (moves, world.now) }
         var totals = EventTotals()
         for one in world.totals { totals.merge(one) }
         let (before, since) = (
@@ -160,7 +165,10 @@ final class ReasonChecker {
             return workload.endsSessions
                 || workload == .groups && scenario.groupMayEnd && isDisturbed
         case .willSuppressed: return isDisturbed && world.rig.tenantsWithWills.contains(tenant)
-        case .storeError: return isDisturbed
+        case .storeError:
+            // Before `ClusterVersion.isolation`, QoS 0 does not wait for a range's next leader.
+            let dropsAtMoves = scenario[.version] < ClusterVersion.isolation.rawValue
+            return isDisturbed || dropsAtMoves && time < lastMove.time + World.spreadTime
         case .diskFull: return follows(.fullDisk)
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)
         case .noPubPermission: return workload == .fleet && follows(.denyTopic)
