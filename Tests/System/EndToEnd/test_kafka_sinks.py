@@ -46,7 +46,8 @@ class ErrorClassTests(SinkTest):
 
     def test_an_error_of_the_setup_is_named_and_loses_nothing(self):
         for code, text in [(TOPIC_DENIED, "authorization failed"), (INVALID_ACKS, "Invalid required acks"),
-                           (POLICY_VIOLATION, "Policy violation"), (UNSUPPORTED_COMPRESSION, "Unsupported compression")]:
+                           (POLICY_VIOLATION, "Policy violation"),
+                           (UNSUPPORTED_COMPRESSION, "Unsupported compression")]:
             with self.subTest(code=code):
                 self.sink(f"t{code}")
                 self.kafka.fail_produce(*[code] * ALWAYS)
