@@ -65,10 +65,12 @@ class OffsetTests(SourceTest):
         self.assert_once("added")
 
     def test_a_refused_commit_repeats_no_record(self):
-        self.produce(*NUMBERS)
-        self.kafka.fail(Kafka.OFFSET_COMMIT, *[UNKNOWN_MEMBER] * ALWAYS)
         self.source()
-        self.expect("no other consumer", state="blocked", delivered=len(NUMBERS))
+        # The ends of the empty partitions are committed first.
+        wait_until(lambda: [self.kafka.offset("g", "orders", number) for number in (0, 1)] == [0, 0])
+        self.kafka.fail(Kafka.OFFSET_COMMIT, *[UNKNOWN_MEMBER] * ALWAYS)
+        self.produce(*NUMBERS)
+        self.expect("no other consumer", state="blocked")
         self.kafka.heal(Kafka.OFFSET_COMMIT)
         self.assert_once(*NUMBERS)
 
