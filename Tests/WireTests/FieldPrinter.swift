@@ -13,7 +13,8 @@ struct FieldPrinter {
     /// Optional fields that are newer than their message's records, with the text of an absent one.
     /// Those are not printed, because a recorded line never changes.
     private static let laterFields = [
-        "fingerprint": "0", "fingerprints": "[]", "gaps": "(count=0 sequences=0)",
+        "Item.fingerprint": "0", "AttachResult.fingerprints": "[]",
+        "PageInCommand.gaps": "(count=0 sequences=0)",
     ]
 
     private(set) var cases: [String: Cases] = [:]
@@ -33,7 +34,7 @@ struct FieldPrinter {
             !($0.label == "bytesPerConnection" && value is LoginGrant)
         }
         let parts = sent.map { (label: $0.label ?? ".", text: text($0.value)) }
-            .filter { Self.laterFields[$0.label] != $0.text }
+            .filter { Self.laterFields["\(mirror.subjectType).\($0.label)"] != $0.text }
         if mirror.displayStyle == .collection { return Self.list(parts.map(\.text)) }
         if mirror.displayStyle == .set || mirror.displayStyle == .dictionary {
             return Self.list(parts.map(\.text).sorted())
