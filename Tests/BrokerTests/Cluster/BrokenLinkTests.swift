@@ -57,7 +57,9 @@ struct BrokenLinkTests {
         #expect((0..<3).map(cluster.connack) == [.success, .serverUnavailable, .success])
         #expect(!cluster.worker(1).host.leadsForOthers && cluster.rig.reviveEnded().isEmpty)
         var events = watch.review(host.clusterView, host.nodeRegistry)
-        #expect(events == [.linkBroken(from: from, to: to, excluded: [to])])
+        // A link that is silent in one direction is closed, and cannot be opened again.
+        let ways = [(from, to), (to, from)]
+        #expect(events == ways.map { .linkBroken(from: $0, to: $1, excluded: [to]) })
 
         cluster.rig.severed = []
         cluster.pass(seconds: 2)
@@ -65,7 +67,7 @@ struct BrokenLinkTests {
         cluster.pass(seconds: 3)
         #expect(cluster.connected == [0, 2] && cluster.connack(from: 1) == .success)
         events = watch.review(host.clusterView, host.nodeRegistry)
-        #expect(events == [.linkRestored(from: from, to: to)])
+        #expect(events == ways.map { .linkRestored(from: $0, to: $1) })
     }
 
     @Test("the majority serves although it reaches two voters and the leader only over detours")
@@ -152,6 +154,7 @@ struct BrokenLinkTests {
         stopping.drain()
         // The node is heard, but gets no entries.
         rig.revive(2)
+        #expect(rig.run(100) { rig.hasOpenedLinks(of: 2) })
         rig.severed = [Rig.Direction(from: 0, to: 2), Rig.Direction(from: 1, to: 2)]
         stopping.sendNodeRegistry(to: NodeID(3))
         for block in stopping.sendBuffer.blocks where block.address.node == NodeID(3) {

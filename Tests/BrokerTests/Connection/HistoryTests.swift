@@ -137,7 +137,8 @@ struct HistoryTests {
         let (old, stalled) = (RigClient(stage.rig, "device"), (leader + 1) % 3)
         stage.rig.severed = [Rig.Direction(from: stalled, to: leader)]
         stage.connect(old, to: stalled)
-        stage.settle([]) { !stage.frames(.query, to: leader).isEmpty }
+        stage.pass([old], for: .milliseconds(50))
+        #expect(old.connack == nil)
         old.cut()
         let next = stage.client("device", to: leader)
         stage.rig.severed = []
@@ -162,7 +163,8 @@ struct HistoryTests {
         stage.settle([old, watcher]) { old.sending.isEmpty }
         stage.rig.severed = [Rig.Direction(from: source, to: far)]
         old.cut()
-        stage.settle([]) { !stage.frames(.delivery, to: far).isEmpty }
+        // By then the will is retained, and its delivery waits in the link.
+        stage.pass([watcher], for: .milliseconds(100))
         next.publish("status", "back", qos: .atLeastOnce, retain: true)
         stage.pass([watcher], for: .milliseconds(300))
         stage.rig.severed = []

@@ -18,6 +18,14 @@ extension Rig {
         .ip(.v4Loopback, port: UInt16(truncatingIfNeeded: id.rawValue))
     }
 
+    /// Whether each loop of a node has completed a handshake with every other running node.
+    package func hasOpenedLinks(of node: Int) -> Bool {
+        let others = disks.indices.filter { $0 != node && !dead.contains($0) }.map(id(of:))
+        return (workers(of: node) + [clusterLoop(of: node)]).allSatisfy { loop in
+            others.allSatisfy { links[loop]?.machine.incarnation(of: $0) != nil }
+        }
+    }
+
     // MARK: The network
 
     /// The node whose process has this ID and is not dead.
