@@ -255,7 +255,7 @@ struct DeliveryTests {
         client.send(.pubrel, 4)
         let found = try (0..<4).map { _ in try client.acknowledgement() }
         #expect(Set(found.map(\.type)) == [.puback, .pubrec, .pubrel, .pubcomp])
-        #expect(found.allSatisfy { $0.code.isFailure && $0.size <= 20 })
+        #expect(found.allSatisfy { $0.code.isFailure == ($0.type != .pubcomp) && $0.size <= 20 })
         client.sendPublish("forbidden/t")
         guard case .disconnect(let packet, let size) = try client.next() else {
             throw ScriptFailure("expected DISCONNECT", #line)
@@ -304,8 +304,11 @@ struct DeliveryTests {
         client.sendPublish("forbidden/t", qos: .exactlyOnce, packetID: 2)
         client.send(.pubrec, 3)
         client.send(.pubrel, 4)
-        // A five-byte acknowledgement has no room for properties.
-        for _ in 0..<4 { #expect(try client.acknowledgement().size == 5) }
+        // A five-byte acknowledgement has no room for properties. PUBCOMP reports no failure.
+        for _ in 0..<4 {
+            let found = try client.acknowledgement()
+            #expect(found.size == (found.type == .pubcomp ? 4 : 5))
+        }
         try client.publish(scene.topic(), properties: bytes("26 ('a') ('b')"))
         #expect(try client.receive().userProperties == ["a=b"])
     }
