@@ -103,8 +103,9 @@ struct UnfitNodeTests {
     func stalls() throws {
         let cluster = try Cluster()
         cluster.rig.stallDisk(of: 2, for: .seconds(3), every: .seconds(7))
-        #expect(
-            cluster.pass(seconds: 10) { !cluster.leads(2) && (0...1).allSatisfy(cluster.isReady) })
+        #expect(cluster.pass(seconds: 10) { !cluster.leads(2) })
+        // The balancer then shares those ranges between the other two nodes.
+        #expect(!cluster.pass(seconds: 15) { cluster.leads(2) })
         // Without clients' writes, only the node's own test notices the stalls.
         for isIdle in [false, true] {
             let hasFailed = cluster.pass(seconds: 150, isIdle: isIdle) {
