@@ -7,8 +7,8 @@ struct KafkaTopics {
     /// What to do with a message.
     enum Verdict: Equatable {
         case send
-        /// Kafka has refused to write to the topic. Another refusal would end the producer, and so
-        /// have the messages beside this one repeated.
+        /// Kafka refuses writes to the topic. A refusal ends the producer, which would repeat the
+        /// other messages of the batch.
         case sendAlone
         case refuse(String)
     }
