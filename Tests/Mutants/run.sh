@@ -138,8 +138,10 @@ done <"$copy/mutants" >"$copy/wanted"
 grep -vP '^\d+\tsimulate' "$copy/wanted" >"$copy/tested"
 grep -P '^\d+\tsimulate' "$copy/wanted" >"$copy/simulated"
 
-# The modules of all mutants, so that a kept build serves any choice of them.
-modules="$(cut -f 2 "$copy/mutants" | sed -E 's/^(simulate[a-z-]*) .*/\1/' | tr ' ' '\n' |
+# A build that is kept has the modules of all mutants, so that it serves any choice of them.
+built=$copy/wanted
+[ -z "${APUS_MUTANTS_DIR:-}" ] || built=$copy/mutants
+modules="$(cut -f 2 "$built" | sed -E 's/^(simulate[a-z-]*) .*/\1/' | tr ' ' '\n' |
     grep -oE '^([A-Z][A-Za-z]*|simulate[a-z-]*)' | sort -u | xargs)"
 echo "building $modules"
 (cd "$copy/tree" && APUS_TESTS="$modules" make -o deps build-tests >"$copy/build.log" 2>&1) || {
