@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import socket
+import time
 import unittest
 
 import certificates
@@ -112,7 +113,11 @@ class FullTenantTests(unittest.TestCase):
         accepted = 0
         while (count := state.publish("news", 1)) == tenant_state.BATCH and accepted < 20_000:
             accepted += count
+            # The front node hears of the shortage a second or two late, and must not fill the store meanwhile.
+            time.sleep(0.2)
         self.assertLess(count, tenant_state.BATCH)
         self.assertEqual(sum(value for name, value in front.metrics().items() if "queueBudget" in name), 0)
-        self.assertEqual(state.publish("telemetry", 1), tenant_state.BATCH)
+        # The store can be at its limit until it has returned the memory that the growing indexes have freed.
+        wait_until(lambda: state.publish("telemetry", 1) == tenant_state.BATCH, "other publishes pass")
+        self.assertEqual(state.publish("news", 1), 0)
         self.assertTrue(tenant_state.is_served(front, "sensor"))
