@@ -303,6 +303,7 @@ struct ReplicaTests {
         case .defineStream, .purgeStream, .feed, .declareGroup, .delay, .cancelDelayed, .audit,
             .markStreamLoss, .keepReplays, .groupRemove, .eraseStream:
             return nil
+        case .handOver(let one): return has(one.session.clientID) ? command : nil
         case .pageIn(let one): return has(one.session.clientID) ? command : nil
         case .groupPresence(let one): return has(one.group.clientID) ? command : nil
         case .acknowledge(let one): return has(one.items[0].clientID) ? command : nil

@@ -39,42 +39,4 @@ struct OrderedQoS2Tests {
             }
         }
     }
-
-    @Test("a policy that drops messages spares those of the other members")
-    func droppingPolicy() throws {
-        let rig = try SettingRig(["SlowConsumerPolicy": "dropOldest", "SessionInboxSize": "4"]) {
-            $0.versions = [.supported]
-        }
-        let members = ["stuck", "healthy"].map { rig.connect($0, expiry: 600) }
-        for member in members { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
-        members[0].acknowledges = false
-        let publishers = (0..<12).map { rig.connect("\($0)") }
-        for round in 0..<8 {
-            for publisher in publishers { _ = rig.publish(publisher, "q", "\(round)") }
-        }
-        rig.pass(1_000)
-        let counts = (0..<8).map { round in members[1].payloads.count { $0 == "\(round)" } }
-        #expect(counts[0] > 0 && counts.allSatisfy { $0 == counts[0] })
-    }
-
-    @Test("the messages of a persistent member that is replaced go to its successor")
-    func replacedMember() throws {
-        let rig = try SettingRig { $0.versions = [.supported] }
-        let old = rig.connect("old", expiry: 5)
-        let new = rig.connect("new", expiry: 600)
-        for member in [old, new] { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
-        rig.end(old)
-        let publishers = (0..<12).map { rig.connect("\($0)") }
-        for publisher in publishers {
-            publisher.publish("q", "\(publisher.clientID) at most once")
-            #expect(rig.publish(publisher, "q", "\(publisher.clientID) 0") == "0x0")
-            #expect(rig.publish(publisher, "q", "\(publisher.clientID) 1") == "0x0")
-        }
-        rig.pass(7_000)
-        for publisher in publishers {
-            #expect(
-                new.payloads.filter { $0.hasPrefix(publisher.clientID + " ") }
-                    == ["at most once", "0", "1"].map { "\(publisher.clientID) \($0)" })
-        }
-    }
 }

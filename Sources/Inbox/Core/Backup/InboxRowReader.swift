@@ -103,6 +103,8 @@ package struct InboxRowReader {
         case .inbound: return .obsolete
         // Their positions refer to the old ranges.
         case .unfinishedReplays: return .obsolete
+        // Its entries are discarded.
+        case .handOver: return .obsolete
         case .streamHead: return readStreamHead(&value)
         case .streamMessage:
             // The time of appending comes first.

@@ -41,6 +41,8 @@ package enum InboxCommand: Equatable, Sendable {
     case keepReplays(SessionName, OwnerEpoch, [UnfinishedReplay])
     case groupRemove(GroupRemoveCommand)
     case eraseStream(EraseStreamCommand)
+    /// From `ClusterVersion.fingerprints`.
+    indirect case handOver(HandOverCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -48,7 +50,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
-        case audit, markStreamLoss, keepReplays, groupRemove, eraseStream
+        case audit, markStreamLoss, keepReplays, groupRemove, eraseStream, handOver
     }
 
     var kind: Kind {
@@ -84,6 +86,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .keepReplays: .keepReplays
         case .groupRemove: .groupRemove
         case .eraseStream: .eraseStream
+        case .handOver: .handOver
         }
     }
 
@@ -128,6 +131,7 @@ package enum InboxCommand: Equatable, Sendable {
             declaration.encodeEnd(into: &writer)
         case .groupRemove(let command): command.encode(into: &writer)
         case .eraseStream(let command): command.encode(into: &writer)
+        case .handOver(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -186,6 +190,7 @@ package enum InboxCommand: Equatable, Sendable {
                     GroupDeclaration(&fields).readingEnd(&fields))
             case .groupRemove: .groupRemove(GroupRemoveCommand(&fields))
             case .eraseStream: .eraseStream(EraseStreamCommand(&fields))
+            case .handOver: .handOver(HandOverCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

@@ -204,6 +204,9 @@ package enum InboxLimits {
     package static let copiedFanOutBytesMax = 256 << 10
     /// The maximum number of rows of an ended queue that one step deletes.
     package static let discardedRowsPerStep: UInt64 = 4_096
+    /// One step of a `HandOver` reads this many entries, or ends with the one that fills the bytes.
+    static let handOverEntries = 1_024
+    static let handOverBytes = 256 << 10
 
     // MARK: Backpressure
 

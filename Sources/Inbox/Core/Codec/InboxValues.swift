@@ -198,11 +198,13 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     case queueNearlyFull = 7
     /// Nothing was dropped: the session's connection has ended with its node.
     case nodeLost = 9
+    /// The session has ended earlier, and these messages of its `HandOver` belong to no group.
+    case leftBySession = 10
 
     /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
-        case .notAuthorized, .nodeLost: false
+        case .notAuthorized, .nodeLost, .leftBySession: false
         case .sessionEnded, .sessionExpired: true
         case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull,
             .queueNearlyFull:

@@ -4,8 +4,7 @@ import Base
 /// key from which `GroupKeys` derives that member.
 ///
 /// From `ClusterVersion.budgets` on, QoS 2 from an outbox passes through the group's queue, which
-/// deduplicates it, and from `fingerprints` on so does every message for a persistent member. The
-/// publisher's worker still chooses the member, as for any other message.
+/// deduplicates it. The publisher's worker still chooses the member, as for any other message.
 package struct MemberTag: Hashable, Sendable {
     /// A hash, whose lowest two bits are 1 for a clean session, 2 for a persistent one, 3 for a
     /// key.

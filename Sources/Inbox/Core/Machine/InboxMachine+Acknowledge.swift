@@ -135,7 +135,7 @@ extension InboxMachine {
     }
 
     /// Removes all entries of a queue and returns the number of messages that it held.
-    func removeQueue(_ index: Int32, _ output: MachineOutput) -> Int {
+    func removeQueue(_ index: Int32, keepsRows: Bool = false, _ output: MachineOutput) -> Int {
         unpackQueue(index)
         let session = sessions[index]
         guard let queue = session.pointee.queue else { return 0 }
@@ -145,7 +145,7 @@ extension InboxMachine {
             let entry = queue.entries[at]
             at += 1
             if entry.isRemoved { continue }
-            if !entry.isReleased || session.pointee.kind == .group {
+            if !keepsRows, !entry.isReleased || session.pointee.kind == .group {
                 beginKey(index, .entry, entry.sequence)
                 delete(output)
             }

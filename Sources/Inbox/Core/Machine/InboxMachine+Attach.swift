@@ -229,6 +229,7 @@ extension InboxMachine {
         if sessions[index].pointee.bytes.will?.isPostponed == false {
             publishWill(index, position, output)
         }
+        let handsOver = beginHandOver(index, output)
         removeAllSubscriptions(index, output)
         removeReplays(index, output)
         setUnfinished([], of: index, output)
@@ -239,6 +240,7 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.expiresAt = 0
+        if handsOver { continueHandOver(index, output) }
     }
 
     private func removeInboundAndSources(_ index: Int32, _ output: MachineOutput) {

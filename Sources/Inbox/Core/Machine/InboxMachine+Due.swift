@@ -20,7 +20,7 @@ extension InboxMachine {
         if let at = session.pointee.bytes.will?.dueAt, at != 0 { due = min(due, at) }
         if let extras = session.pointee.extras {
             if let first = extras.idempotency.first { due = min(due, first.expiresAt) }
-            if let discarded = extras.discarded { due = min(due, discarded.dueAt) }
+            if extras.handOver == nil { due = min(due, extras.discarded?.dueAt ?? .max) }
             if let stream = extras.stream { due = min(due, stream.due) }
             if let next = extras.nextDelayed(dateOffset: dateOffset) { due = min(due, next.due) }
             due = min(due, extras.group.declared?.removalTime ?? .max)

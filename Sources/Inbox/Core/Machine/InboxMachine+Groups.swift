@@ -259,9 +259,7 @@ extension InboxMachine {
         _ index: Int32, _ receiver: InsertReceiver, _ record: UnsafeRawBufferPointer,
         _ output: MachineOutput
     ) {
-        let key =
-            sessions[index].pointee.declaration?.tag(of: record)
-            ?? MemberTag(subscriptionIDs: receiver.subscriptionIDs)
+        let key = sessions[index].pointee.declaration?.tag(of: record) ?? .none
         guard let member = sessions[index].pointee.leases?.nextOnline(for: key) else {
             return reportDropped(index, .qos0Offline, 1, output)
         }

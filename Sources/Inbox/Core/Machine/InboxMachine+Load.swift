@@ -81,6 +81,7 @@ extension InboxMachine {
             if let next = loadStream(index, kind, &suffix, &row) { loading.skipsUntil = next }
         case .replay: extras(index).replays.append(StoredReplay(&row))
         case .unfinishedReplays: extras(index).unfinishedReplays = [UnfinishedReplay](&row)
+        case .handOver: extras(index).handOver = HandOver(&row)
         case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:
             let entry = DelayedIndex.Entry(

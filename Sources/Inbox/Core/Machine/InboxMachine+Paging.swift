@@ -293,6 +293,7 @@ extension InboxMachine {
                 left -= 1
                 if sessions[index].pointee.queue != nil { resumeDelivery(index, output) }
                 requestScan(index, output)
+                continueHandOver(index, output)
             }
             restartsReadsAt = sessions.firstOccupiedBucket(from: bucket + 1)
         }
@@ -305,18 +306,23 @@ extension InboxMachine {
     func discard(_ paged: PagedEntries, of index: Int32, _ output: MachineOutput) {
         paged.pageOutRecent()
         while let body = paged.popSharedBody() { releaseBody(body, output) }
+        discardRows(paged.first..<paged.end, of: index)
+    }
+
+    func discardRows(_ sequences: Range<UInt64>, of index: Int32) {
         let extras = extras(index)
         // The two spans can be merged, because every row between those of an earlier queue and
         // these has already been deleted.
-        let first = extras.discarded?.sequences.lowerBound ?? paged.first
-        extras.discarded = .init(sequences: first..<paged.end, dueAt: max(time.milliseconds, 1))
+        let first = min(extras.discarded?.sequences.lowerBound ?? .max, sequences.lowerBound)
+        extras.discarded = .init(
+            sequences: first..<sequences.upperBound, dueAt: max(time.milliseconds, 1))
         schedule(index)
     }
 
     /// Deletes the next rows of an ended queue if that is due. Returns how many it deleted.
     func deleteDiscardedRows(_ index: Int32, _ output: MachineOutput) -> Int {
         guard let extras = sessions[index].pointee.extras, let discarded = extras.discarded,
-            discarded.dueAt <= time.milliseconds
+            discarded.dueAt <= time.milliseconds, extras.handOver == nil
         else { return 0 }
         let step = discarded.sequences.prefix(Int(InboxLimits.discardedRowsPerStep))
         for sequence in step {

@@ -165,6 +165,10 @@ extension InboxMachine {
             queue.paged?.loading = .idle
             right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }
+        if let extras = sessions[index].pointee.extras, extras.handOver != nil {
+            extras.isHandingOver = false
+            right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
+        }
         let count = UInt64(sessions[index].pointee.subscriptionCount)
         subscriptionTotal -= count
         right.subscriptionTotal += count

@@ -164,6 +164,7 @@ package final class InboxMachine: RangeMachine {
         case .groupRemove(let command): groupRemove(command, output)
         case .limits(let command): changeLimits(command, output)
         case .pageIn(let command): pageIn(command, output)
+        case .handOver(let command): handOver(command, output)
         case .groupPresence(let command): groupPresence(command, output)
         case .forgetSources(let command): forgetSources(command, output)
         case .defineStream(let command): defineStream(command, position, output)
@@ -312,6 +313,7 @@ package final class InboxMachine: RangeMachine {
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
+        case .handOver(let first): completeHandOverRead(index, first: first, values, output)
         case .peek, .stream, .delayed: break
         }
     }
@@ -354,6 +356,7 @@ package final class InboxMachine: RangeMachine {
             extras.emittedThrough = 0
             extras.sources.awaitsSweepUntil = 0
             extras.isReadingOutbox = false
+            extras.isHandingOver = false
             _ = extras.stream?.tails.takeAll()
         }
     }
@@ -377,6 +380,8 @@ struct PendingRead {
         case group([EntryRead])
         /// Rows of paged entries, from this sequence on.
         case pagedEntries(first: UInt64)
+        /// The same for an ended session's `HandOver`.
+        case handOver(first: UInt64)
         /// Messages for an operator. The response is sent even if the record is gone.
         case peek(PendingPeek)
         /// Rows of a stream's partition. This response is always sent too.

@@ -99,6 +99,7 @@ extension InboxMachine {
             lines.append("\(extras.inbound) \(Array(extras.sources.all)) \(extras.outbox)")
             lines.append("\(extras.group.taken) \(extras.group.members)")
             if let discarded = extras.discarded { lines.append("\(discarded)") }
+            if let handOver = extras.handOver { lines.append("\(handOver)") }
         }
         return lines.joined(separator: "\n")
     }

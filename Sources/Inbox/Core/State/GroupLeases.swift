@@ -120,12 +120,6 @@ final class GroupLeases {
     func nextOnline(for key: MemberTag) -> Member? {
         guard !members.isEmpty else { return nil }
         let level = isRestricted ? members.lazy.map(\.level.rawValue).min() : nil
-        if key.isStored {
-            // While its member is offline, a publisher's messages keep to one other member.
-            let own = members.first { $0.tag == key }
-            let member = own ?? members[Int(key.rawValue >> 2) % members.count]
-            if level == nil || member.level.rawValue == level { return member }
-        }
         if key.isKey {
             let isEligible = level.map { level in
                 { (at: Int) in self.members[at].level.rawValue == level }

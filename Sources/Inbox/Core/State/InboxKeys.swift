@@ -56,6 +56,7 @@ package enum InboxKeys {
         /// Suffix: due at u64, number u64. The will row with that number has the message.
         case delayed = 19
         case unfinishedReplays = 20
+        case handOver = 21
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.
@@ -151,6 +152,11 @@ package enum InboxKeys {
     /// Whether an ID is that of a `$share` group. An `$oshare` group cannot be declared.
     static func isDeclarableGroup(_ id: [UInt8]) -> Bool {
         id.starts(with: QueueRole.group.clientID("$share/".utf8))
+    }
+
+    /// The `groupID` of a subscription to an `$oshare` group, and nil for any other.
+    static func orderedGroupID(of filter: [UInt8]) -> [UInt8]? {
+        filter.starts(with: "$oshare/".utf8) ? QueueRole.group.clientID(filter) : nil
     }
 
     /// Whether a `groupID` is that of an `$oshare` group.

@@ -69,6 +69,8 @@ final class SessionExtras {
     }
 
     var discarded: DiscardedRows?
+    /// Its entries are among the `discarded`.
+    var handOver: HandOver?
     /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
     /// receivers with every entry.
     var outboxOrigin: UInt64 = 0
@@ -99,6 +101,8 @@ final class SessionExtras {
     var group = GroupRecord()
     /// Leader only: whether a read of outbox records is in flight.
     var isReadingOutbox = false
+    /// Leader only: whether a step of `handOver` is in progress.
+    var isHandingOver = false
     /// Leader only: an administrator has published the will of a connection whose publishes may
     /// still be in flight. The outbox waits for its detach, or for the next retry.
     var awaitsDetach = false

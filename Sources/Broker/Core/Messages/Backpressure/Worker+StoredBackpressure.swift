@@ -150,6 +150,7 @@ extension Worker {
             return
         }
         if let request = ForgetSourcesCommand(requestIn: message) { return survey.add(request) }
+        if let step = HandOverCommand(requestIn: message) { return returnToGroups(step) }
         propose(message)
     }
 

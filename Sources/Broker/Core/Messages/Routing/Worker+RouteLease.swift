@@ -14,9 +14,7 @@ extension Worker {
             cluster.quorum.recordLease()
             host.serviceGaps.recordLease(at: now)
             if host.isClustered, !host.isOver {
-                for push in groupMembers.record(update) {
-                    push.withRawSpan { receiveGroupPush($0) }
-                }
+                for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
             }
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             renewCacheLeases()

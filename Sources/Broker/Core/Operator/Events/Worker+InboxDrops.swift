@@ -20,7 +20,7 @@ extension Worker {
         let reason: DropReason =
             switch dropped.reason {
             case .messageExpired: .expired
-            case .sessionEnded, .sessionExpired, .nodeLost: .sessionClosed
+            case .sessionEnded, .sessionExpired, .nodeLost, .leftBySession: .sessionClosed
             case .queueFull, .queueNearlyFull: .overflow
             case .qos0Offline: .offlineQoS0
             case .groupEnded: .groupUnavailable
@@ -34,6 +34,10 @@ extension Worker {
         switch dropped.reason {
         case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized:
             report(.storedDropped(reason: reason), dropped, tenant, dropping: reason)
+        case .leftBySession:
+            let cause = EventCause("the session has ended")
+            report(
+                .storedDropped(reason: reason), dropped, tenant, dropping: reason, because: cause)
         case .queueFull:
             let event = SessionEvent.overflowed(isOldest: true, dropCount: Int(dropped.count))
             report(event, dropped, tenant, dropping: reason)

@@ -122,7 +122,6 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
-            let wasBehind = stored.sentThrough &+ 1 < stored.firstLive
             let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in
                 if entry.sequence == 0, !isInOrder {
@@ -159,7 +158,6 @@ extension Worker {
                 return true
             }
             if stored.bytesPushed >= stored.bytesGranted { markAcknowledging(session) }
-            if wasBehind, session.pointee.phase == .live { releaseHeldPushes(session) }
         }
     }
 
@@ -225,7 +223,6 @@ extension Worker {
         let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
         var isReturned = false
         if let mark, !isOvertaken {
-            session.pointee.cold?.share?.heldPushes.recordOlderMessage(sequence)
             isReturned = returnIfDenied(&message, entry, mark: mark, session)
         }
         let isSent =

@@ -179,6 +179,8 @@ final class GroupReturn {
     let record: SharedBlock
     /// Lets the inbox recognize a QoS 2 message that is sent again after an unknown outcome.
     var source: OutboxSource?
+    /// Set if the message comes from the queue of an ended session.
+    var step: HandOverStep?
 
     init(group: SessionName, record: SharedBlock) {
         record.retain()
@@ -341,7 +343,6 @@ final class ShareState {
     /// the member.
     var workersNotifiedBusy: [RemoteMember] = []
     var backlog = MemberBacklog()
-    var heldPushes = HeldGroupPushes()
     /// Whether a timer of the kind `groupDeadline` is set for the session.
     var hasDeadlineTimer = false
     /// For how many more credit timers the connection has one message in flight at a time; see

@@ -229,10 +229,31 @@ extension Worker {
         sendReturns(groupReturns.append(task))
     }
 
+    /// Returns the messages that a member's ended session has left.
+    func returnToGroups(_ command: HandOverCommand) {
+        let step = HandOverStep(command)
+        for message in command.messages {
+            let record = message.record.withUnsafeBytes(SharedBlock.copy(of:))
+            let group = SessionName(tenant: command.session.tenant, clientID: message.group)
+            let task = GroupReturn(group: group, record: record)
+            task.step = step
+            if Message(record: record.bytes, tenant: TenantSlot(0)).qos == .exactlyOnce {
+                task.source = OutboxSource(identity: message.identity, origin: 1, sequence: 1)
+            }
+            record.release()
+            returnToGroup(task)
+        }
+    }
+
+    private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
+        groupReturns.finish(task, of: queue)
+        if let completion = task.step?.finishOne() { propose(completion) }
+    }
+
     /// Sends as many returned messages as the group's inbox may take now.
     func sendReturns(_ queue: GroupReturnQueue) {
         while let task = queue.next() {
-            if !put(task) { groupReturns.finish(task, of: queue) }
+            if !put(task) { finish(task, of: queue) }
         }
         groupReturns.removeIfDone(queue)
     }
@@ -258,7 +279,7 @@ extension Worker {
         guard let queue = groupReturns[task.group] else { return }
         switch outcome {
         case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
-            groupReturns.finish(task, of: queue)
+            finish(task, of: queue)
         // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
         // and QoS 2 has a source.
         case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
@@ -280,7 +301,6 @@ extension Worker {
                     groupAcknowledgements.addTransferred(stored)
                 }
                 if isTimer { reviewIsolation(session, elapsedTicks: 1) }
-                if isTimer { releaseHeldPushes(session, isTimer: true) }
                 for membership in session.pointee.cold?.share?.memberships ?? []
                 where membership.isGranted {
                     if isTimer { membership.adjustCreditToRate() }

@@ -20,7 +20,7 @@ import Policy
 /// delivered twice (MQTT 5.0, 3.8.4).
 extension Worker {
     /// Handles messages that a group's inbox has leased to a member on this worker.
-    func receiveGroupPush(_ body: RawSpan, mayHold: Bool = true) {
+    func receiveGroupPush(_ body: RawSpan) {
         guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
             metrics.damagedFrames &+= 1
             return
@@ -41,9 +41,6 @@ extension Worker {
                 return disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }
-            if mayHold, followsOwnQueue(push, share, session) {
-                return share.heldPushes.hold(body.array)
-            }
             metrics.groupPushes &+= UInt64(push.entries.count)
             guard membership.leader.acceptsPush(in: push.term) else {
                 metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
@@ -54,40 +51,6 @@ extension Worker {
                 receiveLease(entry, push.incarnation, membership, share, session)
                 guard session.pointee.phase == .live else { return }
             }
-        }
-    }
-
-    /// Whether a push must wait for older messages of its group; see `HeldGroupPushes`.
-    private func followsOwnQueue(
-        _ push: GroupPushMessage, _ share: ShareState, _ session: SessionHandle
-    ) -> Bool {
-        guard let stored = session.pointee.stored,
-            !share.heldPushes.isEmpty || share.heldPushes.expectsOlder || stored.hasEarlierBacklog,
-            InboxKeys.isOrderedGroup(push.group.clientID)
-        else { return false }
-        // Another node may know of the new version first, and then sends QoS 1 too.
-        return push.entries.contains { $0.sequence != 0 }
-            && (sendBuffer.versions.active >= .fingerprints || !share.heldPushes.isEmpty
-                || push.entries.contains { $0.flags.qos != 2 })
-    }
-
-    /// Handles the held pushes, unless the member's own queue may still have older messages.
-    @inline(never)
-    func releaseHeldPushes(_ session: SessionHandle, isTimer: Bool = false) {
-        guard let share = session.pointee.cold?.share, let stored = session.pointee.stored else {
-            return
-        }
-        if isTimer {
-            share.heldPushes.timerFired {
-                session.pointee.windows.outbound.phase(of: $0) != .finished
-            }
-        }
-        // The last messages of the backlog may have expired, and then never arrive.
-        let isBehind = stored.hasEarlierBacklog && !(isTimer && stored.isIdle)
-        let isUpgraded = sendBuffer.versions.active >= .fingerprints
-        guard !isBehind && !share.heldPushes.expectsOlder || isTimer && !isUpgraded else { return }
-        for push in share.heldPushes.takeAll() {
-            push.withRawSpan { receiveGroupPush($0, mayHold: false) }
         }
     }
 

@@ -41,12 +41,7 @@ extension Worker {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        // Only the group's queue can give the message to another member if this one never returns.
-        // But a policy that drops messages would drop everyone's there for one slow member.
-        if origin.mayRepeat(message.qos) && sendBuffer.versions.active >= .budgets
-            || member.isStored && sendBuffer.versions.active >= .fingerprints
-                && tenants[message.tenant].pointee.settings.slowConsumerPolicy.slowsPublishers
-        {
+        if origin.mayRepeat(message.qos), sendBuffer.versions.active >= .budgets {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {

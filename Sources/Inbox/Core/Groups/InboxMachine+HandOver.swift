@@ -1,0 +1,106 @@
+import Base
+import KV
+
+/// Returns the messages of an ended session to its ordered groups; see `HandOver`.
+///
+/// Each persistent member has its own queue, so that a slow one holds up no other member.
+/// ```
+///   session ends ──> leader reads rows ──> home worker inserts ──> handOver ──> rows are deleted
+///                          ^                 into the groups          │
+///                          └──────────────────────────────────────────┘
+/// ```
+extension InboxMachine {
+    /// Returns false if the queue has no message for a group. Otherwise removes it from memory.
+    /// Call it while the session has its subscriptions. The caller stores the counters.
+    func beginHandOver(_ index: Int32, _ output: MachineOutput) -> Bool {
+        guard version >= .fingerprints, backlog(index).messages > 0 else { return false }
+        let session = sessions[index]
+        let earlier = session.pointee.extras?.handOver
+        var groups = earlier?.groups ?? []
+        session.pointee.bytes.forEachSubscription {
+            if let id = InboxKeys.orderedGroupID(of: $0.filter), !groups.contains(id),
+                groups.count < InboxLimits.itemsPerCommandMax
+            {
+                groups.append(id)
+            }
+            return true
+        }
+        guard !groups.isEmpty else { return false }
+        unpackQueue(index)
+        guard let oldest = session.pointee.queue?.oldestSequence else { return false }
+        let end = session.pointee.nextSequence
+        _ = removeQueue(index, keepsRows: true, output)
+        discardRows(oldest..<end, of: index)
+        let handOver = HandOver(
+            sequences: (earlier?.sequences.lowerBound ?? oldest)..<end,
+            sentThrough: session.pointee.sentThrough, groups: groups)
+        setHandOver(handOver, of: index, output)
+        return true
+    }
+
+    private func setHandOver(_ handOver: HandOver?, of index: Int32, _ output: MachineOutput) {
+        extras(index).handOver = handOver
+        beginKey(index, .handOver)
+        guard let handOver else { return delete(output) }
+        beginValue()
+        handOver.encode(into: &value)
+        put(output)
+    }
+
+    /// On the leader, starts the next step.
+    func continueHandOver(_ index: Int32, _ output: MachineOutput) {
+        guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
+            let sequences = extras.handOver?.sequences, !extras.isHandingOver
+        else { return }
+        extras.isHandingOver = true
+        let keys = sequences.prefix(InboxLimits.handOverEntries).map { sequence in
+            beginKey(index, .entry, sequence)
+            return key.array
+        }
+        _ = read(
+            index, keys, bytesMax: InboxLimits.handOverBytes,
+            .handOver(first: sequences.lowerBound), output)
+    }
+
+    func completeHandOverRead(
+        _ index: Int32, first: UInt64, _ rows: [[UInt8]?], _ output: MachineOutput
+    ) {
+        guard let handOver = sessions[index].pointee.extras?.handOver else { return }
+        let name = name(index)
+        let identity = InboxKeys.identity(tenant: name.tenant, clientID: name.clientID)
+        var command = HandOverCommand(
+            session: name, first: first, end: first + UInt64(rows.count), dropped: 0, messages: [])
+        for (sequence, row) in zip(first..., rows) {
+            // An acknowledged entry has no row, or that of a gap.
+            guard let entry = row.flatMap(StoredEntry.decode),
+                PagedGaps.length(flags: entry.flags, expiresAt: entry.expiresAt) == nil
+            else { continue }
+            guard let group = handOver.group(of: entry, at: sequence) else {
+                command.dropped += 1
+                continue
+            }
+            let record = Array(entry.record)
+            // A record that was removed and created again repeats its sequences.
+            let own = identity &+ sequence &+ BucketHash.hash(record)
+            command.messages.append(
+                .init(group: handOver.groups[group], identity: own, record: record))
+        }
+        propose(.handOver(command), for: index, output)
+    }
+
+    func handOver(_ command: HandOverCommand, _ output: MachineOutput) {
+        guard version >= .fingerprints else { return output.result.append(status: .malformed) }
+        let index = find(command.session)
+        guard index >= 0, var rest = sessions[index].pointee.extras?.handOver else {
+            return output.result.append(status: .noSession)
+        }
+        output.result.append(status: .ok)
+        guard rest.sequences.lowerBound == command.first else { return }
+        reportDropped(index, .leftBySession, Int(command.dropped), output)
+        rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
+        setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)
+        extras(index).isHandingOver = false
+        continueHandOver(index, output)
+        schedule(index)
+    }
+}

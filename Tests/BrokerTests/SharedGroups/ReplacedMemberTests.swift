@@ -1,0 +1,70 @@
+import Base
+import Broker
+import Policy
+import Simulation
+import Testing
+
+@Suite("Persistent members of an ordered group")
+struct ReplacedMemberTests {
+    private static let policies = ["isolate", "dropOldest", "disconnect"]
+
+    @Test("a stuck member holds up no other member's publishers", arguments: policies)
+    func stuckMember(policy: String) throws {
+        let rig = try SettingRig(["SlowConsumerPolicy": policy, "SessionInboxSize": "16"]) {
+            $0.versions = [.supported]
+        }
+        let members = ["stuck", "healthy"].map { rig.connect($0, expiry: 600) }
+        for member in members { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
+        members[0].acknowledges = false
+        let publishers = (0..<12).map { rig.connect("\($0)") }
+        for round in 0..<16 {
+            for publisher in publishers { publisher.publish("q", "\(round)", qos: .atLeastOnce) }
+            rig.pass(10)
+        }
+        let counts = (0..<16).map { round in members[1].payloads.count { $0 == "\(round)" } }
+        #expect(counts[0] > 0 && counts.allSatisfy { $0 == counts[0] })
+    }
+
+    @Test(
+        "the messages of an expired member go to its successor, in order",
+        arguments: policies, [2, 400])
+    func expiredMember(policy: String, rounds: Int) throws {
+        let rig = try SettingRig(["SlowConsumerPolicy": policy]) { $0.versions = [.supported] }
+        let old = rig.connect("old", expiry: 60)
+        let new = rig.connect("new", expiry: 600)
+        for member in [old, new] { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
+        #expect(rig.subscribe(old, "own") == "0x2")
+        rig.end(old)
+        let publishers = (0..<8).map { rig.connect("\($0)") }
+        #expect(rig.publish(publishers[0], "own", "private") == "0x0")
+        for round in 0..<rounds {
+            for one in publishers { one.publish("q", "\(one.clientID) \(round)", qos: .atLeastOnce) }
+            rig.pass(10)
+        }
+        #expect(new.payloads.count < 8 * rounds)
+        rig.pass(62_000)
+        for publisher in publishers {
+            #expect(
+                new.payloads.filter { $0.hasPrefix(publisher.clientID + " ") }
+                    == (0..<rounds).map { "\(publisher.clientID) \($0)" })
+        }
+        #expect(new.payloads.count == 8 * rounds)
+        #expect(rig.drops(.sessionClosed) == 1)
+    }
+
+    @Test("a clean start returns what the member has not acknowledged")
+    func cleanStart() throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let old = rig.connect("old", expiry: 600)
+        #expect(rig.subscribe(old, "$oshare/g/q") == "0x2")
+        let publisher = rig.connect("publisher")
+        #expect(rig.publish(publisher, "q", "acknowledged") == "0x0")
+        old.acknowledges = false
+        #expect(rig.publish(publisher, "q", "open") == "0x0")
+        let new = rig.connect("new", expiry: 600)
+        #expect(rig.subscribe(new, "$oshare/g/q") == "0x2")
+        _ = rig.connect("old")
+        rig.pass(1_000)
+        #expect(new.payloads == ["open"])
+    }
+}
