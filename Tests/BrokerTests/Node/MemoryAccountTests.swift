@@ -33,6 +33,19 @@ struct MemoryAccountTests {
         #expect(verdicts([1, 0], other: 900, measured: .high) == ["high", "high"])
     }
 
+    @Test("incomplete uploads alone refuse no other tenant's client below the limit")
+    func uploads() {
+        var limits = NodeLimits()
+        limits.memory = 1_000 << 20
+        let pressures = [(300, .high), (50, .high), (300, MemoryPressure.over)].map {
+            var shares = MemoryShares(
+                limits, buffered: 0, charged: $0 << 20, squares: 0, other: 850 << 20, measured: $1)
+            shares.uploads = $0 << 20
+            return shares.commonPressure
+        }
+        #expect(pressures == [.none, .high, .over])
+    }
+
     @Test("the largest tenant stops growing while others have room")
     func growth() {
         var limits = NodeLimits()

@@ -358,6 +358,7 @@ package final class NodeLoad: Sendable {
             limits, buffered: buffered, charged: charged, squares: signed(.chargedSquares),
             other: max(unowned + charged - buffered, 0), measured: pressure)
         shares.hadCause = signed(.sparedMeasurements) > 0
+        shares.uploads = signed(.mainUploadBytes) + signed(.bypassUploadBytes)
         return shares
     }
 

@@ -49,6 +49,8 @@ package struct MemoryShares {
     private let measured: MemoryPressure
     /// Buffers have just been freed, and the measurement may still include them.
     var hadCause = false
+    /// The part of `other` that the pools of `UploadBudget` hold.
+    package var uploads = 0
 
     package init(
         _ limits: NodeLimits, buffered: Int, charged: Int, squares: Int, other: Int,
@@ -134,6 +136,10 @@ package struct MemoryShares {
 
     /// The pressure for the tenants that do not cause it.
     package var commonPressure: MemoryPressure {
+        // The pools shrink by themselves, and refusing other clients would free none of them.
+        if measured == .high, uploads > 0, other + buffered - uploads < high - limitMargin {
+            return .none
+        }
         let isExplained = (hasCause || hadCause) && other < limit
         return isExplained && other + buffered < limit + limitMargin ? .none : measured
     }
