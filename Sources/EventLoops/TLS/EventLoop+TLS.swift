@@ -278,6 +278,13 @@ extension EventLoop {
         return tls.peerCertificate(record.pointee.stageSlot)
     }
 
+    /// Whether OpenSSL will keep the state of a TLS connection from which data has been read.
+    package func staysWithOpenSSL(_ connection: ConnectionID) -> Bool {
+        guard let record = table.find(connection), record.pointee.stage == .sealed
+        else { return false }
+        return !tls.isCompact(record.pointee.stageSlot)
+    }
+
     /// The parameters negotiated in a TLS connection's handshake.
     package func tlsParameters(of connection: ConnectionID) -> TLSNegotiatedParameters? {
         guard let record = table.find(connection), record.pointee.stage == .sealed

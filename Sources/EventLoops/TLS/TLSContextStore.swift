@@ -9,11 +9,6 @@ package final class TLSContextStore: Sendable {
 
     package var current: TLSContext { state.withLock { $0 } }
 
-    /// The usual memory of an established session.
-    package var sessionBytes: Int {
-        current.isCompact ? TLSCounters.compactSessionBytes : TLSCounters.sessionBytes
-    }
-
     /// Makes new connections use `context`. Existing connections keep theirs.
     package func replace(with context: TLSContext) { state.withLock { $0 = context } }
 }

@@ -412,6 +412,12 @@ package final class TLSEngine {
         return phase == .ended || phase == .halfClosed
     }
 
+    /// Whether the session is compact, or is about to become so with its first output.
+    func isCompact(_ slot: Int32) -> Bool {
+        let session = sessions[pointer: slot].pointee
+        return session.compact != nil || session.proof?.takeUnretainedValue().isInputProven == true
+    }
+
     /// The number of plaintext bytes that are ready at the start of the buffer.
     package func plainCount(_ slot: Int32) -> Int {
         Int(sessions[pointer: slot].pointee.window.plain)

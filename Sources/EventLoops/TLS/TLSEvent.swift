@@ -83,8 +83,8 @@ package struct TLSLimits: Sendable {
 /// The counters of a loop's TLS engine since it started.
 package struct TLSCounters: Equatable, Sendable {
     /// The measured memory of an idle session without a client certificate. OpenSSL reports none.
-    static var sessionBytes: Int { 16_000 }
-    static var compactSessionBytes: Int { 1_000 }
+    package static var sessionBytes: Int { 16_000 }
+    package static var compactSessionBytes: Int { 1_000 }
 
     /// An estimate of the memory of the open sessions.
     var byteCount: Int {

@@ -264,7 +264,7 @@ package final class RigPort: WorkerPort {
     /// Set it before any client connects.
     package var tlsSessionBytes = 0
 
-    package func tlsBytes(ofListener listener: UInt16) -> Int { tlsSessionBytes }
+    package func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int { tlsSessionBytes }
 
     package func hasPeerClosed(_ connection: ConnectionKey) -> Bool {
         self[connection]?.hasEndedInput == true

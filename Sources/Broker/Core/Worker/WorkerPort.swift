@@ -63,8 +63,10 @@ package protocol WorkerPort: AnyObject {
     /// Whether the client has closed or reset the connection, even behind unread input. Costs a
     /// system call.
     func hasPeerClosed(_ connection: ConnectionKey) -> Bool
-    /// The memory for TLS that each connection of a listener takes. It must never change.
-    func tlsBytes(ofListener listener: UInt16) -> Int
+    /// The memory for TLS that a connection of a listener takes. It must never change.
+    func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int
+    /// Whether the connection uses TLS, and will not become compact.
+    func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring
@@ -132,7 +134,8 @@ package protocol WorkerPort: AnyObject {
 extension WorkerPort {
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
-    package func tlsBytes(ofListener listener: UInt16) -> Int { 0 }
+    package func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int { 0 }
+    package func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool { false }
     package var accessInspector: AccessInspector? { nil }
     package func kernelOutputCount(_ connection: ConnectionKey) -> Int { 0 }
     package func takeLargeTurn(size: Int) -> Bool { true }

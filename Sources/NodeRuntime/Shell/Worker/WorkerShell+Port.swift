@@ -90,7 +90,14 @@ extension WorkerShell {
 
     func resumeInput(_ connection: ConnectionKey) { withLoop { $0.resumeReading(id(connection)) } }
 
-    func tlsBytes(ofListener listener: UInt16) -> Int { listeners[Int(listener)].tlsBytes }
+    func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int {
+        guard listeners[Int(listener)].usesTLS else { return 0 }
+        return isCompact ? TLSCounters.compactSessionBytes : TLSCounters.sessionBytes
+    }
+
+    func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool {
+        loop.staysWithOpenSSL(id(connection))
+    }
 
     func hasPeerClosed(_ connection: ConnectionKey) -> Bool { loop.hasPeerClosed(id(connection)) }
 

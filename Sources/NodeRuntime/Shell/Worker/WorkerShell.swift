@@ -22,7 +22,6 @@ final class WorkerShell: LoopHandler, WorkerPort {
         /// Whether the listener uses TLS, so that a client may have presented a certificate.
         var usesTLS: Bool
         /// The memory of each connection's TLS state.
-        let tlsBytes: Int
         /// The time allowed from accept to the end of CONNECT.
         var connectTimeout: Duration
         /// Shared by all loops.
@@ -39,7 +38,6 @@ final class WorkerShell: LoopHandler, WorkerPort {
             tenant = listener.tenant
             upgrade = listener.upgrade
             usesTLS = listener.socket.tls != nil
-            tlsBytes = listener.socket.tls?.sessionBytes ?? 0
             connectTimeout = listener.connectTimeout
             gate = ListenerGate(listener.limits, seed: seed)
             limits = listener.limits

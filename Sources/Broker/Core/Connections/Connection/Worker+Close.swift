@@ -219,7 +219,10 @@ extension Worker {
             chargeClient(-sessions.wills.size(of: session), session)
             sessions.wills.remove(session)
         }
-        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener)
+        let isCompact =
+            sessions.withOpenSSL.isEmpty
+            || sessions.withOpenSSL.remove(session.index) == nil
+        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener, isCompact: isCompact)
         tenants.giveBackConnection(session, tlsBytes: tlsBytes)
         if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
         session.pointee.transition(.closed)

@@ -124,7 +124,9 @@ extension Worker {
         if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) {
             return
         }
-        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener)
+        let isCompact = !port.staysWithOpenSSL(session.pointee.connection)
+        if !isCompact { sessions.withOpenSSL.insert(session.index) }
+        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener, isCompact: isCompact)
         if let resource = tenants.takeConnection(session, tlsBytes: tlsBytes, now: now) {
             refuseConnect(
                 session,

@@ -13,6 +13,8 @@ struct LocalSessionTable: ~Copyable {
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
     var wills = WillTable()
+    /// The sessions that are charged for a TLS connection that is not compact. Never iterated.
+    var withOpenSSL: Set<Int32> = []
     private var coldStateCount = 0
     private(set) var countByListener = CounterRow()
     private(set) var received = TrafficCounters()
