@@ -42,6 +42,12 @@ struct CompactTLSRecordTests {
         #expect(client.end == .failed("data length too long"))
     }
 
+    @Test("a key update with an unknown request gets illegal_parameter")
+    func invalidKeyUpdate() {
+        client.send(client.keyUpdate(request: 2))
+        #expect(client.alert == 47)
+    }
+
     @Test("a fatal alert ends the session")
     func fatalAlert() {
         client.send(client.record([2, 40], type: Self.alert))

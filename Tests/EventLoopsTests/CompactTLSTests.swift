@@ -1,3 +1,4 @@
+import COpenSSL
 import EventLoops
 import Testing
 import fuzz
@@ -51,12 +52,53 @@ struct CompactTLSTests {
         #expect(client.end == .failed("too many records without data"))
     }
 
-    @Test("key updates are limited, also with data between them")
+    @Test("a long series of key updates without data gets one response")
     func keyUpdates() throws {
         let client = try connect()
         #expect(greet(client))
-        for _ in 0...65_535 { client.send(client.keyUpdate(request: 1) + client.record([1])) }
-        #expect(client.end == .failed("too many key updates") && client.atServer.count == 65_536)
+        let before = client.receivedRecords
+        for _ in 0..<1_000 { client.send(client.keyUpdate(request: 1)) }
+        #expect(greet(client) && client.end == nil && client.receivedRecords == before + 2)
+    }
+
+    @Test("FIPS mode forbids a takeover")
+    func fips() {
+        let library = OSSL_LIB_CTX_new()
+        defer { OSSL_LIB_CTX_free(library) }
+        #expect(TakeoverProof.isAllowed(in: library))
+        EVP_default_properties_enable_fips(library, 1)
+        #expect(!TakeoverProof.isAllowed(in: library))
+    }
+
+    @Test(
+        "a wrong tag, a replay and an overlong record get the same alerts as from OpenSSL",
+        arguments: ScriptedTLSClient.suites, 0..<3)
+    func alerts(suite: String, fault: Int) throws {
+        for server in try #require(RecordFuzzing.servers) {
+            let client = try #require(ScriptedTLSClient(server, suite: suite))
+            _ = greet(client)
+            var record = client.record([3])
+            switch fault {
+            case 0: record[record.count - 1] ^= 1
+            case 1: client.send(record)
+            default: record = [23, 3, 3, 0x48, 0] + repeatElement(0, count: 0x4800)
+            }
+            client.send(record)
+            let expected = fault == 2 ? TLS1_AD_RECORD_OVERFLOW : SSL3_AD_BAD_RECORD_MAC
+            #expect(client.alert == expected && client.atServer == (fault == 1 ? [1, 3] : [1]))
+        }
+    }
+
+    @Test("a record that is half read at the takeover arrives", arguments: ScriptedTLSClient.suites)
+    func halfReadRecord(suite: String) throws {
+        for cut in [1, 4, 5, 6, 20] {
+            let client = try connect(suite)
+            let (first, second) = (client.record([1]), client.record([3, 4]))
+            client.send(first + second[..<cut])
+            client.reply([2])
+            client.send(second[cut...])
+            #expect(client.engine.counters.compact == 1 && client.atServer == [1, 3, 4])
+        }
     }
 
     @Test(

@@ -65,9 +65,9 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "frames are echoed intact over TLS, however they are split", arguments: PollerKind.backends)
-    func echo(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+        "frames are echoed intact over TLS, however they are split", arguments: PollerKind.backends, [false, true])
+    func echo(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         rig.handler.echoFrames()
         let client = try TLSSocket(rig.port, clientContext)
         var random = SeededRandom(seed: 11)
@@ -93,9 +93,9 @@ struct TLSLoopTests {
         #expect(rig.loop.tlsCounters.handshakes == 1)
     }
 
-    @Test("large output to a slow reader stays in order", arguments: PollerKind.backends)
-    func muchOutput(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+    @Test("large output to a slow reader stays in order", arguments: PollerKind.backends, [false, true])
+    func muchOutput(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
             rig.run {
@@ -123,9 +123,9 @@ struct TLSLoopTests {
 
     @Test(
         "a payload larger than the engine's output limit is encrypted in parts",
-        arguments: PollerKind.backends)
-    func largePayload(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store()) { $0.tls.outputBytesMax = 1 << 20 }
+        arguments: PollerKind.backends, [false, true])
+    func largePayload(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) { $0.tls.outputBytesMax = 1 << 20 }
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
             rig.run {
@@ -145,10 +145,10 @@ struct TLSLoopTests {
         the handler is notified of the drain when only TLS overhead put output above the high \
         watermark
         """,
-        arguments: PollerKind.backends)
-    func sealedAboveHigh(poller: PollerKind) throws {
+        arguments: PollerKind.backends, [false, true])
+    func sealedAboveHigh(poller: PollerKind, isCompact: Bool) throws {
         let high = 100_000
-        let rig = try rig(poller, tls: store()) { $0.outputHigh = high }
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) { $0.outputHigh = high }
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
             rig.run {
@@ -169,9 +169,9 @@ struct TLSLoopTests {
 
     @Test(
         "[attack 25] an automatic TLS response does not affect claimed output space",
-        arguments: PollerKind.backends)
-    func respondInsideClaim(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+        arguments: PollerKind.backends, [false, true])
+    func respondInsideClaim(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         let client = RenegotiatingClient(port: rig.port)
         #expect(
             rig.run {
@@ -193,9 +193,9 @@ struct TLSLoopTests {
 
     @Test(
         "[attack 25] queued output is still encrypted after TLS has sent an automatic response",
-        arguments: PollerKind.backends)
-    func respondToBesideWaitingOutput(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store()) { $0.flushTime = .seconds(60) }
+        arguments: PollerKind.backends, [false, true])
+    func respondToBesideWaitingOutput(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) { $0.flushTime = .seconds(60) }
         let client = RenegotiatingClient(port: rig.port, receiveBuffer: 4096)
         #expect(
             rig.run {
@@ -221,10 +221,10 @@ struct TLSLoopTests {
         [attack 25] a TLS session that fails while output is being written closes only its own \
         connection
         """,
-        arguments: PollerKind.backends)
-    func brokenInsideClaim(poller: PollerKind) throws {
+        arguments: PollerKind.backends, [false, true])
+    func brokenInsideClaim(poller: PollerKind, isCompact: Bool) throws {
         let damaged: [UInt8] = [23, 3, 3, 0, 32] + [UInt8](repeating: 0, count: 32)
-        let rig = try rig(poller, tls: store())
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         for isOurAlert in [true, false] {
             let client = try TLSSocket(rig.port, clientContext)
             #expect(
@@ -255,9 +255,9 @@ struct TLSLoopTests {
         }
     }
 
-    @Test("closing a connection sends close_notify", arguments: PollerKind.backends)
-    func farewell(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+    @Test("closing a connection sends close_notify", arguments: PollerKind.backends, [false, true])
+    func farewell(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
             rig.run {
@@ -274,9 +274,9 @@ struct TLSLoopTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
-    @Test("valid records before a broken one are delivered", arguments: PollerKind.backends)
-    func recordsBeforeFailure(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+    @Test("valid records before a broken one are delivered", arguments: PollerKind.backends, [false, true])
+    func recordsBeforeFailure(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         var received: [UInt8] = []
         rig.handler.onReceived = { _, bytes in
             received += bytes
@@ -299,9 +299,9 @@ struct TLSLoopTests {
                 == [.handshakeFailed("TLS: decryption failed or bad record mac")])
     }
 
-    @Test("the client's close_notify closes the connection", arguments: PollerKind.backends)
-    func clientFarewell(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+    @Test("the client's close_notify closes the connection", arguments: PollerKind.backends, [false, true])
+    func clientFarewell(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         rig.handler.echoBytes()
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
@@ -324,9 +324,9 @@ struct TLSLoopTests {
 
     @Test(
         "a close_notify that follows data on which the handler pauses takes effect on resume",
-        arguments: PollerKind.backends)
-    func farewellInPause(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+        arguments: PollerKind.backends, [false, true])
+    func farewellInPause(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         var heard: [UInt8] = []
         rig.handler.onReceived = { id, bytes in
             heard += bytes
@@ -359,9 +359,9 @@ struct TLSLoopTests {
 
     @Test(
         "garbage is rejected with an alert, and other clients are still served",
-        arguments: PollerKind.backends)
-    func garbage(poller: PollerKind) throws {
-        let rig = try rig(poller, tls: store())
+        arguments: PollerKind.backends, [false, true])
+    func garbage(poller: PollerKind, isCompact: Bool) throws {
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         rig.handler.echoBytes()
         let good = try TLSSocket(rig.port, clientContext)
         let bad = LoopbackClient(port: rig.port)

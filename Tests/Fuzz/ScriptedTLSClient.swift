@@ -18,6 +18,8 @@ package final class ScriptedTLSClient {
     package private(set) var receivedRecords = 0
     /// Why the server's session has ended, if it has.
     package private(set) var end: TLSEvent?
+    /// The code of the fatal alert that the server has sent, if any.
+    package private(set) var alert: Int32?
 
     private let slot: Int32
     private let ssl: OpaquePointer
@@ -105,10 +107,13 @@ package final class ScriptedTLSClient {
         countRecords(in: Array(engine.output))
         engine.clearOutput()
         var buffer = [UInt8](repeating: 0, count: 4_096)
+        ERR_clear_error()
         while SSL_is_init_finished(ssl) == 1, case let count = SSL_read(ssl, &buffer, 4_096),
             count > 0
         {
             atClient += buffer[..<Int(count)]
         }
+        let code = ERR_GET_REASON(ERR_peek_last_error()) - SSL_AD_REASON_OFFSET
+        if (0...255).contains(code) { alert = code }
     }
 }

@@ -61,7 +61,7 @@ package final class TLSContext: @unchecked Sendable {
         self.sharedKeys = sharedKeys
         self.trust = trust
         self.handshakesMax = handshakesMax
-        self.isCompact = isCompact
+        self.isCompact = isCompact && TakeoverProof.isAllowed()
         self.recordSize = recordSize
     }
 

@@ -20,9 +20,9 @@ final class CompactSession {
         let pipe: UnsafeMutablePointer<apus_tls_pipe>
     }
 
-    /// The most records in a row that may carry no data.
+    /// The most records in a row that may carry no data. Key updates do not count: Java sends one
+    /// for each record that it reads, until it gets the response.
     private static var emptyRecordsMax: UInt8 { 32 }
-    private static var keyUpdatesMax: UInt16 { .max }
     /// A KeyUpdate without its last byte, which tells whether the peer must update too.
     private static let keyUpdateHead: [UInt8] = [UInt8(SSL3_MT_KEY_UPDATE), 0, 0, 1]
 
@@ -32,7 +32,6 @@ final class CompactSession {
     private let contentBytesMax: Int
     let suite: RecordSuite
     let isResumed: Bool
-    private var keyUpdates: UInt16 = 0
     private var emptyRecords: UInt8 = 0
     /// The bytes of a fragmented KeyUpdate that have arrived.
     private var keyUpdateBytes: UInt8 = 0
@@ -53,16 +52,13 @@ final class CompactSession {
 
     // MARK: Input
 
-    /// The largest length that a record header may state. This is the limit of TLS 1.2.
-    private static var declaredBytesMax: Int { RecordSuite.plaintextBytesMax + 2_048 }
-
     /// The limit of TLS 1.3 on an encrypted record. The supported TLS 1.2 ciphers stay below it.
     private static var ciphertextBytesMax: Int { RecordSuite.plaintextBytesMax + 256 }
 
     /// Decrypts the first record of `bytes` in place, and removes it from them.
     func read(_ bytes: inout UnsafeMutableRawBufferPointer, _ space: Workspace) -> Input {
         if bytes.count >= RecordSuite.headerBytes,
-            Int(bytes[3]) << 8 | Int(bytes[4]) > Self.declaredBytesMax
+            Int(bytes[3]) << 8 | Int(bytes[4]) > Self.ciphertextBytesMax
         {
             return fail(TLS1_AD_RECORD_OVERFLOW, "packet length too long", space)
         }
@@ -76,10 +72,13 @@ final class CompactSession {
         guard let opened = space.cipher.open(record, &reading, suite) else {
             return fail(SSL3_AD_BAD_RECORD_MAC, "decryption failed or bad record mac", space)
         }
-        guard opened.content.count <= contentBytesMax,
-            count - RecordSuite.headerBytes <= Self.ciphertextBytesMax
-        else { return fail(TLS1_AD_RECORD_OVERFLOW, "data length too long", space) }
+        guard opened.content.count <= contentBytesMax else {
+            return fail(TLS1_AD_RECORD_OVERFLOW, "data length too long", space)
+        }
         let type = Int32(opened.type)
+        if type == SSL3_RT_HANDSHAKE, suite.isTLS13, !opened.content.isEmpty {
+            return readKeyUpdate(opened.content, space)
+        }
         emptyRecords =
             type == SSL3_RT_APPLICATION_DATA && !opened.content.isEmpty ? 0 : emptyRecords + 1
         guard emptyRecords <= Self.emptyRecordsMax else {
@@ -89,8 +88,6 @@ final class CompactSession {
         case SSL3_RT_APPLICATION_DATA where keyUpdateBytes == 0: return .data(opened.content)
         case SSL3_RT_ALERT where keyUpdateBytes == 0 && opened.content.count == 2:
             return readAlert(level: Int32(opened.content[0]), Int32(opened.content[1]))
-        case SSL3_RT_HANDSHAKE where suite.isTLS13 && !opened.content.isEmpty:
-            return readKeyUpdate(opened.content, space)
         case SSL3_RT_HANDSHAKE where Self.isWholeClientHello(opened.content):
             sendAlert(level: SSL3_AL_WARNING, TLS1_AD_NO_RENEGOTIATION, space)
             return Self.noData
@@ -124,17 +121,13 @@ final class CompactSession {
             return Self.noData
         }
         // The message must end with its record, because the keys change after it.
-        guard content.dropLast().elementsEqual(head), let request = content.last, request <= 1
-        else {
+        guard content.dropLast().elementsEqual(head), let request = content.last else {
             return fail(SSL3_AD_UNEXPECTED_MESSAGE, "unexpected message", space)
         }
-        guard keyUpdates < Self.keyUpdatesMax else {
-            return fail(SSL3_AD_UNEXPECTED_MESSAGE, "too many key updates", space)
-        }
+        guard request <= 1 else { return fail(SSL3_AD_ILLEGAL_PARAMETER, "bad key update", space) }
         guard reading.update(suite) else {
             return fail(TLS1_AD_INTERNAL_ERROR, "cannot update the keys", space)
         }
-        keyUpdates += 1
         keyUpdateBytes = 0
         if request == 1 { owesKeyUpdate = true }
         return Self.noData

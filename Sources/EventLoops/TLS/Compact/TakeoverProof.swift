@@ -18,7 +18,7 @@ package final class TakeoverProof {
     package var client = TrafficKeys()
     private var server = TrafficKeys()
     package private(set) var suite: RecordSuite?
-    private var isInputProven = false
+    private(set) var isInputProven = false
 
     /// Receives a line of OpenSSL's key log: label, client random, secret.
     package static let recordSecret:
@@ -34,6 +34,12 @@ package final class TakeoverProof {
                 proof.server.setSecret(hexadecimal: space + 1)
             }
         }
+
+    /// A `CompactSession` builds nonces and derives keys outside of a FIPS provider's rules. Nil
+    /// stands for OpenSSL's default library context.
+    package static func isAllowed(in library: OpaquePointer? = nil) -> Bool {
+        EVP_default_properties_is_fips_enabled(library) == 0
+    }
 
     /// The object must live until `finishHandshake`, or as long as the connection.
     package init(observing ssl: OpaquePointer) {
@@ -55,7 +61,7 @@ package final class TakeoverProof {
         guard !records.isEmpty else { return true }
         guard let suite, let (last, earlier) = Self.lastRecord(of: records) else { return false }
         client.sequence += earlier
-        isInputProven = Self.holdsData(last, &client, suite, cipher)
+        isInputProven = Self.dataBytes(in: last, &client, suite, cipher) > 0
         return isInputProven
     }
 
@@ -71,7 +77,10 @@ package final class TakeoverProof {
         else { return nil }
         for sequence in earlier...earlier + Self.earlierRecordsMax {
             server.sequence = sequence
-            guard Self.holdsData(last, &server, suite, cipher) else { continue }
+            let count = Self.dataBytes(in: last, &server, suite, cipher)
+            guard count > 0 else { continue }
+            // The operator has configured padding, which a `CompactSession` would not add.
+            guard count + suite.overhead == last.count else { return nil }
             let nonce = last.loadUnaligned(fromByteOffset: RecordSuite.headerBytes, as: UInt64.self)
             server.nonceOffset = UInt64(bigEndian: nonce) &- sequence
             return CompactSession(
@@ -83,15 +92,16 @@ package final class TakeoverProof {
         return nil
     }
 
-    private static func holdsData(
-        _ record: UnsafeRawBufferPointer, _ keys: inout TrafficKeys, _ suite: RecordSuite,
+    /// Returns 0 unless the keys open the record, and it holds application data.
+    private static func dataBytes(
+        in record: UnsafeRawBufferPointer, _ keys: inout TrafficKeys, _ suite: RecordSuite,
         _ cipher: RecordCipher
-    ) -> Bool {
+    ) -> Int {
         var copy = [UInt8](record)
         return copy.withUnsafeMutableBytes { copy in
             defer { OPENSSL_cleanse(copy.baseAddress, copy.count) }
-            guard let opened = cipher.open(copy, &keys, suite) else { return false }
-            return opened.type == SSL3_RT_APPLICATION_DATA && !opened.content.isEmpty
+            guard let opened = cipher.open(copy, &keys, suite) else { return 0 }
+            return opened.type == SSL3_RT_APPLICATION_DATA ? opened.content.count : 0
         }
     }
 
