@@ -60,7 +60,7 @@ NIGHTLY = [
     Check("partitions", limit=20, planned=7, night=3),
     Check("cluster-soak", limit=30, planned=3, night=3),
 
-    Check("rehearsal SEED={seed} ARGS=--compact", limit=30, planned=15, night=4),
+    Check("rehearsal SEED={seed}", limit=30, planned=15, night=4),
     Check("rollout", limit=30, planned=10, night=4),
     Check("repair-test", limit=15, planned=3, night=4),
 

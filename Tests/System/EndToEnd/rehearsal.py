@@ -83,7 +83,7 @@ def carried_percent(size: Size) -> float:
 class Site:
     """The cluster with its users, sink, stream and group, and what is observed of them."""
 
-    def __init__(self, cluster, size, is_compact):
+    def __init__(self, cluster, size):
         self.cluster, self.size = cluster, size
         self.stamps, self.sink_seconds = set(), 0
         self.peaks, self.drops = collections.Counter(), {}
@@ -95,7 +95,6 @@ class Site:
                        "listeners.http": f"{host}:8091", "authentication.order": "store"}
             front = certificates.listener("secure", certificate) | {
                 "cluster.role": "front", "cluster.join": seeds, "listeners.secure.address": f"{host}:8883",
-                **({"listeners.secure.compact": True} if is_compact else {}),
                 "listeners.tcp": f"{host}:1883", "listeners.web.kind": "ws", "listeners.web.address": f"{host}:8083"}
             cluster.add_node(options | (front if number > 3 else {"cluster.role": "store", "cluster.nodes": seeds}))
         self.nodes, self.stores = cluster.nodes, cluster.nodes[:3]
@@ -382,7 +381,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--short", action="store_true", help="a small fleet, for about two minutes")
-    parser.add_argument("--compact", action="store_true", help="use compact TLS connections")
+    parser.add_argument("--compact", action="store_true", help="has no effect: compact TLS is the default")
     parser.add_argument("--sabotage", action="store_true", help="break the cluster, and pass only if every check fails")
     parser.add_argument("--perf", default=harness.BINARY + "-perf", help="the load generator")
     parser.add_argument("--output", type=pathlib.Path, default=harness.ROOT / ".build-ci/rehearsal",
@@ -403,7 +402,7 @@ def main():
     status = 0
     with harness.Cluster() as cluster:
         try:
-            for has_passed, text in rehearse(Site(cluster, size, arguments.compact), arguments):
+            for has_passed, text in rehearse(Site(cluster, size), arguments):
                 labels = {True: "MISSED", False: "caught"} if arguments.sabotage else {True: "ok    ", False: "FAILED"}
                 print(labels.get(has_passed, "skipped:"), text, flush=True)
                 status |= has_passed == arguments.sabotage

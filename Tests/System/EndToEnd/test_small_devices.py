@@ -47,7 +47,7 @@ class SmallDeviceTests(harness.ClusterTest):
         both = cls.cluster.write("both.pem", cls.root.chain.read_text() + cls.issuing.chain.read_text())
         options = {}
         for name, more in {
-            "tls": {}, "compact": {"compact": True}, "wss": {"kind": "wss"}, "fixed": {"recordBytes": 512},
+            "tls": {"compact": False}, "compact": {}, "wss": {"kind": "wss"}, "fixed": {"recordBytes": 512},
             "both": {"clientCertificate": "required", "authorities": both},
             "root": {"clientCertificate": "required", "authorities": cls.root.chain},
         }.items():

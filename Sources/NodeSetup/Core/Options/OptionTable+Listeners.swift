@@ -137,7 +137,8 @@ extension OptionTable {
                 + "once a connection has proved to be fast."),
         .flag(
             "compact", \.isCompact, .restart,
-            "Free OpenSSL's state after CONNACK, which saves about 14 kB per connection. "
-                + "Apus then frames the TLS records itself."),
+            "Free OpenSSL's state after the first response, which saves about 14 kB per "
+                + "connection. Apus then frames the TLS records itself. The default is `true` "
+                + "for the kinds `tls` and `wss`."),
     ]
 }
