@@ -8,6 +8,8 @@ import Base
 package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to range leader: a batch of commands in a lane.
     case proposal = 1
+    /// The same within a node, for a large batch: its ticket u32 in the `BufferExchange`.
+    case largeProposal = 151
     /// Range host to worker: the results of a batch, or the reason it was rejected.
     case proposalResponse = 2
     /// Worker to a replica: a read-only query.
@@ -179,6 +181,9 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 
     /// Between cluster loops: a `HealthReport`.
     case nodeHealth = 162
+
+    /// Worker to worker, from `ClusterVersion.fingerprints` on: a `GatheringNotice`.
+    case gathering = 163
 
     /// Whether only the leader handles this kind. Any other replica forwards it.
     package var isForLeader: Bool {

@@ -375,7 +375,8 @@ extension NodeOptions {
         options.routePatches = routePatches.member(Int(index.rawValue))
         options.fanOut = fanOut
         options.wakeUps = wakeUps
-        if isClustered { options.wakeUps.isAutomatic = false }
+        // In a cluster, `gatherEvents: true` means its fixed interval alone.
+        if isClustered, wakeUps.interval > .zero { options.wakeUps.isAutomatic = false }
         options.balancer = balancer
         options.throttler = throttler
         options.platformEvents = platformEvents

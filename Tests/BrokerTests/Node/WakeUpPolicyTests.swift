@@ -7,7 +7,9 @@ struct WakeUpPolicyTests {
     private struct Fleet {
         var policy: WakeUpPolicy
         let load: NodeLoad
-        private var now = Instant(nanoseconds: 1_000_000_000)
+        var peers = WakeUpPolicy.Peers.none
+        private(set) var notices: [GatheringNotice] = []
+        private(set) var now = Instant(nanoseconds: 1_000_000_000)
         private var next: Int32 = 0
 
         init(_ options: WakeUpOptions = .init(isAutomatic: true), load: NodeLoad = NodeLoad()) {
@@ -32,7 +34,11 @@ struct WakeUpPolicyTests {
                     policy.recordPublishes(1, from: next, isDirect: false, at: now)
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
-                if policy.isReviewDue(at: now) { policy.review(at: now, load) }
+                if policy.isReviewDue(at: now),
+                    let notice = policy.review(at: now, load, peers: peers)
+                {
+                    notices.append(notice)
+                }
             }
             return policy.interval
         }
@@ -181,6 +187,59 @@ struct WakeUpPolicyTests {
         #expect(second.run() == .zero)
         _ = second.idle(for: WakeUpPolicy.holdTime)
         #expect(second.run() == automatic)
+    }
+
+    @Test("workers gather by the rate and the clients of their whole node", arguments: [2, 8])
+    func nodeRate(workers: Int) {
+        let load = NodeLoad()
+        var policies = (0..<workers).map { _ in WakeUpPolicy(.init(isAutomatic: true)) }
+        for millisecond in 1..<2_000 {
+            let now = Instant(nanoseconds: UInt64(millisecond) * 1_000_000)
+            for worker in policies.indices {
+                // Each worker has 150 publishes a second, from 16 clients.
+                if millisecond % 20 < 3 {
+                    let client = Int32((millisecond / 20 * 3 + millisecond % 20) % 16)
+                    policies[worker].recordRead(from: client)
+                    policies[worker].recordPublishes(1, from: client, isDirect: false, at: now)
+                }
+                if policies[worker].isReviewDue(at: now) { policies[worker].review(at: now, load) }
+            }
+        }
+        #expect(policies.allSatisfy { $0.interval == (workers == 8 ? automatic : .zero) })
+    }
+
+    @Test("a cluster gathers only if all nodes can report their clients")
+    func olderPeers() {
+        var fleet = Fleet()
+        fleet.peers = .uninformed
+        #expect(fleet.run() == .zero && fleet.notices.isEmpty)
+        fleet.peers = .informed
+        #expect(fleet.run(perSecond: 600) == automatic && fleet.notices == [.gathers])
+    }
+
+    @Test("a client that awaits each PUBACK on another node ends the interval")
+    func limitedPublisherOnPeer() {
+        var (busy, quiet) = (Fleet(), Fleet())
+        (busy.peers, quiet.peers) = (.informed, .informed)
+        #expect(busy.run() == automatic)
+        #expect(quiet.policy.receive(.gathers, at: quiet.now, quiet.load) == nil)
+        _ = quiet.idle(for: .zero)
+        _ = quiet.run(perSecond: 0) { policy, _, now in
+            policy.recordPublishes(1, from: 7, isDirect: false, at: now)
+        }
+        #expect(quiet.notices == [.needsLowLatency])
+        _ = busy.policy.receive(.needsLowLatency, at: busy.now, busy.load)
+        #expect(busy.run() == .zero)
+        _ = busy.idle(for: WakeUpPolicy.holdTime * 2)
+        #expect(busy.run() == automatic)
+    }
+
+    @Test("a node that must not gather objects to a peer that does")
+    func objection() {
+        let responses = [Duration.zero, .milliseconds(2)].map {
+            WakeUpPolicy(.init(interval: $0)).receive(.gathers, at: .zero, NodeLoad())
+        }
+        #expect(responses == [.needsLowLatency, nil])
     }
 
     @Test("a configured interval holds for any crowd, and not for a few clients")

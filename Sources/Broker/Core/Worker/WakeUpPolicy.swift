@@ -4,8 +4,7 @@ import Base
 package struct WakeUpOptions: Sendable {
     /// The interval for a worker that many clients send to.
     package var interval = Duration.zero
-    /// Whether a worker uses `WakeUpPolicy.automaticInterval` while nobody waits for it. Only a
-    /// single node can know that, because a client may also wait for a worker of another node.
+    /// Whether a worker uses `WakeUpPolicy.automaticInterval` while nobody waits for it.
     package var isAutomatic = false
 
     package init(interval: Duration = .zero, isAutomatic: Bool = false) {
@@ -17,9 +16,10 @@ package struct WakeUpOptions: Sendable {
 /// Chooses the least time between two wake-ups of a worker (`gatherEvents`), from the clients'
 /// input in the last `window`.
 ///
-/// A few clients gain nothing from an interval, so there is none without a crowd. The automatic
-/// interval also needs one publish per `publishGapMax`, and ends on all workers of the node for
-/// `holdTime` at any sign that a client needs low latency:
+/// A few clients gain nothing from an interval, so there is none without a crowd. For the
+/// automatic interval, the crowd and one publish per `publishGapMax` are counted over the whole
+/// node, because its workers share their syncs and wake each other. That interval ends on all
+/// workers of all nodes for `holdTime` at any sign that a client needs low latency:
 /// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
 /// - A quick publisher is not known to keep its rate under the interval: see `QuickPublishers`.
 /// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, or the
@@ -27,10 +27,24 @@ package struct WakeUpOptions: Sendable {
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
+    /// The other nodes of the cluster.
+    package enum Peers {
+        case none
+        /// They exchange `GatheringNotice`s.
+        case informed
+        /// They may run an older release, which cannot report its clients.
+        case uninformed
+    }
+
     /// A message waits half of this on average, and then for its write.
     package static var automaticInterval: Duration { .milliseconds(2) }
     /// At a lower rate, too few publishes share an interval.
     private static var publishGapMax: Duration { .milliseconds(1) }
+    /// A replicated message costs more than twice as much, so fewer are worth gathering.
+    private static var replicatedGapMax: Duration { .milliseconds(2) }
+    /// How often a node repeats a notice while it holds.
+    private static var gatheringNoticeGap: Duration { .seconds(1) }
+    private static var lowLatencyNoticeGap: Duration { holdTime / 2 }
     package static var window: Duration { .milliseconds(250) }
     package static var holdTime: Duration { .seconds(10) }
     /// The bits of `senders` that make a crowd. That takes at least as many clients.
@@ -48,10 +62,13 @@ package struct WakeUpPolicy {
     /// One bit for each session index modulo 64 that has sent in this window.
     private var senders: UInt64 = 0
     /// The reads with a publish in this window. An interval merges a client's reads, so each
-    /// publish counts while `isNodeGathering`.
+    /// publish counts while `isDelayed`.
     private var arrivals: Int64 = 0
-    /// Whether any worker used the automatic interval at the last review.
-    private var isNodeGathering = false
+    /// The node's input at the start of this window.
+    private var nodeInput = SharedGathering.Input()
+    /// Whether this node used the automatic interval at the last review, and whether any node did.
+    private(set) var isGathering = false
+    private var isDelayed = false
     /// Whether this window had a sign that a client needs low latency.
     private var hasUrgentClient = false
     private var publishers = QuickPublishers()
@@ -73,15 +90,15 @@ package struct WakeUpPolicy {
         _ count: Int, from index: Int32, isDirect: Bool, at now: Instant
     ) {
         guard !isDirect else { return recordUrgentClient() }
-        arrivals &+= isNodeGathering ? Int64(count) : 1
-        if publishers.record(count, from: index, at: now), isNodeGathering { recordUrgentClient() }
+        arrivals &+= isDelayed ? Int64(count) : 1
+        if publishers.record(count, from: index, at: now), isDelayed { recordUrgentClient() }
     }
 
     /// Also ends the window if an interval is delaying the client.
     @inline(__always)
     private mutating func recordUrgentClient() {
         hasUrgentClient = true
-        if isNodeGathering { windowEnd = .zero }
+        if isDelayed { windowEnd = .zero }
     }
 
     /// Records a subscriber's acknowledgements, before they are handled. A message waits up to four
@@ -103,23 +120,77 @@ package struct WakeUpPolicy {
     /// The interval until the next review.
     package var interval: Duration { current }
 
-    /// Ends the window, and chooses the interval for the next one.
-    package mutating func review(at now: Instant, _ load: NodeLoad) {
-        let wasFree = !isNodeGathering && now >= load.gatheringEnd
-        publishers.endWindow(wasFree: wasFree)
-        if hasUrgentClient { load.requireLowLatency(until: now + Self.holdTime) }
+    /// Ends the window, and chooses the interval for the next one. Returns what to tell the peers.
+    @discardableResult
+    package mutating func review(at now: Instant, _ load: NodeLoad, peers: Peers = .none)
+        -> GatheringNotice?
+    {
+        let shared = load.gathering
+        let isAnyGathering =
+            shared.holds(.gathering, at: now) || shared.holds(.peerGathering, at: now)
+        publishers.endWindow(wasFree: !isDelayed && !isAnyGathering)
+        if hasUrgentClient { shared.extend(.lowLatency, until: now + Self.holdTime) }
         let passed = now - windowStart
         // An idle worker has no turn in which a window could end.
-        let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && passed < Self.window * 2
-        let mayGather = options.isAutomatic && now >= load.lowLatencyEnd
-        let isFleet = mayGather && arrivals >= passed.nanoseconds / Self.publishGapMax.nanoseconds
-        if isCrowd, isFleet { load.recordGathering(until: now + Self.window * 2) }
-        isNodeGathering = mayGather && now < load.gatheringEnd
-        current = isCrowd ? max(options.interval, isFleet ? Self.automaticInterval : .zero) : .zero
+        let wasActive = passed < Self.window * 2
+        let mayGather =
+            options.isAutomatic && peers != .uninformed && !shared.holds(.lowLatency, at: now)
+        let gapMax = peers == .none ? Self.publishGapMax : Self.replicatedGapMax
+        if hasFleet(shared, arrivalsMin: passed.nanoseconds / gapMax.nanoseconds), wasActive,
+            mayGather
+        {
+            shared.extend(.gathering, until: now + Self.window * 2)
+        }
+        isGathering = mayGather && shared.holds(.gathering, at: now)
+        isDelayed = isGathering || mayGather && shared.holds(.peerGathering, at: now)
+        let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && wasActive
+        current = max(
+            isCrowd ? options.interval : .zero, isGathering ? Self.automaticInterval : .zero)
+        let notice = peers == .informed ? takeNotice(at: now, shared) : nil
         windowStart = now
         windowEnd = now + Self.window
         senders = 0
         arrivals = 0
         hasUrgentClient = false
+        return notice
+    }
+
+    /// Adds this window to the node's input, and judges what all workers have added during it.
+    private mutating func hasFleet(_ shared: SharedGathering, arrivalsMin: Int64) -> Bool {
+        let own = SharedGathering.Input(
+            arrivals: UInt64(arrivals), senders: UInt64(senders.nonzeroBitCount))
+        let before = exchange(&nodeInput, with: shared.add(own))
+        return nodeInput.senders &- before.senders >= Self.crowdMin
+            && nodeInput.arrivals &- before.arrivals >= arrivalsMin
+    }
+
+    private func takeNotice(at now: Instant, _ shared: SharedGathering) -> GatheringNotice? {
+        if hasUrgentClient, !shared.holds(.lowLatencyNotice, at: now) {
+            shared.extend(.lowLatencyNotice, until: now + Self.lowLatencyNoticeGap)
+            return .needsLowLatency
+        }
+        guard isGathering, !shared.holds(.gatheringNotice, at: now) else { return nil }
+        shared.extend(.gatheringNotice, until: now + Self.gatheringNoticeGap)
+        return .gathers
+    }
+
+    /// Takes another node's notice, and returns the response, if there is one.
+    package func receive(_ notice: GatheringNotice, at now: Instant, _ load: NodeLoad)
+        -> GatheringNotice?
+    {
+        switch notice {
+        case .needsLowLatency:
+            // The sender withholds the signs that follow within its gap.
+            let end = now + Self.holdTime + Self.lowLatencyNoticeGap
+            load.gathering.extend(.lowLatency, until: end)
+            return nil
+        case .gathers:
+            load.gathering.extend(.peerGathering, until: now + Self.gatheringNoticeGap * 2)
+            // The sender has not heard of this node's clients, so the next sign must be sent.
+            load.gathering.end(.lowLatencyNotice)
+            // The operator has chosen a lower latency for this node's clients.
+            let objects = !options.isAutomatic && options.interval < Self.automaticInterval
+            return objects ? .needsLowLatency : nil
+        }
     }
 }

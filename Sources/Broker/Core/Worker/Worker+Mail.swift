@@ -32,7 +32,7 @@ extension Worker {
 
     private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         switch kind {
-        case .proposal, .query, .inboxCredit, .ownerReleased, .inboxUnlogged,
+        case .proposal, .largeProposal, .query, .inboxCredit, .ownerReleased, .inboxUnlogged,
             .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
             .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
             .checkpointRequest, .cacheLeaseRequest,
@@ -91,6 +91,7 @@ extension Worker {
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
         case .flapping: flapping.receiveFlapReport(body)
+        case .gathering: receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
             .nodeAlive, .nodeHealth, .routePatchApplied,

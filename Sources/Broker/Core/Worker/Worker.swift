@@ -298,15 +298,6 @@ package final class Worker {
             || groupOrder.hasFreedOutboxes
     }
 
-    /// Whether the loop needs a new interval from `reviewWakeUps`. Ask at the end of each turn.
-    package var isWakeUpReviewDue: Bool { input.wakeUps.isReviewDue(at: now) }
-
-    /// Returns the least time between two wake-ups of the loop.
-    package func reviewWakeUps() -> Duration {
-        input.wakeUps.review(at: now, options.load)
-        return input.wakeUps.interval
-    }
-
     /// The time at which `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant {
         min(

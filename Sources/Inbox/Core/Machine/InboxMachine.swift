@@ -281,7 +281,7 @@ package final class InboxMachine: RangeMachine {
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
-                .isolation, .rebalance, .flapping:
+                .isolation, .rebalance, .flapping, .gathering, .largeProposal:
                 break
             }
         }

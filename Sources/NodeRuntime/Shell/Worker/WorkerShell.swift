@@ -407,7 +407,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if worker.waitsForMailRoom {
             withLoop { $0.requestTurn(by: $0.now + Self.mailPollInterval) }
         }
-        if worker.isWakeUpReviewDue { withLoop { $0.limitWakeUps(to: worker.reviewWakeUps()) } }
+        if worker.isWakeUpReviewDue { reviewWakeUps(worker) }
         worker.closeTurnMetrics()
         armDeadline(worker)
         if worker.hasEvents { deliverEvents() }
@@ -420,6 +420,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if isLeaving { leaveIfPossible() }
         if worker.isDraining, worker.isDrained, !hasDrained { finishDraining() }
         links?.endTurn()
+    }
+
+    private func reviewWakeUps(_ worker: Worker) {
+        loop.limitWakeUps(to: worker.reviewWakeUps())
+        if worker.sendBuffer.mayHaveMail { loop.requestTurn() }
     }
 
     private func takeSelfMail(_ worker: Worker) {

@@ -29,10 +29,9 @@ package enum OptionTable {
         .gathering(
             "gatherEvents", \.gatherEvents, .restart,
             "Let a loop with many active clients read at most once in this time, which saves CPU "
-                + "and disk syncs, and adds latency. `2ms` suits a fleet. `auto` uses 2 ms on a "
-                + "single node, unless a publish goes to a clean session or the interval limits a "
-                + "client's rate. `true` is like `auto`, but uses 250 us in those cases and in "
-                + "a cluster."),
+                + "and disk syncs, and adds latency. `auto` uses 2 ms on a busy node, unless a "
+                + "publish goes to a clean session or the interval limits a client's rate. `true` "
+                + "is like `auto`, but uses 250 us in those cases and in a cluster."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),

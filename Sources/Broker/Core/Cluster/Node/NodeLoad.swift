@@ -62,7 +62,6 @@ package final class NodeLoad: Sendable {
         /// The further measurements for which `MemoryShares.hadCause` holds.
         case sparedMeasurements
         case lentDescriptors, recallableDescriptors
-        case lowLatencyEnd, gatheringEnd
     }
 
     /// How long accepting pauses after each client while descriptors are being recalled.
@@ -72,6 +71,7 @@ package final class NodeLoad: Sendable {
     private let connects = SharedBucket()
     let drainDisconnects = SharedBucket()
     let redirected = RedirectedClients()
+    let gathering = SharedGathering()
     package let largeMessages = LargeMessagePace()
 
     package init() {}
@@ -128,20 +128,6 @@ package final class NodeLoad: Sendable {
     /// clients yet or are closing.
     package var clients: Int { Int(cells.load(Cell.clients.rawValue)) }
     package var connections: Int { Int(cells.load(Cell.accepted.rawValue)) }
-
-    /// No worker uses the automatic interval of `WakeUpPolicy` before this instant.
-    var lowLatencyEnd: Instant { Instant(nanoseconds: cells.load(Cell.lowLatencyEnd.rawValue)) }
-
-    func requireLowLatency(until end: Instant) {
-        cells.publish(Cell.lowLatencyEnd.rawValue, end.nanoseconds)
-    }
-
-    /// Some worker may be using the automatic interval until this instant.
-    var gatheringEnd: Instant { Instant(nanoseconds: cells.load(Cell.gatheringEnd.rawValue)) }
-
-    func recordGathering(until end: Instant) {
-        cells.publish(Cell.gatheringEnd.rawValue, end.nanoseconds)
-    }
 
     // MARK: Disk
 

@@ -1,0 +1,44 @@
+import Base
+import KV
+
+/// Connects the worker's `WakeUpPolicy` with the loop and with the other nodes.
+extension Worker {
+    /// Whether the loop needs a new interval from `reviewWakeUps`. Ask at the end of each turn.
+    package var isWakeUpReviewDue: Bool {
+        input.wakeUps.isReviewDue(at: now)
+            || input.wakeUps.isGathering && nodeLoad.gathering.holds(.lowLatency, at: now)
+    }
+
+    /// Returns the least time between two wake-ups of the loop. It may add to `sendBuffer`.
+    package func reviewWakeUps() -> Duration {
+        let hasPeers = host.isClustered && input.wakeUps.isAutomatic
+        let others = hasPeers ? host.nodeRegistry.alive.filter { $0 != address.node } : []
+        let peers: WakeUpPolicy.Peers =
+            if others.isEmpty {
+                .none
+            } else {
+                sendBuffer.versions.active >= .fingerprints ? .informed : .uninformed
+            }
+        if let notice = input.wakeUps.review(at: now, nodeLoad, peers: peers) {
+            for node in others { send(notice, to: node) }
+        }
+        return input.wakeUps.interval
+    }
+
+    func receiveGatheringNotice(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        guard let notice = (try? reader.readUInt8(body)).flatMap(GatheringNotice.init) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        if let response = input.wakeUps.receive(notice, at: now, nodeLoad) {
+            send(response, to: sender.node)
+        }
+    }
+
+    private func send(_ notice: GatheringNotice, to node: NodeID) {
+        let first = WorkerAddress(node: node, worker: WorkerIndex(0))
+        guard !isCrowded(first) else { return }
+        sendBuffer.send(.gathering, to: first) { $0.append(notice.rawValue) }
+    }
+}
