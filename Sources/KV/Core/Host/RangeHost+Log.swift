@@ -81,7 +81,7 @@ extension RangeHost {
 
     /// Proposes the collected entry unless it can grow meanwhile. `dist` has its `RoundPacer`.
     func proposeWithinWindow(_ replica: RangeReplica) {
-        guard isClustered, replica.isLeading, replica.descriptor.id.store != .dist,
+        guard replica.isLeading, replica.descriptor.id.store != .dist,
             replica.draft.waits(applied: replica.logIndex, now: now)
         else { return propose(replica) }
         leasesDue = min(leasesDue, replica.draft.window.deadline)
