@@ -300,6 +300,13 @@ package struct InsertEncoder: ~Copyable {
         receiversOfMessage = 0
     }
 
+    /// Adds this finished command's messages to an earlier command of the same tenant, which starts
+    /// at `offset` and ends with `bytes`. That command then has `total` messages.
+    package func append(to bytes: inout ByteWriter, commandAt offset: Int, total: Int) {
+        bytes.patch(bigEndian: UInt16(total), at: offset + messageCountAt)
+        bytes.append(UnsafeRawBufferPointer(rebasing: writer.bytes[(messageCountAt + 2)...]))
+    }
+
     /// Completes the command by writing the message and receiver counts.
     package mutating func finish() {
         closeMessage()

@@ -26,6 +26,8 @@ final class CommandBatch {
     var isAbandoned = false
     /// Whether the batch has timed out while waiting and holds only commands without a timeout.
     private(set) var isOverdue = false
+    /// The offset of the last command's length, or 0 if that command cannot be extended.
+    var lastCommandAt = 0
 
     var isFull: Bool {
         tokens.count >= RangeLimits.batchCommandsMax || bytes.count >= RangeLimits.batchBytesMax
@@ -40,6 +42,7 @@ final class CommandBatch {
         openUntil = now + RangeLimits.batchOpenTime
         isAbandoned = false
         isOverdue = false
+        lastCommandAt = 0
         CommandEnvelope(
             range: range, boundaryVersion: 0,
             lane: LaneID(node: NodeID(0), epoch: LivenessEpoch(0), worker: WorkerIndex(0)),
@@ -74,11 +77,13 @@ final class CommandBatch {
         bytes.append(lengthPrefixed32: share.key.span.bytes)
         bytes.append(lengthPrefixed32: share.command.span.bytes)
         tokens.append(share.token)
+        lastCommandAt = 0
     }
 
     /// Removes the commands of a waiting batch that have timed out, and returns their tokens.
     func expire(isOverdue: Bool, keeping isKept: (UInt64) -> Bool) -> [UInt64] {
         self.isOverdue = isOverdue
+        lastCommandAt = 0
         let all = tokens
         let old = bytes.array
         tokens.removeAll(keepingCapacity: true)
@@ -127,6 +132,7 @@ final class CommandBatch {
                 for (bounds, batch) in parts where bounds.contains(span.extracting(key.range)) {
                     batch.bytes.append(span.extracting(start..<reader.offset))
                     batch.tokens.append(tokens[index])
+                    batch.lastCommandAt = 0
                     break
                 }
             }

@@ -117,10 +117,32 @@ package final class RangeClient {
         }
         batch.bytes.patch(bigEndian: UInt32(truncatingIfNeeded: size), at: lengthOffset)
         batch.tokens.append(token)
+        batch.lastCommandAt = lengthOffset
         route.waitingCommands += 1
         route.waitingBytes += batch.bytes.count - start
         markDirty(route)
         return nil
+    }
+
+    /// Lets the caller add to the newest command for the range that holds `key`, if that has not
+    /// been sent. No other command is overtaken, and the completion remains one.
+    ///
+    /// `extend` gets the command's token, the offset of the command, and the bytes that end with
+    /// it. It may append at most `RangeLimits.batchBytesMax` bytes, and returns whether it did.
+    package func extendLastCommand(
+        _ store: StoreKind, key: RawSpan, now: Instant,
+        _ extend: (_ token: UInt64, _ offset: Int, inout ByteWriter) -> Bool
+    ) -> Bool {
+        guard !isFenced, let route = route(store, key), let batch = route.waiting.last,
+            batch.lastCommandAt > 0, !batch.isFull, now < batch.openUntil,
+            route.waitingBytes < RangeLimits.waitingBytesMax, let token = batch.tokens.last
+        else { return false }
+        let (start, end) = (batch.lastCommandAt + 4, batch.bytes.count)
+        guard extend(token, start, &batch.bytes) else { return false }
+        let size = UInt32(truncatingIfNeeded: batch.bytes.count - start)
+        batch.bytes.patch(bigEndian: size, at: batch.lastCommandAt)
+        route.waitingBytes += batch.bytes.count - end
+        return true
     }
 
     /// Whether the range that holds `key` can accept many more commands: at least half of its

@@ -93,6 +93,8 @@ final class InsertBatches {
         var encoder: InsertEncoder
         var receivers = ReceiverNames()
 
+        var byteCount: Int { encoder.bytes.count }
+
         /// The command's share of its tenant's window, in queue entries. The further messages of a
         /// batch count less: they take a fraction of the work, and no socket write of their own.
         var weight: Int {

@@ -27,6 +27,13 @@ struct ReceiverNames {
     mutating func removeAll() {
         if !bytes.isEmpty || !starts.isEmpty { self = ReceiverNames() }
         (count, inlineCount) = (0, 0)
+        inline = (0, 0, 0, 0, 0)
+    }
+
+    /// Whether both lists hold one and the same client ID.
+    func isSingle(like other: ReceiverNames) -> Bool {
+        count == 1 && other.count == 1 && inlineCount == other.inlineCount && inline == other.inline
+            && bytes == other.bytes
     }
 
     /// The client IDs at the given indices.

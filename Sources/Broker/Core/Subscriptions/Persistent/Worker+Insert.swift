@@ -85,9 +85,15 @@ extension Worker {
         _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ progress: inout FanOutProgress,
         returning returned: GroupReturn?, round: GroupDiversion.Round?
     ) {
+        let isJoinable = returned == nil && isJoinable(batch, progress)
+        if isJoinable, joinLastInsert(batch, tenant, &progress, round: round) {
+            round?.openInserts += 1
+            return pauseIfRangeCongested(batch)
+        }
         let task = InsertTask(
             tracker: progress.waits ? track(&progress) : nil, tenant: tenant,
             receivers: batch.receivers)
+        task.isJoinable = isJoinable
         task.returning = returned
         task.topicHash = progress.topicHash
         task.isShared = returned != nil

@@ -195,6 +195,9 @@ final class InsertTask {
     var charge = WindowCharge.none
     /// See `FanOutProgress.topicHash`.
     var topicHash: UInt64 = 0
+    /// Whether further publishes may join the command, and those that have.
+    var isJoinable = false
+    var joined: [JoinedPublish] = []
     init(tracker: TrackerRef?, tenant: TenantSlot, receivers: ReceiverNames) {
         self.tracker = tracker
         self.tenant = tenant

@@ -101,7 +101,9 @@ extension Worker {
         case .match(let batch): handleMatchResponse(batch, completion, result)
         case .insert(let task):
             fanOuts.stored.windows.release(&task.charge)
-            insertDone(task, completion.status, isDone ? InsertResult(result) : nil)
+            let outcomes = isDone ? InsertResult(result) : nil
+            if !task.joined.isEmpty { return joinedInsertsDone(task, completion.status, outcomes) }
+            insertDone(task, completion.status, outcomes)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
             withSession(ref) { acknowledged(received, finished, statuses, $0) }
