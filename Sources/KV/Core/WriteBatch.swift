@@ -3,11 +3,18 @@ import Base
 /// The ordered puts and deletes of one apply call, encoded as one block of bytes for the engine.
 ///
 /// Layout of an operation: kind u8 (1 put, 2 delete, 3 insert), key length u32, key, and for a put
-/// or an insert value length u32, value.
+/// or an insert value length u32, value. Kind 4 is an insert whose value continues with the next of
+/// `tails`.
 package struct WriteBatch: ~Copyable {
     package private(set) var bytes = ByteWriter(capacity: 256)
     /// Operations in the batch.
     package private(set) var count = 0
+    /// Bytes that stay valid until the batch is emptied, so that it can refer to them.
+    var lasting = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var tails: [UnsafeRawBufferPointer] = []
+
+    /// A shorter tail is cheaper to copy.
+    private static var tailBytesMin: Int { 2 << 10 }
 
     package init() {}
 
@@ -22,12 +29,28 @@ package struct WriteBatch: ~Copyable {
 
     /// Inserts a pair whose value is `head` followed by `tail`.
     package mutating func insert(key: RawSpan, head: RawSpan, tail: UnsafeRawBufferPointer) {
+        if tail.count >= Self.tailBytesMin, refer(to: tail, key: key, head: head) { return }
         bytes.append(3)
         bytes.append(lengthPrefixed32: key)
         bytes.append(bigEndian: UInt32(head.byteCount + tail.count))
         bytes.append(head)
         bytes.append(tail)
         count += 1
+    }
+
+    @inline(never)
+    private mutating func refer(to tail: UnsafeRawBufferPointer, key: RawSpan, head: RawSpan)
+        -> Bool
+    {
+        guard let start = tail.baseAddress, let base = lasting.baseAddress, start >= base,
+            start + tail.count <= base + lasting.count
+        else { return false }
+        bytes.append(4)
+        bytes.append(lengthPrefixed32: key)
+        bytes.append(lengthPrefixed32: head)
+        tails.append(tail)
+        count += 1
+        return true
     }
 
     package mutating func put(key: RawSpan, value: RawSpan) {
@@ -54,6 +77,8 @@ package struct WriteBatch: ~Copyable {
     package mutating func removeAll() {
         bytes.removeAll()
         count = 0
+        lasting = UnsafeRawBufferPointer(start: nil, count: 0)
+        if !tails.isEmpty { tails = [] }
     }
 
     /// Calls `put` or `delete` for each operation in order.
@@ -61,18 +86,36 @@ package struct WriteBatch: ~Copyable {
         put: (_ key: RawSpan, _ value: RawSpan, _ isNew: Bool) -> Void,
         delete: (_ key: RawSpan) -> Void
     ) {
+        forEach(put: put, delete: delete) { key, head, tail in
+            (head.array + tail).withRawSpan { put(key, $0, true) }
+        }
+    }
+
+    /// The same, but a value that is not in one piece goes to `insert`.
+    @inline(__always)
+    func forEach(
+        put: (_ key: RawSpan, _ value: RawSpan, _ isNew: Bool) -> Void,
+        delete: (_ key: RawSpan) -> Void,
+        insert: (_ key: RawSpan, _ head: RawSpan, _ tail: UnsafeRawBufferPointer) -> Void
+    ) {
+        var tailCount = 0
         let span = RawSpan(_unsafeBytes: bytes.bytes)
         var reader = ByteReader(span)
         do throws(ByteShortage) {
             while !reader.isAtEnd {
                 let kind = try reader.readUInt8(span)
                 let key = try reader.takeLengthPrefixed32(span)
-                if kind != 2 {
-                    let value = try reader.takeLengthPrefixed32(span)
-                    put(span.extracting(key.range), span.extracting(value.range), kind == 3)
-                } else {
+                guard kind != 2 else {
                     delete(span.extracting(key.range))
+                    continue
                 }
+                let value = try reader.takeLengthPrefixed32(span)
+                guard kind == 4 else {
+                    put(span.extracting(key.range), span.extracting(value.range), kind == 3)
+                    continue
+                }
+                insert(span.extracting(key.range), span.extracting(value.range), tails[tailCount])
+                tailCount += 1
             }
         } catch {
             invariantFailed("a write batch of \(bytes.count) bytes cannot be read back")

@@ -253,6 +253,13 @@ package struct InsertEncoder: ~Copyable {
         writer.append(bigEndian: UInt32(0))
     }
 
+    /// Leaves out the record of the message that was just begun with an empty one. Returns the
+    /// offset in `bytes` at which its `count` bytes must be inserted.
+    package mutating func omitRecord(count: Int) -> Int {
+        writer.patch(bigEndian: UInt32(count), at: head.upperBound)
+        return receiverCountAt
+    }
+
     package mutating func addReceiver(
         clientID: UnsafeRawBufferPointer, incarnation: UInt64, options: DeliveryOptions,
         subscriptionIDs: [UInt32] = []

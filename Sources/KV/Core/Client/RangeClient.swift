@@ -275,7 +275,7 @@ package final class RangeClient {
             route.waitingCommands -= batch.tokens.count
             route.waitingBytes -= batch.bytes.count - CommandEnvelope.headBytes
             route.inFlight.append(batch)
-            send(batch, to: leader, sendBuffer)
+            send(batch, to: leader, sendBuffer, isFirst: true)
             sealed += 1
         }
         route.waiting.removeFirst(sealed)
@@ -290,11 +290,20 @@ package final class RangeClient {
         retry(route, by: now + travel + backoff(attempts, refused: false))
     }
 
-    func send(_ batch: CommandBatch, to leader: WorkerAddress, _ sendBuffer: SendBuffer) {
+    func send(
+        _ batch: CommandBatch, to leader: WorkerAddress, _ sendBuffer: SendBuffer,
+        isFirst: Bool = false
+    ) {
         batch.writeHead(lane: lane)
         batch.bytes.patch(
             bigEndian: sendBuffer.versions.active.rawValue,
             at: CommandEnvelope.proposerVersionOffset)
+        // A repeat is copied, because its predecessor may lie unclaimed in the exchange.
+        if isFirst, leader.node == address.node,
+            let ticket = sendBuffer.buffers?.deposit(batch: batch.bytes.bytes)
+        {
+            return sendBuffer.send(.largeProposal, to: leader) { $0.append(bigEndian: ticket) }
+        }
         sendBuffer.send(.proposal, to: leader) { $0.append(batch.bytes.bytes) }
     }
 

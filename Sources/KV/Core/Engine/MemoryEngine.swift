@@ -111,7 +111,8 @@ package final class MemoryEngine: Engine {
     package func apply(_ batch: borrowing WriteBatch) {
         batch.forEach(
             put: { key, value, isNew in put(key, value, isNew: isNew) },
-            delete: { key in delete(key) })
+            delete: { key in delete(key) },
+            insert: { key, head, tail in insert(key.borrowedBytes, head.borrowedBytes, tail) })
     }
 
     package func find(_ key: RawSpan) -> Found {
@@ -187,14 +188,18 @@ package final class MemoryEngine: Engine {
         allocator.free(block, size: 8 &+ Self.key(block).count &+ Self.value(block).count)
     }
 
+    /// The value ends with `spare` further bytes, which the caller writes.
+    @inline(__always)
     private func makeBlock(
-        _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32
+        _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32,
+        spare: Int = 0
     ) -> UnsafeMutableRawPointer {
-        invariant(value.count <= Int(Self.lengthMask), "value too large: \(value.count) bytes")
-        let block = allocator.allocate(8 + key.count + value.count)
+        let size = value.count &+ spare
+        invariant(size <= Int(Self.lengthMask), "value too large: \(size) bytes")
+        let block = allocator.allocate(8 + key.count + size)
         block.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)
         block.storeBytes(
-            of: UInt32(truncatingIfNeeded: value.count) | flags, toByteOffset: 4, as: UInt32.self)
+            of: UInt32(truncatingIfNeeded: size) | flags, toByteOffset: 4, as: UInt32.self)
         if let base = key.baseAddress {
             (block + 8).copyMemory(from: base, byteCount: key.count)
         }
@@ -319,12 +324,32 @@ package final class MemoryEngine: Engine {
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, flags: UInt32
     ) {
         let found = position(key)
-        var (chunk, index) = (found.chunk, found.index)
-        if found.isFound {
-            replace(chunk, index, key, value, flags)
-            return
+        if found.isFound { return replace(found.chunk, found.index, key, value, flags) }
+        add(makeBlock(key, value, flags), key, at: found)
+    }
+
+    /// Inserts a pair whose value is `head` followed by `tail`.
+    @inline(never)
+    private func insert(
+        _ key: UnsafeRawBufferPointer, _ head: UnsafeRawBufferPointer,
+        _ tail: UnsafeRawBufferPointer
+    ) {
+        let flags = isLayer ? Self.newFlag : 0
+        let found = position(key)
+        guard !found.isFound else {
+            return ([UInt8](head) + tail).withUnsafeBytes { put(key, $0, flags: flags) }
         }
-        let block = makeBlock(key, value, flags)
+        let block = makeBlock(key, head, flags, spare: tail.count)
+        UnsafeMutableRawBufferPointer(start: block + 8 + key.count + head.count, count: tail.count)
+            .copyMemory(from: tail)
+        add(block, key, at: found)
+    }
+
+    @inline(__always)
+    private func add(
+        _ block: UnsafeMutableRawPointer, _ key: UnsafeRawBufferPointer, at found: Position
+    ) {
+        var (chunk, index) = (found.chunk, found.index)
         byteCount += Self.byteCount(block)
         if chunks.isEmpty {
             let entries = UnsafeMutablePointer<Entry>.allocate(capacity: Self.chunkEntries)

@@ -9,6 +9,8 @@ struct EntryDraft: ~Copyable {
     var open = OpenBatches()
     /// The payload of a last item that fills the entry by itself. It is still in the `HostQueue`.
     private var tail = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The `LargeBatch` that ends with `tail`, if that is the only item.
+    private var largeBatch: [UInt8]?
     private let classifier: (any TransientCommands)?
     private var hasDurableItem = false
     private var hasOnlyCommands = true
@@ -27,13 +29,14 @@ struct EntryDraft: ~Copyable {
 
     /// `isLocal` tells whether only this node has seen the item and the range.
     mutating func append(
-        _ item: HostItem, _ payload: UnsafeRawBufferPointer, isLocal: @autoclosure () -> Bool
+        _ item: HostItem, _ payload: UnsafeRawBufferPointer, in largeBatch: consuming [UInt8]?,
+        isLocal: @autoclosure () -> Bool
     ) {
         if item.kind != .commands { hasOnlyCommands = false }
         hasDurableItem =
             hasDurableItem || classifier == nil || item.kind != .commands || !isLocal()
             || !isTransient(RawSpan(_unsafeBytes: payload))
-        guard payload.count >= RangeLimits.entryBytesMax else {
+        guard payload.count >= RangeLimits.entryBytesMax || largeBatch != nil else {
             return HostItem.append(item.kind, from: item.from, to: &bytes) { $0.append(payload) }
         }
         let start = bytes.count
@@ -41,6 +44,7 @@ struct EntryDraft: ~Copyable {
         let size = bytes.count - start - 4 + payload.count
         bytes.patch(bigEndian: UInt32(size), at: start)
         tail = payload
+        self.largeBatch = largeBatch
     }
 
     private func isTransient(_ batch: RawSpan) -> Bool {
@@ -61,9 +65,13 @@ struct EntryDraft: ~Copyable {
 
     /// Proposes the entry and empties the draft.
     mutating func send(for range: RangeID, to consensus: WorkerAddress, _ sendBuffer: SendBuffer) {
-        let (head, tail) = (bytes.bytes, tail)
+        let head = bytes.bytes
         var marks = MarkedProposal(range: range, isTransient: !hasDurableItem)
-        if let buffers = sendBuffer.buffers, head.count + tail.count >= buffers.bytesMin {
+        if largeBatch != nil {
+            invariant(head.count == LargeBatch.headBytes, "a large batch shares its entry")
+            largeBatch?.withUnsafeMutableBytes { $0.copyMemory(from: head) }
+            marks.ticket = largeBatch.flatMap { sendBuffer.buffers?.deposit($0) }
+        } else if let buffers = sendBuffer.buffers, head.count + tail.count >= buffers.bytesMin {
             var entry: [UInt8] = []
             entry.reserveCapacity(head.count + tail.count)
             entry.append(contentsOf: head)
@@ -74,10 +82,12 @@ struct EntryDraft: ~Copyable {
         sendBuffer.send(isMarked ? .markedProposal : .entryProposal, to: consensus) { writer in
             if isMarked { marks.encode(into: &writer) } else { writer.append(rangeID: range) }
             guard marks.ticket == nil else { return }
+            if let largeBatch { return writer.append(largeBatch) }
             writer.append(head)
             writer.append(tail)
         }
-        self.tail = UnsafeRawBufferPointer(start: nil, count: 0)
+        largeBatch = nil
+        tail = UnsafeRawBufferPointer(start: nil, count: 0)
         hasDurableItem = false
         hasOnlyCommands = true
         window.endWait()

@@ -43,6 +43,8 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
 ///  length u32 (of what follows) | kind u8 | from (node u64, worker u16) | payload
 /// ```
 struct HostItem {
+    static var headSize: Int { 15 }
+
     var kind: EntryKind
     var from: WorkerAddress
     /// The payload's range within the bytes that the item was read from.

@@ -11,6 +11,8 @@ extension RangeHost {
         do throws(ByteShortage) {
             if kind == .proposal {
                 try receiveProposal(body, from: sender)
+            } else if kind == .largeProposal {
+                try receiveLargeProposal(body, from: sender)
             } else if kind == .query {
                 try receiveQuery(body, from: sender)
             } else if kind == .rangeMap || kind == .remoteRanges {
@@ -106,7 +108,22 @@ extension RangeHost {
         enqueue(kind, from: sender, replica) { $0.append(body.extracting(start..<reader.end)) }
     }
 
-    private func receiveProposal(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
+    @inline(never)
+    private func receiveLargeProposal(_ body: RawSpan, from sender: WorkerAddress)
+        throws(ByteShortage)
+    {
+        var reader = ByteReader(body)
+        let ticket = try reader.readUInt32(body)
+        guard sender.node == address.node, let batch = sendBuffer.buffers?.take(ticket) else {
+            throw ByteShortage()
+        }
+        let bytes = batch.span.bytes.extracting(LargeBatch.headBytes..<batch.count)
+        try receiveProposal(bytes, from: sender, largeBatch: batch)
+    }
+
+    private func receiveProposal(
+        _ body: RawSpan, from sender: WorkerAddress, largeBatch: [UInt8]? = nil
+    ) throws(ByteShortage) {
         var reader = ByteReader(body)
         let envelope = try CommandEnvelope(body, reader: &reader)
         guard envelope.isWhole(body, reader: reader), envelope.number > 0,
@@ -119,7 +136,12 @@ extension RangeHost {
         }
         let isBusy = replica.queue.isFull || checkpointer.isBehindDisk
         switch isBusy ? .busy : fault?.arrival() ?? .taken {
-        case .taken: enqueue(.commands, from: sender, replica) { $0.append(body) }
+        case .taken:
+            guard let largeBatch else {
+                return enqueue(.commands, from: sender, replica) { $0.append(body) }
+            }
+            replica.queue.append(largeBatch: largeBatch, from: sender)
+            activate(replica)
         case .lost: break
         case .busy: refuse(envelope, .busy, to: sender)
         case .notLeader: refuse(envelope, .notLeader, to: sender)

@@ -41,7 +41,8 @@ extension RangeHost {
         guard beginSampling(replica) else { return }
         output.writes.forEach(
             put: { key, _, _ in replica.balance.meter.visit(key) },
-            delete: { replica.balance.meter.visit($0) })
+            delete: { replica.balance.meter.visit($0) },
+            insert: { key, _, _ in replica.balance.meter.visit(key) })
         for _ in output.writes.count..<operations { replica.balance.meter.visit(RawSpan()) }
     }
 

@@ -46,7 +46,8 @@ extension RangeHost {
         let bytes = payload(of: item, replica)
         // A split gets its own entry, because a replica may have to pause before applying it.
         // A verification may start a checkpoint, which must not contain half an entry.
-        let isAlone = item.kind == .split || item.kind == .verify
+        let isLargeBatch = isLarge && replica.queue.isLargeBatch(item)
+        let isAlone = item.kind == .split || item.kind == .verify || isLargeBatch
         if isAlone { propose(replica) }
         let time = time(of: replica)
         if replica.draft.isEmpty {
@@ -60,7 +61,9 @@ extension RangeHost {
             if annotateCommand != nil { annotate(item, of: replica) }
         }
         let isOwn = item.from.node == address.node
-        replica.draft.append(item, bytes, isLocal: isOwn && replica.members.isAlone)
+        replica.draft.append(
+            item, bytes, in: isLargeBatch ? replica.queue.takeLargeBatch(of: item) : nil,
+            isLocal: isOwn && replica.members.isAlone)
         if isAlone || replica.draft.isFull { propose(replica) }
     }
 
@@ -252,6 +255,8 @@ extension RangeHost {
             responses.results = ByteWriter(capacity: 4096)
         }
         responses.results.removeAll()
+        // `processOutput` takes the writes before this function returns.
+        output.writes.lasting = bytes.borrowedBytes
         responses.results.append(bigEndian: UInt32(truncatingIfNeeded: envelope.count))
         for ordinal in 0..<envelope.count {
             position.ordinal = UInt32(truncatingIfNeeded: ordinal)

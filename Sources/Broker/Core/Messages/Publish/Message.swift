@@ -121,6 +121,9 @@ struct Message: ~Copyable {
         return block
     }
 
+    /// The number of bytes that `appendRecord` appends.
+    var appendedSize: Int { encoded?.count ?? encoding.size }
+
     /// Appends the record to `writer` without allocating a shared block.
     func appendRecord(into writer: inout ByteWriter) {
         if let encoded {

@@ -93,13 +93,26 @@ final class InsertBatches {
         var encoder: InsertEncoder
         var receivers = ReceiverNames()
 
-        var byteCount: Int { encoder.bytes.count }
+        /// A large record is not copied into `encoder`; see `write`.
+        fileprivate var omitted = (offset: 0, count: 0)
+
+        var byteCount: Int { encoder.bytes.count + omitted.count }
+
+        /// Appends the finished command. `writeRecord` is called if the record was omitted.
+        @inline(__always)
+        func write(into writer: inout ByteWriter, _ writeRecord: (inout ByteWriter) -> Void) {
+            guard omitted.count > 0 else { return writer.append(encoder.bytes) }
+            writer.reserve(byteCount)
+            writer.append(UnsafeRawBufferPointer(rebasing: encoder.bytes[..<omitted.offset]))
+            writeRecord(&writer)
+            writer.append(UnsafeRawBufferPointer(rebasing: encoder.bytes[omitted.offset...]))
+        }
 
         /// The command's share of its tenant's window, in queue entries. The further messages of a
         /// batch count less: they take a fraction of the work, and no socket write of their own.
         var weight: Int {
             receivers.count + encoder.messageCount / 4
-                + encoder.bytes.count / WorkerLimits.storedBytesPerEntry
+                + byteCount / WorkerLimits.storedBytesPerEntry
         }
 
         fileprivate init(range: RangeID, bucket: UInt16, tenant: [UInt8]) {
@@ -115,12 +128,17 @@ final class InsertBatches {
     private var source: OutboxSource?
     private var expiry: UInt32?
     private var terms: InsertTerms?
+    private var omitsRecord = false
     /// The batches of the current message, followed by spare ones kept for reuse.
     private var batches: [Batch] = []
     private var openCount = 0
 
     /// Starts a new message and discards the commands of the previous one.
-    func begin(tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms) {
+    func begin(
+        tenant: [UInt8], source: OutboxSource?, expiry: UInt32?, terms: InsertTerms,
+        omitsRecord: Bool = false
+    ) {
+        self.omitsRecord = omitsRecord && following == nil
         self.terms = terms
         self.tenant = tenant
         self.source = source
@@ -190,7 +208,12 @@ final class InsertBatches {
         let batch = batches[openCount]
         openCount += 1
         batch.encoder.beginMessage(expirySeconds: expiry, source: source, terms: terms) {
-            message.appendRecord(into: &$0)
+            if !omitsRecord { message.appendRecord(into: &$0) }
+        }
+        batch.omitted = (0, 0)
+        if omitsRecord {
+            let count = message.appendedSize
+            batch.omitted = (batch.encoder.omitRecord(count: count), count)
         }
         return batch
     }

@@ -47,9 +47,11 @@ extension Worker {
         _ terms: InsertTerms, _ progress: inout FanOutProgress, returning returned: GroupReturn?,
         round: GroupDiversion.Round?
     ) {
+        let isLogged = isLogged(message, progress)
         inserts.begin(
             tenant: tenants.name(of: message.tenant), source: source,
-            expiry: message.remainingSeconds(messageTime), terms: terms)
+            expiry: message.remainingSeconds(messageTime), terms: terms,
+            omitsRecord: isLogged && message.payload.count >= WorkerLimits.keptBatchBytesMax)
         // Use a pointer, to avoid copying the tenant's many settings.
         let tenant = tenants[message.tenant]
         for receiver in receivers {
@@ -65,10 +67,11 @@ extension Worker {
                 queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
             inserts.add(receiver, options, message, by: client)
         }
-        let isLogged = isLogged(message, progress)
         inserts.forEach { batch in
             if isLogged {
-                propose(batch, message.tenant, &progress, returning: returned, round: round)
+                propose(batch, message.tenant, &progress, returning: returned, round: round) {
+                    message.appendRecord(into: &$0)
+                }
             } else {
                 pushUnlogged(batch, message)
             }
@@ -83,7 +86,8 @@ extension Worker {
 
     func propose(
         _ batch: InsertBatches.Batch, _ tenant: TenantSlot, _ progress: inout FanOutProgress,
-        returning returned: GroupReturn?, round: GroupDiversion.Round?
+        returning returned: GroupReturn?, round: GroupDiversion.Round?,
+        writeRecord: (inout ByteWriter) -> Void = { _ in }
     ) {
         let isJoinable = returned == nil && isJoinable(batch, progress)
         if isJoinable, joinLastInsert(batch, tenant, &progress, round: round) {
@@ -101,7 +105,7 @@ extension Worker {
         let isBounded =
             input.reading != nil || progress.origin.outboxSource != nil
             || progress.origin.isConnector
-        guard propose(batch, task, mayExceedLimits: isBounded) else {
+        guard propose(batch, task, mayExceedLimits: isBounded, writeRecord: writeRecord) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.
             return operations.refusedInserts.append(task)

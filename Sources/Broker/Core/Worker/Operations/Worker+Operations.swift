@@ -23,13 +23,14 @@ extension Worker {
     /// be paused. A published message counts against its tenant's window, and pauses the
     /// connection that is being read if the window is then full.
     func propose(
-        _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false
+        _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false,
+        writeRecord: (inout ByteWriter) -> Void = { _ in }
     ) -> Bool {
         let isAccepted = submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
                 client.propose(
                     .inbox, key: key, token: token, now: now, mayExceedLimits: mayExceedLimits
-                ) { $0.append(batch.encoder.bytes) }
+                ) { batch.write(into: &$0, writeRecord) }
             }
         }
         // Replays and leases have their own flow control.
