@@ -65,7 +65,8 @@ struct TLSLoopTests {
     }
 
     @Test(
-        "frames are echoed intact over TLS, however they are split", arguments: PollerKind.backends, [false, true])
+        "frames are echoed intact over TLS, however they are split", arguments: PollerKind.backends,
+        [false, true])
     func echo(poller: PollerKind, isCompact: Bool) throws {
         let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         rig.handler.echoFrames()
@@ -93,7 +94,9 @@ struct TLSLoopTests {
         #expect(rig.loop.tlsCounters.handshakes == 1)
     }
 
-    @Test("large output to a slow reader stays in order", arguments: PollerKind.backends, [false, true])
+    @Test(
+        "large output to a slow reader stays in order", arguments: PollerKind.backends,
+        [false, true])
     func muchOutput(poller: PollerKind, isCompact: Bool) throws {
         let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         let client = try TLSSocket(rig.port, clientContext)
@@ -125,7 +128,9 @@ struct TLSLoopTests {
         "a payload larger than the engine's output limit is encrypted in parts",
         arguments: PollerKind.backends, [false, true])
     func largePayload(poller: PollerKind, isCompact: Bool) throws {
-        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) { $0.tls.outputBytesMax = 1 << 20 }
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) {
+            $0.tls.outputBytesMax = 1 << 20
+        }
         let client = try TLSSocket(rig.port, clientContext)
         #expect(
             rig.run {
@@ -195,7 +200,9 @@ struct TLSLoopTests {
         "[attack 25] queued output is still encrypted after TLS has sent an automatic response",
         arguments: PollerKind.backends, [false, true])
     func respondToBesideWaitingOutput(poller: PollerKind, isCompact: Bool) throws {
-        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) { $0.flushTime = .seconds(60) }
+        let rig = try rig(poller, tls: store { $0.isCompact = isCompact }) {
+            $0.flushTime = .seconds(60)
+        }
         let client = RenegotiatingClient(port: rig.port, receiveBuffer: 4096)
         #expect(
             rig.run {
@@ -274,7 +281,9 @@ struct TLSLoopTests {
         #expect(rig.loop.blockBytes == 0)
     }
 
-    @Test("valid records before a broken one are delivered", arguments: PollerKind.backends, [false, true])
+    @Test(
+        "valid records before a broken one are delivered", arguments: PollerKind.backends,
+        [false, true])
     func recordsBeforeFailure(poller: PollerKind, isCompact: Bool) throws {
         let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         var received: [UInt8] = []
@@ -299,7 +308,9 @@ struct TLSLoopTests {
                 == [.handshakeFailed("TLS: decryption failed or bad record mac")])
     }
 
-    @Test("the client's close_notify closes the connection", arguments: PollerKind.backends, [false, true])
+    @Test(
+        "the client's close_notify closes the connection", arguments: PollerKind.backends,
+        [false, true])
     func clientFarewell(poller: PollerKind, isCompact: Bool) throws {
         let rig = try rig(poller, tls: store { $0.isCompact = isCompact })
         rig.handler.echoBytes()

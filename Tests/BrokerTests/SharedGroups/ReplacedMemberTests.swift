@@ -38,7 +38,9 @@ struct ReplacedMemberTests {
         let publishers = (0..<8).map { rig.connect("\($0)") }
         #expect(rig.publish(publishers[0], "own", "private") == "0x0")
         for round in 0..<rounds {
-            for one in publishers { one.publish("q", "\(one.clientID) \(round)", qos: .atLeastOnce) }
+            for one in publishers {
+                one.publish("q", "\(one.clientID) \(round)", qos: .atLeastOnce)
+            }
             rig.pass(10)
         }
         #expect(new.payloads.count < 8 * rounds)
