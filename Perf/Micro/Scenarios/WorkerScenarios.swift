@@ -17,7 +17,7 @@ enum WorkerScenarios {
             make: { pair(.v5, .atMostOnce, batch: 1) }),
         Scenario(
             name: "worker-qos0-large", what: "the same with a payload of 48 KiB", count: 1_000,
-            make: { large() }),
+            make: { large(48 << 10, .atMostOnce) }),
         Scenario(
             name: "worker-qos1", what: "QoS 1, acknowledged by both sides, 20 per read",
             make: { pair(.v5, .atLeastOnce) }),
@@ -42,6 +42,13 @@ enum WorkerScenarios {
         Scenario(
             name: "worker-qos1-stored-single", what: "the same, one per read", count: 1_000,
             make: { pair(.v5, .atLeastOnce, batch: 1, expirySeconds: 3_600) }),
+        Scenario(
+            name: "worker-qos1-stored-group", what: "the same to a group's member, 20 per read",
+            count: 2_000,
+            make: { pair(.v5, .atLeastOnce, expirySeconds: 3_600, prefix: "$share/group/") }),
+        Scenario(
+            name: "worker-qos1-stored-large", what: "256 KiB to an online persistent session",
+            count: 100, make: { large(256 << 10, .atLeastOnce, expirySeconds: 3_600) }),
         Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
             count: 4_000, make: { shared() }),
@@ -145,13 +152,13 @@ enum WorkerScenarios {
 
     private static func pair(
         _ version: ProtocolVersion, _ qos: QoS, batch: Int = 20, workers: Int = 1,
-        expirySeconds: UInt32 = 0
+        expirySeconds: UInt32 = 0, prefix: String = ""
     ) -> (Int) -> UInt64 {
         let stage = WorkerFixture(workers: workers)
         let publisher = stage.client(version)
         let subscriber = stage.client(
             on: workers - 1, version, expirySeconds: expirySeconds)
-        subscriber.subscribe([topic], qos: qos)
+        subscriber.subscribe([prefix + topic], qos: qos)
         let exchange = Exchange(
             publisher, subscriber, publishes(batch, version, qos), batch: batch, qos)
         return { count in
@@ -162,25 +169,33 @@ enum WorkerScenarios {
         }
     }
 
-    /// The payload is sent from the read buffer, so nothing is allocated for it.
-    private static func large() -> (Int) -> UInt64 {
+    /// With QoS 0, the payload is sent from the read buffer, so nothing is allocated for it.
+    private static func large(_ size: Int, _ qos: QoS, expirySeconds: UInt32 = 0) -> (Int) -> UInt64
+    {
         let stage = WorkerFixture(workers: 1)
         let publisher = stage.client()
-        let subscriber = stage.client()
-        subscriber.subscribe([topic])
+        let subscriber = stage.client(on: 0, .v5, expirySeconds: expirySeconds)
+        subscriber.subscribe([topic], qos: qos)
         var writer = ByteWriter()
         PublishEncoding.encode(
             PublishFields(
-                version: .v5, qos: .atMostOnce, dup: false, retain: false, packetID: 0,
-                topicAlias: 0, messageExpiry: nil),
+                version: .v5, qos: qos, dup: false, retain: false,
+                packetID: qos == .atMostOnce ? 0 : 1, topicAlias: 0, messageExpiry: nil),
             topic: CodecScenarios.topic, forwarded: [], subscriptionIDs: [],
-            payload: [UInt8](repeating: 7, count: 48 << 10), into: &writer)
+            payload: [UInt8](repeating: 7, count: size), into: &writer)
         let packet = writer.array
+        let position = AckBuffer()
         return { count in
             var sum: UInt64 = 0
             for _ in 0..<count {
                 publisher.send(packet)
-                sum &+= UInt64(subscriber.receive(packet.count).count)
+                let delivered = subscriber.receive(packet.count)
+                sum &+= UInt64(delivered.count)
+                guard qos != .atMostOnce else { continue }
+                // The packet's length takes two bytes more than `respond` expects.
+                let rest = UnsafeRawBufferPointer(rebasing: delivered[2...])
+                subscriber.send(respond(rest, .puback, 1, position))
+                publisher.receive(4)
             }
             withExtendedLifetime(stage) {}
             return sum

@@ -6,7 +6,8 @@ again. Timers, preemption and slow syncs disturb single messages, so a result is
 A row passes with its first round within the ceiling. Slow messages rightly cost more: they meet timers, and a leader
 sends them to all followers. Run it on an idle machine: a row that has measured too few quick messages fails.
 
-The last rows count what `gatherEvents` saves and costs: syncs per command, and intervals per commit.
+The last rows count what `gatherEvents` saves and costs: syncs per command and per message of a fleet, and
+intervals per commit.
 """
 
 import contextlib
@@ -40,6 +41,9 @@ ROUNDS_MAX = 20
 COMMANDS_PER_SECOND = 2700
 # An interval of 2 ms gives 0.19.
 SYNCS_PER_COMMAND_MAX = 0.3
+FLEET_PER_SECOND = 3000
+# By nodes and loops. Without an interval, each node syncs about 0.7 times for a message.
+FLEET_SYNCS_MAX = {(1, 4): 0.45, (3, 1): 0.45}
 # Long enough for a commit to fit. One that waits for the next interval takes 2.
 INTERVAL_MILLISECONDS = 10
 INTERVALS_PER_COMMIT_MAX = 1.5
@@ -184,6 +188,31 @@ def check_commands(poller: str) -> bool:
         return has_round_within(f"syncs per command ({poller})", SYNCS_PER_COMMAND_MAX, measure)
 
 
+def check_fleet(count: int, loops: int) -> bool:
+    """Many devices publish in turn, with the default `gatherEvents`."""
+    with harness.Cluster() as cluster:
+        nodes = cluster.start(count, {"loops": loops, "cluster.ranges.inbox": 1, "cluster.balancer.enabled": False})
+        connect_crowd(nodes[0], loops=0)
+        devices = [nodes[number % count].connect(f"device-{number}", version=4) for number in range(300)]
+
+        def syncs() -> float:
+            return sum(node.metrics()["apus_fsync_duration_seconds_count"] for node in nodes) / count
+
+        def measure() -> float:
+            before, start = syncs(), time.monotonic()
+            for number in range(FLEET_PER_SECOND):
+                time.sleep(max(0, start + number / FLEET_PER_SECOND - time.monotonic()))
+                devices[number % len(devices)].send(PUBLISH, prefixed("fleet") + (number + 1).to_bytes(2, "big"), 2)
+            for number in range(FLEET_PER_SECOND):
+                devices[number % len(devices)].expect(PUBACK)
+            return (syncs() - before) / FLEET_PER_SECOND
+
+        # The counters are refreshed once a second, so the first round would miss some syncs.
+        measure()
+        title = f"syncs per message of a fleet ({count} node(s), {loops} loop(s))"
+        return has_round_within(title, FLEET_SYNCS_MAX[count, loops], measure)
+
+
 def check_commits(poller: str, count: int, loops: int) -> bool:
     """A client awaits each PUBACK on the leader's node, whose loops have a fixed interval."""
     with harness.Cluster() as cluster:
@@ -229,6 +258,7 @@ def main() -> int:
             results.extend(check_commits(poller, count, loops) for count, loops in ((1, 1), (1, 2), (3, 1)))
         except Unavailable as reason:
             print(f"skipped: gatherEvents with {poller}, because {reason}")
+    results.extend(check_fleet(count, loops) for count, loops in FLEET_SYNCS_MAX)
     return 0 if results and all(results) else 1
 
 

@@ -133,7 +133,9 @@ package final class RangeClient {
         _ store: StoreKind, key: RawSpan, now: Instant,
         _ extend: (_ token: UInt64, _ offset: Int, inout ByteWriter) -> Bool
     ) -> Bool {
-        guard !isFenced, let route = route(store, key), let batch = route.waiting.last,
+        // Without a command in this turn, the lookup of the route would nearly always be wasted.
+        guard !dirty.isEmpty, !isFenced, let route = route(store, key),
+            let batch = route.waiting.last,
             batch.lastCommandAt > 0, !batch.isFull, now < batch.openUntil,
             route.waitingBytes < RangeLimits.waitingBytesMax, let token = batch.tokens.last
         else { return false }
