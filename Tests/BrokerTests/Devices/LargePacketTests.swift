@@ -34,6 +34,26 @@ struct LargePacketTests {
         #expect(subscriber.delivery()?.payload.count == size)
     }
 
+    @Test("messages of all sizes reach an offline session whole and in order")
+    func sizes() throws {
+        let rig = try SettingRig(workers: 2) { $0.hasDisk = true }
+        let backend = rig.connect("backend", expiry: 600)
+        #expect(rig.subscribe(backend, "t") == "0x2")
+        rig.end(backend)
+        let payloads = [1, 1_900, 2_100, 5_000, 2, 65_535, 65_536, 300_000, 3].enumerated().map {
+            "\($0)" + String(repeating: "ab", count: $1 / 2) + "\($0)"
+        }
+        for worker in 0..<2 {
+            let device = rig.connect("device", to: worker)
+            for payload in payloads { device.publish("t", payload, qos: .atLeastOnce) }
+            rig.pass(500)
+        }
+        rig.connect(backend, expiry: 600)
+        rig.pass(500)
+        let isSame = backend.payloads == payloads + payloads
+        #expect(isSame)
+    }
+
     @Test("QoS 0 of 8 MiB reaches another worker, and so does the small message behind it")
     func atMostOnce() throws {
         let node = try RefusalRig(workers: 2)

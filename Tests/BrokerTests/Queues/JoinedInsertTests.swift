@@ -28,7 +28,7 @@ struct JoinedInsertTests {
         for device in devices { device.publish("t", device.clientID, qos: .atLeastOnce) }
         rig.pass()
         #expect(commands(rig) - before == 1)
-        rig.connect(backend, expiry: 600) { $0.cleanStart = false }
+        rig.connect(backend, expiry: 600)
         rig.pass(200)
         #expect(backend.payloads == ["first"] + devices.map(\.clientID))
     }
@@ -44,7 +44,7 @@ struct JoinedInsertTests {
         for device in devices { device.publish("t", device.clientID, qos: .atLeastOnce) }
         rig.pass()
         #expect(rig.drops(.overflow) == 13)
-        rig.connect(backend, expiry: 600) { $0.cleanStart = false }
+        rig.connect(backend, expiry: 600)
         rig.pass(200)
         #expect(backend.payloads == ["first"] + devices.prefix(7).map(\.clientID))
     }
