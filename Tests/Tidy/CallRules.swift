@@ -58,6 +58,17 @@ enum CallRules {
 
     static let bans: [Ban] =
         printing + forcing + concurrency + locks + clocks + randomness + waiting + services
+        + versions
+
+    private static let versions = [
+        "rollingUpgrades", "isolation", "budgets", "definitions", "retention", "fingerprints",
+    ].flatMap { name in
+        [">=", "<", ">", "<="].map {
+            Ban(
+                token: "\($0) .\(name)", allowed: ["Sources/Base/Versions/"],
+                remedy: "ask for a capability; see ClusterVersion+Capabilities.swift")
+        }
+    }
 
     private static let printing = ["print(", "debugPrint(", "dump(", "NSLog("].map {
         Ban(token: $0, allowed: printers, remedy: "log through Base, or return a value")

@@ -33,7 +33,8 @@ enum VersionEndpoint {
             throw incomplete(try await versions(request.client))
         }
         if case .refused(let refusal) = response { throw Problem(refusal) }
-        let isRepaired = before.target < .definitions ? true : await waitForRepair(request.client)
+        let isRepaired =
+            before.target.repairsAfterRecovery ? await waitForRepair(request.client) : true
         return .json(
             Finalized(
                 previousVersion: before.active.rawValue, activeVersion: before.target.rawValue,

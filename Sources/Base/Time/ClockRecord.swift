@@ -40,12 +40,12 @@ package struct ClockRecord: Equatable, Sendable {
         case never
 
         package init(version: ClusterVersion, isAlone: Bool) {
-            if version < .budgets {
+            if !version.correctsDowntime {
                 self = .always
             } else if isAlone {
                 self = .ifSynchronized
             } else {
-                self = version < .definitions ? .never : .byVote
+                self = version.votesOnClocks ? .byVote : .never
             }
         }
     }

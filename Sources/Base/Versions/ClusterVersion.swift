@@ -2,31 +2,34 @@
 /// applying them, and files. It is also the format number of a data directory.
 ///
 /// A cluster has one active version. No node writes anything of a later one, so that nodes of
-/// different releases can work together. Docs/Internals/CONTRIBUTING.md explains how to add a
+/// different releases can work together. Docs/Internals/CHANGING.md explains how to add a
 /// version.
+@usableFromInline
 package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable {
-    package let rawValue: UInt8
+    @usableFromInline package let rawValue: UInt8
 
+    @inlinable
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// Data from before 0.4.0. Every release reads it, but none shares a cluster with its writers.
-    package static let legacy = ClusterVersion(rawValue: 1)
+    @inlinable package static var legacy: Self { Self(rawValue: 1) }
     /// Release 0.4.0, the first that supports rolling upgrades.
-    package static let rollingUpgrades = ClusterVersion(rawValue: 2)
+    @inlinable package static var rollingUpgrades: Self { Self(rawValue: 2) }
     /// Nodes exchange `MessageKind.isolation`.
-    package static let isolation = ClusterVersion(rawValue: 3)
+    @inlinable package static var isolation: Self { Self(rawValue: 3) }
     /// Marks of QoS 2 last until their messages are done, and queues may outgrow default limits.
-    package static let budgets = ClusterVersion(rawValue: 4)
+    @inlinable package static var budgets: Self { Self(rawValue: 4) }
     /// A stored definition may have fields that 0.6.0 refuses, such as `http.syntax`.
-    package static let definitions = ClusterVersion(rawValue: 5)
+    @inlinable package static var definitions: Self { Self(rawValue: 5) }
     /// Sessions outlast an orderly stop, and queues take denied messages while they have room.
-    package static let retention = ClusterVersion(rawValue: 6)
+    @inlinable package static var retention: Self { Self(rawValue: 6) }
     /// Paged queues may have gaps, and an unreleased packet ID has its message's fingerprint.
-    package static let fingerprints = ClusterVersion(rawValue: 7)
+    @inlinable package static var fingerprints: Self { Self(rawValue: 7) }
 
+    @inlinable
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }
 
 extension ClusterVersion: CustomStringConvertible {
-    package var description: String { "\(rawValue)" }
+    @usableFromInline package var description: String { "\(rawValue)" }
 }

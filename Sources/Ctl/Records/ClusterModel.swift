@@ -73,10 +73,10 @@ struct ClusterModel {
             stream.createdAt =
                 records.stream(stream.name, in: stream.tenant)?.record.createdAt ?? now
             return stream
-        } else if version < .isolation, var rules = record as? StoredRules {
+        } else if !version.locksRecords, var rules = record as? StoredRules {
             rules.isLocked = false
             return rules
-        } else if version < .isolation, var ban = record as? StoredBan {
+        } else if !version.locksRecords, var ban = record as? StoredBan {
             ban.isLocked = false
             return ban
         }
@@ -126,7 +126,7 @@ struct ClusterModel {
         guard constraints?["deleting"]?.list?.contains(name) != true else {
             throw QueueError(.conflict, "it is being deleted; retry when it is gone")
         }
-        guard version >= .budgets || Record.kind == .connector else {
+        guard version.hasStreams || Record.kind == .connector else {
             throw QueueError(
                 .notFinalized, ClusterVersion.budgets.refusal(of: "streams and declared groups"))
         }

@@ -65,7 +65,7 @@ extension RestoreSource {
             try loader.put(.system, key: pair.key, value: value)
         }
         // The new cluster begins at the newest version, without finalizing an upgrade.
-        if position.version == .budgets {
+        if position.version.isOfRelease6 {
             let row = ConfigurationRows.upgradeFromRelease6
             try loader.put(.system, key: row.key, value: row.value)
         }

@@ -100,7 +100,7 @@ package final class RetainMachine: RangeMachine {
     ) -> RetainResult {
         do throws(ByteShortage) {
             let first = try reader.readUInt8(command)
-            let newFlags = position.version >= .isolation ? RetainAction.hasCondition : 0
+            let newFlags = position.version.ordersRetainedWills ? RetainAction.hasCondition : 0
             guard let action = RetainAction(rawValue: first & ~(RetainAction.hasSource | newFlags))
             else { throw ByteShortage() }
             var origin = Origin(position: position)
@@ -153,7 +153,7 @@ package final class RetainMachine: RangeMachine {
         {
             return RetainResult(code: .kept, version: 0)
         }
-        let isRepeat = origin.position.version >= .isolation && marks.isLatest(source)
+        let isRepeat = origin.position.version.recognizesRetainRepeats && marks.isLatest(source)
         if marks.isSuperseded(source, at: time) {
             return RetainResult(code: .overtaken, version: 1)
         }
@@ -171,7 +171,7 @@ package final class RetainMachine: RangeMachine {
         guard let bucket = index.stamp(entry).willBucket(before: next) else { return nil }
         let end = Self.moment(of: index.version(entry))
             .advanced(bySeconds: RetainLimits.willDeliverySeconds)
-        return position.version >= .isolation && position.time < end ? bucket : nil
+        return position.version.ordersRetainedWills && position.time < end ? bucket : nil
     }
 
     private func set(

@@ -56,7 +56,7 @@ package struct SinkAdministration {
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
-        let isFinalized = try channel.activeVersion() >= .retention && definition.sink != nil
+        let isFinalized = try channel.activeVersion().handsBacklogsToSinks && definition.sink != nil
         let followsRelease6 = channel.configuration.tenants.settings(for: new.tenant)
             .followsRelease6
         var isNew = false

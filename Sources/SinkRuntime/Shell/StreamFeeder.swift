@@ -95,7 +95,7 @@ final class StreamFeeder {
         let record = try stream(of: sink, in: configuration)
         guard let stored = try storedCursor(of: queue) else {
             var (bounds, first) = try cursor(for: sink, in: configuration, queue.channel)
-            if try queue.channel.activeVersion() >= .retention {
+            if try queue.channel.activeVersion().beginsStreamsAtTimes {
                 first = bounds.cursor(beginningAt: queue.channel.messageTime) ?? first
             }
             if let handover, handover.streamNumber == record.number {

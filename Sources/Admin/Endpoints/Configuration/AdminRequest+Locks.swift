@@ -11,7 +11,7 @@ extension AdminRequest {
     /// cluster versions cannot read locked records.
     func locksRecords() async throws(Problem) -> Bool {
         guard caller.tenant == nil else { return false }
-        return try await client.activeVersion() >= .isolation
+        return try await client.activeVersion().locksRecords
     }
 
     /// Applies a batch unless it changes a locked record. Returns nil if one of its conditions does

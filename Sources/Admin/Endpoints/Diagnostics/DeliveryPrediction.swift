@@ -282,7 +282,7 @@ struct DeliveryPrediction {
     private mutating func isDeniedOffline(
         _ session: AdminSession, _ ways: [ParsedTopic.Kind], _ qos: QoS
     ) async throws(Problem) -> Bool {
-        guard inspector.hasRules, try await client.activeVersion() >= .definitions else {
+        guard inspector.hasRules, try await client.activeVersion().screensQueues else {
             return false
         }
         let response = await client.ask(

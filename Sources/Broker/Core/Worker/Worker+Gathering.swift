@@ -17,7 +17,7 @@ extension Worker {
             if others.isEmpty {
                 .none
             } else {
-                sendBuffer.versions.active >= .fingerprints ? .informed : .uninformed
+                sendBuffer.versions.active.sharesGathering ? .informed : .uninformed
             }
         if let notice = input.wakeUps.review(at: now, nodeLoad, peers: peers) {
             for node in others { send(notice, to: node) }

@@ -40,7 +40,7 @@ struct ConnectorLoss {
     }
 
     private func backlogLoss(_ was: SinkDefinition, _ sink: SinkDefinition) throws -> String? {
-        let isHandedOver = sink.source == nil && version >= .retention
+        let isHandedOver = sink.source == nil && version.handsBacklogsToSinks
         if let stream = was.source?.stream, sink.source?.stream != stream, !isHandedOver {
             let count = try status().amount("backlog")
             if count > 0 { return "the change of 'from' drops its backlog of \(count) messages" }

@@ -8,7 +8,7 @@ extension InboxMachine {
     private static var auditedItemCost: Int { 4 }
 
     func audit(_ command: AuditCommand, _ output: MachineOutput) {
-        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard version.repairsAfterRecovery else { return output.result.append(status: .malformed) }
         let end = endBucket.map(Int.init) ?? BucketHeads.bucketCount
         var page = AuditPage(next: command)
         page.next.settled = firstBucketWithIntents(

@@ -29,7 +29,7 @@ extension InboxMachine {
         if let known = extras.sources[mark.key] {
             mark.entries = known.entries
             mark.entries.add(source.sequence)
-        } else if version < .budgets {
+        } else if !version.keepsMarksUntilDone {
             if extras.sources.count >= InboxLimits.sourceMarksKept { evictSources(index, output) }
         } else if extras.sources.count >= options.marksKept {
             requestSweep(index, output)
@@ -95,7 +95,7 @@ extension InboxMachine {
     }
 
     func forgetSources(_ command: ForgetSourcesCommand, _ output: MachineOutput) {
-        guard version >= .budgets, let pending = command.pending else {
+        guard version.keepsMarksUntilDone, let pending = command.pending else {
             return output.result.append(status: .malformed)
         }
         let index = find(command.session)
@@ -125,7 +125,7 @@ extension InboxMachine {
     /// Keeps the marks of an ended group for `endedGroupMilliseconds` from now.
     func renewSources(_ index: Int32, _ output: MachineOutput) {
         guard let first = extras(index).sources.first else { return }
-        let (identity, origin) = version >= .budgets ? (0, 0) : first.key
+        let (identity, origin) = version.keepsMarksUntilDone ? (0, 0) : first.key
         let sequence = first.entries.highest
         mark(index, OutboxSource(identity: identity, origin: origin, sequence: sequence), output)
     }
@@ -140,7 +140,8 @@ extension InboxMachine {
     }
 
     func reviewEndedGroup(_ index: Int32, _ output: MachineOutput) {
-        guard version >= .budgets, !extras(index).sources.all.allSatisfy(\.isTimestamp) else {
+        guard version.keepsMarksUntilDone, !extras(index).sources.all.allSatisfy(\.isTimestamp)
+        else {
             return removeSources(index, output)
         }
         renewSources(index, output)

@@ -10,7 +10,8 @@ import KV
 extension InboxMachine {
     /// Whether the group is declared, and drops its messages when its members have left.
     private func endsWithMembers(_ index: Int32) -> Bool {
-        version >= .retention && sessions[index].pointee.declaration?.keepsWithoutMembers == false
+        version.awaitsAbsentMembers
+            && sessions[index].pointee.declaration?.keepsWithoutMembers == false
     }
 
     func awaitsMembers(_ index: Int32) -> Bool { sessions[index].pointee.expiryDeadline != nil }

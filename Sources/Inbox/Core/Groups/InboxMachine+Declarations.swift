@@ -8,8 +8,8 @@ extension InboxMachine {
         _ name: SessionName, _ new: GroupDeclaration, _ position: ApplyPosition,
         _ output: MachineOutput
     ) {
-        guard version >= .budgets, InboxKeys.isDeclarableGroup(name.clientID),
-            version >= .definitions || new.deliveriesMax == 0
+        guard version.hasDeclaredGroups, InboxKeys.isDeclarableGroup(name.clientID),
+            version.hasGroupFailures || new.deliveriesMax == 0
         else {
             return output.result.append(status: .malformed)
         }

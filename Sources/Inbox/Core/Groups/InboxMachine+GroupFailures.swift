@@ -37,7 +37,7 @@ extension InboxMachine {
     }
 
     func groupRemove(_ command: GroupRemoveCommand, _ output: MachineOutput) {
-        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard version.hasGroupFailures else { return output.result.append(status: .malformed) }
         let index = find(command.group)
         guard index >= 0, sessions[index].pointee.kind == .group,
             sessions[index].pointee.incarnation == command.incarnation

@@ -13,7 +13,7 @@ extension InboxMachine {
     /// Returns false if the queue has no message for a group. Otherwise removes it from memory.
     /// Call it while the session has its subscriptions. The caller stores the counters.
     func beginHandOver(_ index: Int32, _ output: MachineOutput) -> Bool {
-        guard version >= .fingerprints, backlog(index).messages > 0 else { return false }
+        guard version.handsOverToGroups, backlog(index).messages > 0 else { return false }
         let session = sessions[index]
         let earlier = session.pointee.extras?.handOver
         var groups = earlier?.groups ?? []
@@ -89,7 +89,7 @@ extension InboxMachine {
     }
 
     func handOver(_ command: HandOverCommand, _ output: MachineOutput) {
-        guard version >= .fingerprints else { return output.result.append(status: .malformed) }
+        guard version.handsOverToGroups else { return output.result.append(status: .malformed) }
         let index = find(command.session)
         guard index >= 0, var rest = sessions[index].pointee.extras?.handOver else {
             return output.result.append(status: .noSession)

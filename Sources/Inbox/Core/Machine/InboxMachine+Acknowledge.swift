@@ -6,7 +6,7 @@ extension InboxMachine {
     func acknowledge(
         _ command: AcknowledgeCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard version >= .definitions || !command.reportsFailure else {
+        guard version.hasGroupFailures || !command.reportsFailure else {
             return output.result.append(status: .malformed)
         }
         var result = BatchResult(statuses: [])

@@ -253,7 +253,7 @@ extension InboxMachine {
         else { return }
         let isLong = terms.mayOutgrowMessages && queue.reliableMessages >= capacity.messages
         let isLarge = terms.mayOutgrowBytes && queue.countedBytes + UInt64(size) > capacity.bytes
-        guard isLong || isLarge, version >= .budgets,
+        guard isLong || isLarge, version.growsQueues,
             sessions[index].pointee.declaration?.queueBytes ?? 0 == 0,
             sessions[index].pointee.hasConnectedSubscriber,
             !sessions[index].pointee.role.hasOwnLimits
@@ -323,7 +323,7 @@ extension InboxMachine {
         else { return }
         // Members that return to a full queue could otherwise never work it off.
         guard !hasKeptBacklog(index) else { return }
-        let isBudget = refusal == .droppedOverBudget && version >= .budgets
+        let isBudget = refusal == .droppedOverBudget && version.namesBudgetEvictions
         disconnectSubscribers(index, isBudget ? .overBudget : .queueFull, output)
     }
 
@@ -384,7 +384,7 @@ extension InboxMachine {
             progress.consumed < timeout.target
         {
             let isBudget =
-                version >= .budgets && capacity.isNearlyFull(queue)
+                version.namesBudgetEvictions && capacity.isNearlyFull(queue)
                 && !self.capacity(index, backlogBytesMax: nil).isNearlyFull(queue)
             disconnectSubscribers(index, isBudget ? .overBudget : .slowConsumer, output)
         }

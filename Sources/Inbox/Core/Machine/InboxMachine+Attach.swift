@@ -6,7 +6,7 @@ import MQTT
 extension InboxMachine {
     func attach(_ command: AttachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
         let role = QueueRole(command.session.clientID)
-        let isConnector = position.version >= .isolation && role.acceptsConnectorAttach
+        let isConnector = position.version.hasConnectors && role.acceptsConnectorAttach
         guard role.isClient || isConnector else {
             return output.result.append(status: .malformed)
         }
@@ -37,11 +37,11 @@ extension InboxMachine {
                 endSession(index, position, output)
             }
             result.hasEarlierWill =
-                position.version >= .isolation
+                position.version.holdsPublishesBehindWills
                 && sessions[index].pointee.extras?.hasWillInOutbox == true
         }
         result.isStored = command.expirySeconds > 0 || result.isSessionPresent
-        let isTracked = command.isTracked && position.version >= .isolation
+        let isTracked = command.isTracked && position.version.tracksCleanSessions
         if result.isStored || command.will != nil || isTracked {
             if index < 0 { index = create(command.session, .residue) }
             take(index, command, result, position, output)
@@ -154,8 +154,8 @@ extension InboxMachine {
     }
 
     func detach(_ command: DetachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard command.willCause == .unknown || position.version >= .isolation,
-            !command.isClosedByStop || position.version >= .retention
+        guard command.willCause == .unknown || position.version.storesWillContext,
+            !command.isClosedByStop || position.version.outlastsStops
         else {
             return output.result.append(status: .malformed)
         }

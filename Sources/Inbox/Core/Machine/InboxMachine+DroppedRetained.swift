@@ -10,7 +10,7 @@ extension InboxMachine {
         dropped record: UnsafeRawBufferPointer, _ index: Int32, _ output: MachineOutput
     ) {
         let session = sessions[index]
-        guard version >= .retention, MessageRecord.hasRetainFlag(record),
+        guard version.recordsDroppedRetained, MessageRecord.hasRetainFlag(record),
             session.pointee.kind == .stored, !session.pointee.hasDroppedRetained,
             backlog(index).messages > 0
         else { return }

@@ -40,7 +40,7 @@ extension InboxMachine {
 
     /// Whether the queue's paged entries may have gaps, which a sweep leaves behind.
     func maySweep(_ index: Int32) -> Bool {
-        version >= .fingerprints && sessions[index].pointee.kind == .stored
+        version.sweepsPagedEntries && sessions[index].pointee.kind == .stored
             && sessions[index].pointee.role.isClient
     }
 

@@ -42,7 +42,7 @@ extension InboxMachine {
         if let known = fences.firstIndex(where: { $0.node == node }) {
             guard fences[known].epoch < epoch else { return }
             // The sweep that this one replaces may still have had wills to renew.
-            if position.version >= .definitions, !fences[known].isInService {
+            if position.version.keepsOutageFences, !fences[known].isInService {
                 fence.isInService = false
             }
             fences[known] = fence
@@ -124,7 +124,7 @@ extension InboxMachine {
             return hadIntents
         }
         reportDropped(index, .nodeLost, 1, output)
-        if position.version >= .isolation {
+        if position.version.storesWillContext {
             session.pointee.bytes.will?.cause = .nodeLost(connection.epoch)
         }
         // It is unknown which entries were sent, so assume that all of them were.

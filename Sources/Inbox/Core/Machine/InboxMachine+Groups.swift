@@ -105,7 +105,7 @@ extension InboxMachine {
     /// A declared group outlives its members, and may keep its messages.
     func lastMemberLeft(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
         guard let declaration = sessions[index].pointee.declaration else {
-            if position.version >= .rollingUpgrades { renewSources(index, output) }
+            if position.version.renewsMarksOfEndedGroups { renewSources(index, output) }
             return endGroup(index, output)
         }
         if awaitsMembers(index) {

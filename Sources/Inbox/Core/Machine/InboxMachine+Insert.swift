@@ -22,7 +22,7 @@ extension InboxMachine {
 
         func startsParking(in version: ClusterVersion) -> Bool {
             guard head.terms != nil else { return false }
-            if version >= .retention { return true }
+            if version.parksExpiringMessages { return true }
             return expiresAt == 0
                 && (isShared ? isCheapToCopy : head.record.count <= InboxLimits.smallRowBytesMax)
         }
@@ -94,7 +94,7 @@ extension InboxMachine {
         }
         var fields = fields
         _ = fields.slice16()
-        let isSpared = position.version >= .retention && sessions[index].pointee.role.isClient
+        let isSpared = position.version.sparesFedEntries && sessions[index].pointee.role.isClient
         let flags = isSpared ? SessionQueue.Entry.fed : 0
         for ordinal in 0..<Int(fields.u16()) {
             var insertion = begin(&fields, ordinal, position)
@@ -156,7 +156,7 @@ extension InboxMachine {
         _ fields: inout FieldReader, _ ordinal: Int, _ position: ApplyPosition
     ) -> Insertion {
         var head = InsertMessageHead(&fields)
-        if position.version < .isolation {
+        if !position.version.carriesStorageLevels {
             head.terms?.tenantLevel = .withinLimit
             head.terms?.hasStaleRoutes = false
         }
@@ -254,7 +254,7 @@ extension InboxMachine {
         else { return 0 }
         var room = ampleRoom(index, queue, terms)
         let most =
-            mayPark(index) && (entry.expiresAt == 0 || version >= .retention)
+            mayPark(index) && (entry.expiresAt == 0 || version.parksExpiringMessages)
             ? min(InboxLimits.unparkedMessagesMax, residentMax(index)) : residentMax(index)
         room.messages = min(room.messages, count, most - queue.residentCount)
         guard room.messages > 0, room.bytes > 0 else { return 0 }

@@ -15,7 +15,7 @@ extension InboxMachine {
     func outboxPut(
         _ command: OutboxPutCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        if position.version < .fingerprints,
+        if !position.version.hasFingerprints,
             command.items.contains(where: { $0.fingerprint != .unknown })
         {
             return output.result.append(status: .malformed)
@@ -234,7 +234,7 @@ extension InboxMachine {
     func outboxDone(
         _ command: OutboxDoneCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard command.origin == nil || position.version >= .isolation else {
+        guard command.origin == nil || position.version.namesOutboxOrigins else {
             return output.result.append(status: .malformed)
         }
         var result = BatchResult(statuses: [])

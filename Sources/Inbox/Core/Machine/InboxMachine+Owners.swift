@@ -103,7 +103,7 @@ extension InboxMachine {
             result.hasRecord = result.hasStoredSession || session.pointee.bytes.will != nil
             // The attach then tells the connection to wait for the will.
             if session.pointee.extras?.hasWillInOutbox == true,
-                responseVersion(output) >= .isolation
+                responseVersion(output).holdsPublishesBehindWills
             {
                 result.hasRecord = true
             }
@@ -180,7 +180,7 @@ extension InboxMachine {
 
     /// Tells the connection that has attached behind a will that it may publish.
     func reportWillsPublished(_ record: Int32, _ output: MachineOutput) {
-        guard leaderTerm != nil, responseVersion(output) >= .isolation else { return }
+        guard leaderTerm != nil, responseVersion(output).holdsPublishesBehindWills else { return }
         let owner = findOwner(name(record))
         guard owner >= 0, owners[owner].pointee.epoch == sessions[record].pointee.ownerEpoch
         else { return }

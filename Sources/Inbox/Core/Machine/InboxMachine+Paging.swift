@@ -75,7 +75,7 @@ extension InboxMachine {
             putCounters(index, output)
         }
         guard paged.isParked else { return }
-        if placement == .recent || version < .retention && !entry.isSmallAndLasting {
+        if placement == .recent || !version.parksExpiringMessages && !entry.isSmallAndLasting {
             unpark(index, output)
         } else {
             planScan(for: entry, paged, of: index, output)
@@ -218,7 +218,7 @@ extension InboxMachine {
             let wasSweeping = isSweeping(index)
             makeResident(command.entries, paged, in: queue, of: index, output)
             paged.unpark()
-            let isScan = version >= .retention && mayPark(index) || wasSweeping
+            let isScan = version.parksExpiringMessages && mayPark(index) || wasSweeping
             if isScan { removeExpiredEntries(index, output) }
             let goesOn = isSweeping(index)
             if !park(index, isAfterScan: isScan), wasSweeping, !goesOn { pageOut(index) }

@@ -12,7 +12,7 @@ import KV
 extension InboxMachine {
     @inline(__always)
     func mayPark(_ index: Int32) -> Bool {
-        sessions[index].pointee.connection < 0 && version >= .definitions && needsNoIndex(index)
+        sessions[index].pointee.connection < 0 && version.parksQueues && needsNoIndex(index)
     }
 
     private func needsNoIndex(_ index: Int32) -> Bool {
@@ -38,7 +38,7 @@ extension InboxMachine {
     }
 
     private func isReadyToPark(_ index: Int32, _ queue: SessionQueue) -> Bool {
-        guard version >= .retention else {
+        guard version.parksExpiringMessages else {
             return queue.paged == nil
                 && queue.entries[queue.head...].allSatisfy { $0.isRemoved || $0.isSmallAndLasting }
         }

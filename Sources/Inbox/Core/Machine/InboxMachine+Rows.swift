@@ -120,7 +120,7 @@ extension InboxMachine {
             PagedGaps.encodeRow(length: UInt64(gap.count), into: &value)
             insert(output)
         }
-        for block in paged?.takeNewBlocks() ?? [] where version >= .isolation {
+        for block in paged?.takeNewBlocks() ?? [] where version.summarizesPagedBlocks {
             beginKey(index, .counters, block.first)
             beginValue()
             block.encode(into: &value)

@@ -70,7 +70,7 @@ extension InboxMachine {
     /// half of a queue. The leader decides that, without the messages in flight.
     private func lenientBits(_ verdict: ReadVerdict, _ index: Int32, _ terms: InsertTerms?) -> UInt8
     {
-        if version >= .retention { return verdict.rawValue | ReadVerdict.keptWhileRoom }
+        if version.keepsDeniedWhileRoom { return verdict.rawValue | ReadVerdict.keptWhileRoom }
         return isMoreThanHalfFull(index, terms) ? verdict.rawValue : 0
     }
 

@@ -94,7 +94,8 @@ extension InboxMachine {
                 result.items.append(.init(outcome: .busy, intent: 0))
                 continue
             }
-            let wasReplay = position.version >= .definitions && removeReplay(filter, index, output)
+            let wasReplay =
+                position.version.unsubscribesReplays && removeReplay(filter, index, output)
             guard let old = session.pointee.bytes.subscription(filter) else {
                 result.items.append(.init(outcome: wasReplay ? .changed : .absent, intent: 0))
                 continue

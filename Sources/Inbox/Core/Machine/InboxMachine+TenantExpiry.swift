@@ -14,7 +14,7 @@ extension InboxMachine {
         var idle: [Int32] = []
         let tenant = tenants.find(command.tenant)
         // Each subscription takes several times its memory until its route is removed.
-        var routes = version >= .definitions ? pendingRemovals(of: tenant) : 0
+        var routes = version.pacesTenantExpiry ? pendingRemovals(of: tenant) : 0
         while let bucket = sessions.firstOccupiedBucket(from: from) {
             guard scanned < InboxLimits.listScanMax, work < InboxLimits.expireSessionsPerCommand,
                 routes < InboxLimits.expiringRoutesMax
@@ -28,7 +28,7 @@ extension InboxMachine {
                     isIdle(index, seconds: command.idleSeconds)
                 else { return }
                 idle.append(index)
-                if version >= .definitions {
+                if version.pacesTenantExpiry {
                     routes += Int(sessions[index].pointee.subscriptionCount)
                 }
                 work += 1 + Int(sessions[index].pointee.queue?.residentCount ?? 0) / 16

@@ -34,7 +34,7 @@ extension InboxMachine {
         _ output: MachineOutput
     ) {
         guard let will = sessions[index].pointee.bytes.will else { return }
-        if sessions[index].pointee.connection >= 0, position.version >= .isolation {
+        if sessions[index].pointee.connection >= 0, position.version.storesWillContext {
             // The client is back before the sweep of its fenced node has reached it.
             let old = connections[pointer: sessions[index].pointee.connection].pointee
             if isFenced(old) { sessions[index].pointee.bytes.will?.cause = .nodeLost(old.epoch) }

@@ -6,7 +6,7 @@ import MQTT
 /// reads a page, and queues it with the same command that moves the cursor.
 extension InboxMachine {
     func feed(_ command: FeedCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard position.version >= .budgets else { return output.result.append(status: .malformed) }
+        guard position.version.hasStreams else { return output.result.append(status: .malformed) }
         guard let index = owned(command.session, command.ownerEpoch, output) else { return }
         let filter = command.replay.subscription.filter
         let old = extras(index).replays.first { $0.subscription.filter == filter }
@@ -21,7 +21,7 @@ extension InboxMachine {
         case .close: setReplay(nil, of: index, filter, output)
         case .advance(let expected, let insert):
             guard let old else { return output.result.append(status: .noSession) }
-            let onlyMoves = insert.isEmpty && position.version >= .retention
+            let onlyMoves = insert.isEmpty && position.version.movesCursorsAlone
             let isQueued =
                 old.cursor == expected
                 && (onlyMoves
@@ -43,7 +43,7 @@ extension InboxMachine {
         guard let queue = sessions[index].pointee.queue, queue.messages > 0 else { return true }
         guard queue.isBelowHalf(sessions[index].pointee.limits) else { return false }
         // A sink bounds its own queue, and reads further ahead to get past refused messages.
-        if version >= .definitions,
+        if version.feedsSinksAhead,
             QueueRole(sessions[index].pointee.bytes.clientID).hasInternalReader
         {
             return true

@@ -9,7 +9,7 @@ extension InboxMachine {
     /// The responses of `ClusterVersion.budgets` have none. A replica that has applied nothing
     /// since it was loaded does not know the version, and lists them.
     func replaySubscriptions(_ index: Int32) -> [StoredSubscription] {
-        guard let replays = sessions[index].pointee.extras?.replays, version != .budgets,
+        guard let replays = sessions[index].pointee.extras?.replays, !version.isOfRelease6,
             sessions[index].pointee.role.isClient
         else { return [] }
         return replays.map(\.subscription).sorted { $0.filter.lexicographicallyPrecedes($1.filter) }

@@ -19,11 +19,11 @@ extension InboxMachine {
                 writer.append(bigEndian: field)
             }
             let active = responseVersion(output)
-            let isDeleting = log.deletingAt != nil && active >= .definitions
-            guard log.erasedEnd > 0 || isDeleting || active >= .retention else { return }
+            let isDeleting = log.deletingAt != nil && active.erasesStreamMessages
+            guard log.erasedEnd > 0 || isDeleting || active.tracksStreamWallTimes else { return }
             writer.append(bigEndian: log.erasedEnd)
             writer.append(bigEndian: log.deletingAt ?? .max)
-            if active >= .retention { writer.append(bigEndian: log.earliestWall) }
+            if active.tracksStreamWallTimes { writer.append(bigEndian: log.earliestWall) }
         }
     }
 

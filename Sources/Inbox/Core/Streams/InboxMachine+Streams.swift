@@ -8,7 +8,7 @@ extension InboxMachine {
     func defineStream(
         _ command: DefineStreamCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard position.version >= .budgets, QueueRole(command.partition.clientID).hasLog else {
+        guard position.version.hasStreams, QueueRole(command.partition.clientID).hasLog else {
             return output.result.append(status: .malformed)
         }
         var index = find(command.partition)
@@ -45,19 +45,19 @@ extension InboxMachine {
             return output.result.append(status: .noSession)
         }
         log.purge(before: command.offset, wall: command.wall)
-        if log.first == log.open.end || version >= .definitions && log.first > log.open.first {
+        if log.first == log.open.end || version.erasesStreamMessages && log.first > log.open.first {
             seal(log, of: index, continuingAt: log.open.end, output)
         }
         trim(log, of: index, output)
         // Trimming deletes only whole segments.
-        if version >= .definitions, let oldest = log.sealed.first, oldest.first < log.first {
+        if version.erasesStreamMessages, let oldest = log.sealed.first, oldest.first < log.first {
             deleteMessages(oldest.first..<log.first, of: index, output)
         }
         output.result.append(status: .ok)
     }
 
     func eraseStream(_ command: EraseStreamCommand, _ output: MachineOutput) {
-        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard version.erasesStreamMessages else { return output.result.append(status: .malformed) }
         guard let (index, log) = findStream(command.partition) else {
             return output.result.append(status: .noSession)
         }
@@ -95,7 +95,7 @@ extension InboxMachine {
     }
 
     func markStreamLoss(_ partition: SessionName, until wall: WallTime, _ output: MachineOutput) {
-        guard version >= .definitions else { return output.result.append(status: .malformed) }
+        guard version.marksStreamLoss else { return output.result.append(status: .malformed) }
         guard let (index, log) = findStream(partition) else {
             return output.result.append(status: .noSession)
         }

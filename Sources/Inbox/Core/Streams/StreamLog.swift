@@ -131,7 +131,9 @@ final class StreamLog {
             bytes -= oldest.bytes
             first = max(first, sealed.first?.first ?? open.first)
             trimmedWall = max(trimmedWall, oldest.wallMax)
-            if version >= .retention { trimmedWallMin = min(trimmedWallMin, oldest.wallMin) }
+            if version.tracksStreamWallTimes {
+                trimmedWallMin = min(trimmedWallMin, oldest.wallMin)
+            }
         }
         trimmedKeys.trim(before: first)
     }

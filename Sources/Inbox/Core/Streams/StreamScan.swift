@@ -178,7 +178,7 @@ final class StreamScan {
         writer.append([isLast ? 1 : 0, hasGap ? 1 : 0])
         guard let latest = erasures.map(\.time).max() else { return }
         writer.append(bigEndian: latest.milliseconds)
-        guard version >= .retention else { return }
+        guard version.tracksStreamWallTimes else { return }
         writer.append(list16: erasures) {
             $0.append(bigEndian: $1.offset)
             $0.append(bigEndian: $1.time.milliseconds)

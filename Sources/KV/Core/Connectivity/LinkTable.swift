@@ -38,7 +38,7 @@ struct LinkTable {
         nodeRegistry = update
         replaced = Set(update.successors.keys)
         fronts = update.fronts
-        if let active = update.activeVersion, active >= .isolation { isEnabled = true }
+        if let active = update.activeVersion, active.relaysRaftMessages { isEnabled = true }
         isStale = true
     }
 

@@ -16,7 +16,9 @@ import Raft
 extension ConsensusMachine {
     /// Called once per heartbeat. Sends the pause notices, and the next snapshot offer.
     func reviewFullPeers() {
-        guard connectivity.links.nodeRegistry.activeVersion ?? .legacy >= .retention else { return }
+        guard connectivity.links.nodeRegistry.activeVersion?.pausesFullFollowers == true else {
+            return
+        }
         fullPeers.review(peers, allowance: options.fullDiskAllowanceBytes)
         guard !fullPeers.isEmpty else { return }
         var targets: [SnapshotOffers.Target] = []

@@ -34,13 +34,13 @@ package final class MachineHealth {
 
     init(_ options: ConsensusOptions, _ recovery: LogRecovery) {
         clocks = PeerClocks(options.clock)
-        isEnabled = options.storedVersion >= .budgets
+        isEnabled = options.storedVersion.reportsMachineHealth
         let process = options.seed &+ options.epoch.rawValue
         copies = CopyCheck(options.witness, process: process, recovery)
     }
 
     func follow(_ registry: NodeRegistry) {
-        if let active = registry.activeVersion, active >= .budgets { isEnabled = true }
+        if let active = registry.activeVersion, active.reportsMachineHealth { isEnabled = true }
         for node in registry.all(.gone) {
             clocks.remove(node)
             copies.remove(node)

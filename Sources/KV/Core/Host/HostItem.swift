@@ -100,7 +100,7 @@ enum LogEntry {
         _ bytes: RawSpan, _ reader: inout ByteReader
     ) throws(ByteShortage) -> (version: ClusterVersion, time: WallTime) {
         let version = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-        guard version >= .legacy else { throw ByteShortage() }
+        guard version.isValid else { throw ByteShortage() }
         return (version, WallTime(milliseconds: try reader.readUInt64(bytes)))
     }
 

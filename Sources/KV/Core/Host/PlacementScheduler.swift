@@ -45,7 +45,7 @@ struct PlacementScheduler: ~Copyable {
         let away = history.away(at: now)
         // Pausing the balancer stops optional moves, but not repairs.
         let settled = nodeRegistry.isBalancerPaused ? [] : history.settled(at: now)
-        let gathersVotes = nodeRegistry.activeVersion.map { $0 >= .isolation } ?? false
+        let gathersVotes = nodeRegistry.activeVersion?.gathersVotes == true
         let systemVoters = gathersVotes ? map.descriptor(.system)?.voters ?? [] : []
         var requests: [ReconfigureRequest] = []
         for store in StoreKind.allCases {

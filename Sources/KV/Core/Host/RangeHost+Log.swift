@@ -69,7 +69,7 @@ extension RangeHost {
 
     @inline(never)
     private func annotate(_ item: HostItem, of replica: RangeReplica) {
-        guard replica.descriptor.id.store == .inbox, replica.version >= .definitions
+        guard replica.descriptor.id.store == .inbox, replica.version.screensQueues
         else { return }
         let batch = UnsafeMutableRawBufferPointer(mutating: payload(of: item, replica))
         let bytes = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(batch))
@@ -250,7 +250,7 @@ extension RangeHost {
     ) throws(ByteShortage) -> Int {
         var position = replica.position
         position.epoch = envelope.lane.epoch
-        if replica.version >= .isolation { position.isLeaderFull = envelope.isLeaderFull }
+        if replica.version.marksFullLeaders { position.isLeaderFull = envelope.isLeaderFull }
         if responses.results.count > RangeLimits.keptBytesMax {
             responses.results = ByteWriter(capacity: 4096)
         }

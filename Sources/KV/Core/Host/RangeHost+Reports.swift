@@ -18,7 +18,8 @@ extension RangeHost {
 
     /// A paused replica does not receive the log either.
     private func mayBePaused(_ node: NodeID) -> Bool {
-        sendBuffer.versions.active >= .retention && clusterView.unfit[node]?.reason == .fullDisk
+        sendBuffer.versions.active.pausesFullFollowers
+            && clusterView.unfit[node]?.reason == .fullDisk
     }
 
     private func report(_ replica: RangeReplica) {

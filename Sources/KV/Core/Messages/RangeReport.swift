@@ -42,10 +42,10 @@ package struct RangeReport: Equatable {
             }
         }
         let further = holdings.flatMap { [$0.amounts.delayedBytes, $0.amounts.otherDiskBytes] }
-        guard version >= .definitions, further.contains(where: { $0 != 0 }) else { return }
+        guard version.reportsOtherDiskUse, further.contains(where: { $0 != 0 }) else { return }
         for amount in further { writer.append(bigEndian: UInt64(clamping: amount)) }
         let streams = holdings.map(\.amounts.streamBytes)
-        guard version >= .retention, streams.contains(where: { $0 != 0 }) else { return }
+        guard version.reportsStreamBytes, streams.contains(where: { $0 != 0 }) else { return }
         for amount in streams { writer.append(bigEndian: UInt64(clamping: amount)) }
     }
 

@@ -239,7 +239,7 @@ package struct NodeRegistry: Equatable, Sendable {
         case .finalize(let target, let node): return finalize(target, by: node, at: position)
         case .setVoters(let store, let count): return setVoters(of: store, to: count, at: position)
         case .finishRepair(let generation):
-            guard activeVersion ?? .legacy >= .definitions else { return .malformed }
+            guard activeVersion?.repairsAfterRecovery == true else { return .malformed }
             guard generation > repairedGeneration else { return .done }
             settings.finishRepair(of: generation, at: position)
             version = max(version, position)

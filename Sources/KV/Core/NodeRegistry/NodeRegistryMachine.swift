@@ -43,7 +43,7 @@ package final class NodeRegistryMachine: RangeMachine {
     }
 
     private func endTime(_ position: ApplyPosition) -> WallTime {
-        position.version >= .isolation ? position.time : .zero
+        position.version.timesEpochChanges ? position.time : .zero
     }
 
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {

@@ -17,7 +17,7 @@ import Base
 ///   front node has never voted. A node that becomes a front node leaves and joins again.
 extension NodeRegistry {
     /// Whether the cluster version allows roles other than `full`.
-    package var supportsRoles: Bool { activeVersion.map { $0 >= .isolation } ?? false }
+    package var supportsRoles: Bool { activeVersion?.hasNodeRoles == true }
 
     /// False for an unknown node.
     package func isFront(_ node: NodeID) -> Bool { nodes[node]?.role == .front }

@@ -24,7 +24,7 @@ extension NodeRegistry {
         guard activeVersion == nil else { return nil }
         // Do not wait for a member that is down. It could otherwise return after a later upgrade,
         // and finalize that upgrade without an operator.
-        if versions.newest == .rollingUpgrades { return .rollingUpgrades }
+        if versions.newest.isOfRelease4 { return .rollingUpgrades }
         let others = members(besides: node).values.compactMap(\.runningVersions?.newest)
         let common = others.reduce(versions.newest, min)
         return versions.contains(common) && obstacles(to: common, besides: node).isEmpty

@@ -98,7 +98,7 @@ package final class NodeMemory: Sendable {
         write(Contents(record: record), to: directory.path + "/" + name)
     }
 
-    private var hasStatus: Bool { directory.format >= .definitions }
+    private var hasStatus: Bool { directory.format.storesClockStatus }
 
     deinit { writer.stop() }
 

@@ -28,7 +28,7 @@ extension StoredConfiguration {
             existed.append(current != nil)
         }
         let effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)
-        commit(effective, annotates: version >= .budgets, write)
+        commit(effective, annotates: version.annotatesRecords, write)
         return .applied(revision: revision, existed: existed)
     }
 

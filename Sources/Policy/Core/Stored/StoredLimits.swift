@@ -39,9 +39,9 @@ package enum StoredLimits {
         // Each tenant may also have the record of `StoredChange.rememberStreams`.
         case .stream:
             StoredStream.clusterPartitionsMax
-                + (version >= .definitions ? TenantTable.maximumTenants : 0)
+                + (version.remembersStreamPrefixes ? TenantTable.maximumTenants : 0)
         case .group: StoredGroup.clusterMax
-        case .connector: version >= .budgets ? connectorsMax : connectorsByDefault
+        case .connector: version.hasManyConnectors ? connectorsMax : connectorsByDefault
         }
     }
 }

@@ -57,7 +57,7 @@ package struct StoredFeature: Hashable, Sendable {
 
     private static func features(of user: StoredUser) -> [Self] {
         let hashes = Self("generated secrets, bcrypt and salted SHA hashes", user.version)
-        return user.version > .rollingUpgrades ? [hashes] : []
+        return user.version.hasManyPasswordHashes ? [hashes] : []
     }
 
     private static func features(of rules: StoredRules) -> [Self] {
@@ -78,7 +78,7 @@ package struct StoredFeature: Hashable, Sendable {
 
     private static func features(of key: StoredAPIKey) -> [Self] {
         let keys = Self("keys that expire, and the roles metrics and publisher,", key.version)
-        return key.version > .legacy ? [keys] : []
+        return key.version.hasExpiringKeys ? [keys] : []
     }
 
     private static func features(of record: StoredConnector) -> [Self] {

@@ -13,12 +13,12 @@ struct RepairGate {
 
     /// The registry must be current. During log replay, its active version may be too low.
     mutating func review(_ map: RangeMap, _ registry: NodeRegistry) {
-        guard let version = registry.activeVersion, version < .definitions else { return }
+        guard let version = registry.activeVersion, !version.repairsAfterRecovery else { return }
         tolerated = map.recoveryGeneration
     }
 
     func isClosed(_ map: RangeMap, _ registry: NodeRegistry) -> Bool {
-        registry.activeVersion ?? .definitions >= .definitions
+        registry.activeVersion?.repairsAfterRecovery != false
             && map.recoveryGeneration > max(registry.repairedGeneration, tolerated)
     }
 }

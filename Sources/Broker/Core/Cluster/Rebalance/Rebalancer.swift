@@ -26,7 +26,7 @@ final class Rebalancer {
         guard worker.address.worker == WorkerIndex(0) else {
             return worker.admin.respond(ticket, .refused(.malformed))
         }
-        guard !worker.host.isClustered || worker.sendBuffer.versions.active >= .isolation else {
+        guard !worker.host.isClustered || worker.sendBuffer.versions.active.rebalancesClients else {
             return worker.admin.respond(
                 ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
         }

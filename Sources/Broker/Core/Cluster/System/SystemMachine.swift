@@ -50,8 +50,8 @@ package final class SystemMachine: RangeMachine {
         }
         // The empty result of a malformed batch is no valid outcome.
         guard let batch = try? StoredChange.decode(command, &reader),
-            position.version >= .isolation || !batch.contains(where: { $0.key.kind == .connector }),
-            position.version >= .budgets || !batch.contains(where: { $0.key.kind == .stream })
+            position.version.hasConnectors || !batch.contains(where: { $0.key.kind == .connector }),
+            position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream })
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
@@ -106,7 +106,7 @@ package final class SystemMachine: RangeMachine {
     /// The host calls this when the machine is completely loaded, from disk or from a snapshot.
     package func rangeChanged(_ descriptor: RangeDescriptor) {
         if registry.nodeRegistry.isAlive(node, epoch) { isCurrent = true }
-        if registry.nodeRegistry.activeVersion == .budgets {
+        if registry.nodeRegistry.activeVersion?.isOfRelease6 == true {
             configuration.comesFromRelease6 = true
         }
         publish(configuration, isCurrent)
@@ -128,11 +128,11 @@ package final class SystemMachine: RangeMachine {
         let before = registry.nodeRegistry.activeVersion
         registry.apply(command, at: position, output: output)
         guard let after = registry.nodeRegistry.activeVersion, after != before else { return }
-        if before == .budgets, after >= .retention {
+        if before?.isOfRelease6 == true, after.convertsRelease6Settings {
             let row = ConfigurationRows.upgradeFromRelease6
             output.writes.put(key: row.key, value: row.value)
-        } else if before == .budgets || after == .budgets {
-            configuration.comesFromRelease6 = after == .budgets
+        } else if before?.isOfRelease6 == true || after.isOfRelease6 {
+            configuration.comesFromRelease6 = after.isOfRelease6
             publish(configuration, isCurrent)
         }
     }

@@ -64,7 +64,7 @@ extension Worker {
     /// The identity that is stored with a will or a delayed message.
     func storedIdentity(_ session: SessionHandle) -> ClientIdentity {
         var identity = identity(session)
-        if sendBuffer.versions.active < .definitions { identity.listener = nil }
+        if !sendBuffer.versions.active.storesListeners { identity.listener = nil }
         return identity
     }
 

@@ -39,7 +39,7 @@ extension Worker {
 
     /// See `AttachCommand.login`.
     func sessionLogin(_ session: SessionHandle) -> [UInt8] {
-        guard sendBuffer.versions.active >= .definitions else { return [] }
+        guard sendBuffer.versions.active.screensQueues else { return [] }
         return SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
     }
 }

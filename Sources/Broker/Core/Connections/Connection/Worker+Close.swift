@@ -251,7 +251,7 @@ extension Worker {
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
         command.isClosedByStop =
-            isClosedByDrain(session) && sendBuffer.versions.active >= .retention
+            isClosedByDrain(session) && sendBuffer.versions.active.outlastsStops
         // The next CONNACK must not report a session that the client has never had.
         if session.pointee.phase == .subscribing,
             session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
@@ -265,7 +265,7 @@ extension Worker {
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
-        if command.reason == .connectionLost, sendBuffer.versions.active >= .isolation,
+        if command.reason == .connectionLost, sendBuffer.versions.active.ordersRetainedWills,
             let will = sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.

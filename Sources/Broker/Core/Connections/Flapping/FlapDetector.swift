@@ -29,7 +29,7 @@ final class FlapDetector {
     private func sendFlapReport(_ session: SessionHandle, _ event: Event) {
         // A client that gives up on a node in trouble is not at fault.
         guard case .disconnect(let end) = event, !session.pointee.flags.contains(.hasAssignedID),
-            worker.sendBuffer.versions.active >= .isolation, worker.draining.service == .serving,
+            worker.sendBuffer.versions.active.reportsFlapping, worker.draining.service == .serving,
             worker.nodeLoad.pressure == .none, !worker.overload.isLate(at: worker.now)
         else { return }
         let isBound = worker.tenants[session.pointee.tenant].pointee.settings

@@ -37,8 +37,10 @@ extension Worker {
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
         let version = sendBuffer.versions.active
-        if version >= .budgets { tenants.queuePolicy(tenant).allowGrowth(&terms) }
-        if progress.hasSpace == false, terms.tenantLevel == .withinLimit, version >= .isolation {
+        if version.growsQueues { tenants.queuePolicy(tenant).allowGrowth(&terms) }
+        if progress.hasSpace == false, terms.tenantLevel == .withinLimit,
+            version.carriesStorageLevels
+        {
             terms.tenantLevel = .atLimit
         }
         if case .outbox(let task) = progress.origin, task.usesDiskReserve {
@@ -46,7 +48,7 @@ extension Worker {
         }
         terms.hasStaleRoutes =
             !progress.waits && clock.readTime >= routeLease.expiresAt
-            && version >= .isolation
+            && version.marksStaleRoutes
         terms.holdsWhenFull =
             FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard)
             && progress.origin.canBeHeld(sessions)

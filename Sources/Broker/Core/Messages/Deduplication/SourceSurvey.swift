@@ -41,7 +41,7 @@ final class SourceSurvey {
         waiting = Requests()
         pending = PendingSources()
         // Older nodes do not know the query, so only the grace period protects the marks then.
-        advance(to: worker.sendBuffer.versions.active >= .budgets ? 0 : nil)
+        advance(to: worker.sendBuffer.versions.active.keepsMarksUntilDone ? 0 : nil)
     }
 
     private func advance(to bucket: UInt16?) {

@@ -40,7 +40,7 @@ struct DelayedTopic {
         let date = WallTime(milliseconds: seconds * 1_000 + RangeHost.dateErrorMax)
         let rangeTime = date.shifted(byMilliseconds: -message.wallOffset)
         // A date that has passed is due at once, in the order of its arrival.
-        if isDate, version >= .definitions, rangeTime > message.publishedAt {
+        if isDate, version.delaysUntilDates, rangeTime > message.publishedAt {
             return DelayCommand(
                 tenant: Array(message.tenantName), topic: topic, date: date, envelope: envelope)
         }

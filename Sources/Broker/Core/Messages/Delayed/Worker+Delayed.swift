@@ -59,7 +59,7 @@ extension Worker {
     func admitsDelayed(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin)
         -> Bool
     {
-        if sendBuffer.versions.active < .budgets {
+        if !sendBuffer.versions.active.hasDelayedMessages {
             dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
         } else if nodeLoad.isDiskFull {
             dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)

@@ -265,7 +265,7 @@ extension Worker {
     ) {
         var flags: DeliveryFlags = source == nil ? [] : .hasSource
         if message.series != 0,
-            address.node == self.address.node || sendBuffer.versions.active >= .retention
+            address.node == self.address.node || sendBuffer.versions.active.carriesSeries
         {
             flags.insert(.hasSeries)
         }

@@ -26,8 +26,11 @@ enum IsolationMessage: Equatable {
 
     /// Sends nothing to another node while that could run a release that does not know the message.
     func send(from own: WorkerAddress, to other: WorkerAddress, _ sendBuffer: SendBuffer) {
-        guard other.node == own.node || sendBuffer.versions.active >= .isolation else { return }
-        let isCurrent = other.node == own.node || sendBuffer.versions.active >= .budgets
+        guard other.node == own.node || sendBuffer.versions.active.exchangesIsolation else {
+            return
+        }
+        let isCurrent =
+            other.node == own.node || sendBuffer.versions.active.probesForAcknowledgement
         sendBuffer.send(.isolation, to: other) {
             encode(into: &$0)
             if isCurrent, case .probe(_, _, let sample) = self, sample.needsAcknowledgement {

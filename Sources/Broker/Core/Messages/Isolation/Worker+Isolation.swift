@@ -171,7 +171,7 @@ extension Worker {
             }
             // Only the session's worker knows whether the rules discard what its queue receives.
             guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
-                owner.node == address.node || sendBuffer.versions.active >= .isolation
+                owner.node == address.node || sendBuffer.versions.active.exchangesIsolation
             else { return recordWitness(id, at: place) }
             let key = SubscriberKey(entry.tenant, clientID: session.clientID)
             let topics = entry.topics(at: place, now: now)

@@ -16,7 +16,8 @@ extension AdminHandler {
         else {
             return respond(envelope.ticket, .refused(.moved))
         }
-        if case .sendRetained? = envelope.request, worker.sendBuffer.versions.active < .fingerprints
+        if case .sendRetained? = envelope.request,
+            !worker.sendBuffer.versions.active.forwardsSendRetained
         {
             return respond(envelope.ticket, .done)
         }

@@ -29,7 +29,7 @@ extension AdminHandler {
             (!worker.host.isClustered || first == worker.address.node)
             && StoreKind.allCases.allSatisfy { map.tiling($0, .all) != nil }
         status.isReady = worker.isReady
-        status.canAudit = worker.sendBuffer.versions.active >= .definitions
+        status.canAudit = worker.sendBuffer.versions.active.repairsAfterRecovery
         if status.canAudit, map.recoveryGeneration > registry.repairedGeneration {
             status.pending = map.recoveryGeneration
             // Only a restore leaves a registry without other nodes, and it has built the routes.

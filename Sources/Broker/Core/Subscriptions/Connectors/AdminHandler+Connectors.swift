@@ -7,7 +7,7 @@ import Policy
 /// Passes the requests of sinks and sources on to the ranges of their queues.
 extension AdminHandler {
     func carryOut(_ request: ConnectorRequest, _ ticket: UInt64) {
-        guard worker.sendBuffer.versions.active >= .isolation else {
+        guard worker.sendBuffer.versions.active.hasConnectors else {
             return respond(ticket, .refused(.unavailable))
         }
         let queue = request.queue

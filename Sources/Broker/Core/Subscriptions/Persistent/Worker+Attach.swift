@@ -25,7 +25,7 @@ extension Worker {
             limits: tenants.queuePolicy(session.pointee.tenant).storedLimits,
             sentThrough: sentThrough,
             will: sessions.wills.stored(of: session, tenant: name.tenant, at: messageTime))
-        if sendBuffer.versions.active >= .isolation {
+        if sendBuffer.versions.active.tracksCleanSessions {
             command.isTracked = isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
                 MessageEnvelope.wrap(&will.record, of: storedIdentity(session), on: address.node)

@@ -15,7 +15,8 @@ extension Worker {
     func makeDownload(_ entry: PushedEntry, _ block: SharedBlock, _ session: SessionHandle)
         -> Download?
     {
-        guard entry.flags.qos > 0, !Download.isCheap(block), sendBuffer.versions.active >= .budgets,
+        guard entry.flags.qos > 0, !Download.isCheap(block),
+            sendBuffer.versions.active.downloadsInSlices,
             block.count + output.unsentCount(session)
                 > session.pointee.windows.pacer.windowBytes(at: now),
             Message(record: entry.record, tenant: session.pointee.tenant).payload.count
@@ -161,7 +162,7 @@ extension Worker {
             || nodeLoad.shares(limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
-            sendBuffer.versions.active >= .definitions
+            sendBuffer.versions.active.hasSliceQueries
             ? .slice(
                 name, sequence: download.sequence, offset: UInt32(part.lowerBound),
                 count: UInt32(part.count))

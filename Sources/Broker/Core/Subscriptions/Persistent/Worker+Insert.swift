@@ -132,7 +132,7 @@ extension Worker {
     /// session is online and drops it otherwise.
     private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
         let stream =
-            sendBuffer.versions.active < .isolation
+            !sendBuffer.versions.active.streamsUnloggedMessages
             ? nil
             : InboxKeys.withRoutingKey(batch.bucket) { client.stream(at: $0, sendBuffer, now: now) }
         var leader = stream?.destination

@@ -95,7 +95,7 @@ extension Worker {
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)
             if let will {
-                if sendBuffer.versions.active >= .isolation {
+                if sendBuffer.versions.active.storesWillContext {
                     // The stored will has the time of its CONNECT.
                     let end = wills.endTime(on: will.node, ready.willCause, host, now: messageTime)
                     task.connectionEndedAt = max(end, message.publishedAt)
@@ -200,7 +200,7 @@ extension Worker {
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
             ], isQueueFull: task.isQueueFull,
-            origin: sendBuffer.versions.active >= .isolation ? task.source.origin : nil)
+            origin: sendBuffer.versions.active.namesOutboxOrigins ? task.source.origin : nil)
         let isAccepted = propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }

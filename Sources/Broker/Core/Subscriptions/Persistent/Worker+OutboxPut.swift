@@ -24,7 +24,7 @@ extension Worker {
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     packetID: packet.packetID, record: record,
-                    fingerprint: sendBuffer.versions.active >= .fingerprints
+                    fingerprint: sendBuffer.versions.active.hasFingerprints
                         ? fingerprint : .unknown)
             ], options: options)
         let accepted = propose(

@@ -490,7 +490,7 @@ extension Worker {
         let tenant = session.pointee.tenant
         let isMarked =
             session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active >= .retention
+            && sendBuffer.versions.active.recordsDroppedRetained
         let shared =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)

@@ -36,7 +36,7 @@ extension Worker {
                 dispatchedAt: message.publishedAt)
         } else if host.isClustered, source == nil, let reading = input.reading,
             sessions.wills.isRetained(on: topic, by: sessions[reading]),
-            sendBuffer.versions.active >= .isolation
+            sendBuffer.versions.active.ordersRetainedWills
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
         }

@@ -11,7 +11,7 @@ import Policy
 extension Worker {
     private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active >= .definitions
+            && sendBuffer.versions.active.keepsUnfinishedReplays
     }
 
     func keepLater(_ task: ReplayTask, _ session: SessionHandle) {

@@ -177,7 +177,7 @@ extension RoutePlan {
         return members.contains { member in
             member.isStored
                 ? !clients.insert(BucketHash.hash(string(member.clientID))).inserted
-                : version < .definitions
+                : !version.marksMembersOfSeveralGroups
                     || FilterToken(member.token).hasOtherGroups
                         && hasOtherGroup(onWorkerOf: member)
         }

@@ -143,7 +143,7 @@ extension Worker {
         }
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
-            isForced: membership.isForcedOut && sendBuffer.versions.active >= .retention)
+            isForced: membership.isForcedOut && sendBuffer.versions.active.awaitsAbsentMembers)
         let isAccepted = propose(
             .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
@@ -318,7 +318,7 @@ extension Worker {
     /// Tells a new leader what the members hold. From now on they ignore the leases of its
     /// predecessors.
     func claimLeases(_ wanted: OwnerResyncRequest) {
-        guard sendBuffer.versions.active >= .budgets else { return }
+        guard sendBuffer.versions.active.claimsLeases else { return }
         for session in groupMembers.all(in: sessions) {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
@@ -358,11 +358,11 @@ extension Worker {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
-        if !membership.held.isEmpty, sendBuffer.versions.active >= .retention {
+        if !membership.held.isEmpty, sendBuffer.versions.active.namesMembers {
             message.clientID = membership.clientID
         }
         if claimsLeases { message.held = membership.claims(options) }
-        if sendBuffer.versions.active >= .budgets,
+        if sendBuffer.versions.active.tagsOrderedMembers,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {
             message.tag =

@@ -28,7 +28,7 @@ extension Worker {
         let isAllowed = authorizeDelivery(
             of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
         )
-        if !isAllowed, sendBuffer.versions.active >= .isolation,
+        if !isAllowed, sendBuffer.versions.active.returnsDeniedMessages,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {
             reviewAccess(membership, ifSubscribable: .partial, session)
@@ -62,7 +62,7 @@ extension Worker {
         _ session: SessionHandle
     ) -> Bool {
         let isUnlogged = entry.sequence == 0
-        guard sendBuffer.versions.active >= .isolation,
+        guard sendBuffer.versions.active.returnsDeniedMessages,
             isUnlogged || !membership.held.contains(entry.sequence)
         else { return false }
         return entry.record.withUnsafeBytes { record in
@@ -90,7 +90,7 @@ extension Worker {
     func returnIfDenied(
         _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
     ) -> Bool {
-        guard sendBuffer.versions.active >= .isolation,
+        guard sendBuffer.versions.active.returnsDeniedMessages,
             let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
             !mayRead(message, queued.qos, membership, session)
         else { return false }

@@ -113,7 +113,7 @@ extension Worker {
     func finishRefused(_ flight: SharedInFlightMessage, _ session: SessionHandle) {
         guard flight.sequence != 0, flight.qos == .atLeastOnce,
             flight.membership.declaration(options)?.deliveriesMax ?? 0 > 0,
-            sendBuffer.versions.active >= .definitions
+            sendBuffer.versions.active.hasGroupFailures
         else {
             countRefused(flight.qos, flight.record, session)
             return groupAcknowledgements.finish(flight)

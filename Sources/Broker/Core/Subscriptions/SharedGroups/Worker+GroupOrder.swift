@@ -39,7 +39,7 @@ extension Worker {
         guard let share = session.pointee.cold?.share else { return }
         let notified = RemoteMember(address: sender, token: token.rawValue)
         if isDelivered, share.backlog.exists(session, now: now),
-            sender.node == address.node || sendBuffer.versions.active >= .isolation,
+            sender.node == address.node || sendBuffer.versions.active.announcesMemberBacklogs,
             share.backlog.announce(to: notified)
         {
             announce(.backlogBegan, to: [notified])

@@ -156,7 +156,7 @@ extension Worker {
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = find(membership.session), session.pointee.phase == .live,
             !isAccessRevoked(session),
-            sendBuffer.versions.active < .isolation
+            !sendBuffer.versions.active.returnsDeniedMessages
                 || mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
@@ -332,7 +332,7 @@ extension Worker {
         guard !entries.isEmpty else { return }
         membership.acknowledgements = []
         membership.finished = FinishedEntries()
-        let token = sendBuffer.versions.active >= .definitions ? membership.session.token : nil
+        let token = sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [

@@ -41,7 +41,7 @@ extension Worker {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        if origin.mayRepeat(message.qos), sendBuffer.versions.active >= .budgets {
+        if origin.mayRepeat(message.qos), sendBuffer.versions.active.tagsOrderedMembers {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {
@@ -241,7 +241,7 @@ extension Worker {
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
         var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
-        if sendBuffer.versions.active >= .isolation {
+        if sendBuffer.versions.active.returnsDeniedMessages {
             identifiers.append(OrderedGroupMark.of(name))
         }
         let receiver = StoredReceiver(

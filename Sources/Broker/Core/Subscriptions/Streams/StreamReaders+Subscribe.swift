@@ -121,10 +121,10 @@ extension StreamReaders {
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
         request.cursor =
-            worker.sendBuffer.versions.active >= .retention
+            worker.sendBuffer.versions.active.beginsStreamsAtTimes
             ? request.bounds.cursor(beginningAt: worker.messageTime) : request.bounds.cursor
         if let session = worker.find(task.session), !followsRelease6(session.pointee.tenant) {
-            request.cursor?.hasLongPositions = worker.sendBuffer.versions.active >= .definitions
+            request.cursor?.hasLongPositions = worker.sendBuffer.versions.active.hasLongPositions
         }
         if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(

@@ -70,7 +70,7 @@ extension Worker {
             var join = GroupJoinCommand(group: group, member: member, limits: limits)
             join.isSole =
                 tenants.isExclusive(intent.subscription.filter, tenant)
-                && sendBuffer.versions.active >= .budgets
+                && sendBuffer.versions.active.hasExclusiveSubscriptions
             command = .groupJoin(join)
         }
         task.waiting += 1

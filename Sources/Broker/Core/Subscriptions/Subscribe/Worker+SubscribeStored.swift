@@ -76,7 +76,7 @@ extension Worker {
         task.waiting += 1
         let tenant = session.pointee.tenant
         if session.pointee.stored?.expectsResubscribe == true,
-            sendBuffer.versions.active >= .budgets,
+            sendBuffer.versions.active.checksResubscribes,
             sendQuery(
                 .inbox, InboxKeys.routingKey(name), .resubscribe(task, positions, tenant),
                 InboxQuery.resubscribe(command).encoded)

@@ -99,6 +99,6 @@ package struct BacklogAllowance: Equatable {
 
     /// The level that a command or query may carry in this cluster version.
     func level(in version: ClusterVersion) -> TenantStorageLevel {
-        version >= .isolation ? level : .withinLimit
+        version.carriesStorageLevels ? level : .withinLimit
     }
 }
