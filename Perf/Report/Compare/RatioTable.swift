@@ -64,7 +64,11 @@ package struct RatioTable: Sendable {
         blocks = order.dropFirst().map { name in
             Self.block(name, byBroker[name] ?? [], byBroker[base] ?? [])
         }
-        verdicts = order.map { ($0, Self.totals(byBroker[$0] ?? [])) }
+        verdicts = order.flatMap { name in
+            let runs = byBroker[name] ?? []
+            let lines = CapacityRounds(runs)?.searches.map(\.summary) ?? [Self.totals(runs)]
+            return lines.map { (name, $0) }
+        }
     }
 
     private static func block(
@@ -77,6 +81,8 @@ package struct RatioTable: Sendable {
             let values = pairs.compactMap { base, other in
                 metric.value(base).flatMap { base in metric.value(other).map { (base, $0) } }
             }
+            // Leaving out the rounds that found only a lower bound would bias the ratio.
+            if metric == .capacity, values.count < pairs.count { return nil }
             guard let base = Spread(values.map(\.0)), let other = Spread(values.map(\.1)) else {
                 return nil
             }
@@ -104,6 +110,7 @@ package struct RatioTable: Sendable {
     /// Formats the table for a terminal.
     package func text() -> String {
         var lines: [String] = []
+        let blocks = blocks.filter { !$0.rows.isEmpty }
         for block in blocks {
             lines.append("\(block.broker) / \(base), \(block.roundsText)")
             var cells = [["", base, block.broker, "ratio", "spread", "above 1", "p-value"]]
@@ -154,7 +161,7 @@ package struct RatioTable: Sendable {
     /// The metrics that are compared.
     package enum Metric: CaseIterable, Sendable {
         case received, p50, p99, p999, cpu, cpuUser, syscalls, cores, memory, bytesPerConnection
-        case connects
+        case connects, capacity
 
         package var title: String {
             switch self {
@@ -169,10 +176,13 @@ package struct RatioTable: Sendable {
             case .memory: "memory after"
             case .bytesPerConnection: "bytes per connection"
             case .connects: "connects per second"
+            case .capacity: "capacity"
             }
         }
 
         func value(_ end: RunEnd) -> Double? {
+            // The other results of a search are those of its last trial: see `CapacityRounds`.
+            guard end.capacity == nil || self == .capacity else { return nil }
             let value: Double? =
                 switch self {
                 case .received: end.received > 0 ? end.receivedPerSecond : nil
@@ -186,13 +196,14 @@ package struct RatioTable: Sendable {
                 case .memory: end.memoryAfterBytes.map(Double.init)
                 case .bytesPerConnection: end.bytesPerConnection
                 case .connects: end.connectsPerSecond
+                case .capacity: end.capacity?.perSecond
                 }
             return value.flatMap { $0.isFinite ? $0 : nil }
         }
 
         func text(_ value: Double) -> String {
             switch self {
-            case .received, .connects: NumberText.rate(value)
+            case .received, .connects, .capacity: NumberText.rate(value)
             case .p50, .p99, .p999: NumberText.latency(value)
             case .cpu, .cpuUser, .syscalls, .cores, .bytesPerConnection: NumberText.number(value)
             case .memory: NumberText.bytes(value)

@@ -4,6 +4,7 @@ package struct Verdict: Sendable {
     package struct Entry: Sendable, Equatable {
         package var broker: String
         /// Whether every run finished without a lost, duplicated, reordered or damaged message.
+        /// For searches for the capacity: whether each of them succeeded.
         package var isCorrect: Bool
         /// How the broker compares with the baseline, and whether it delivered correctly.
         package var text: String
@@ -30,6 +31,10 @@ package struct Verdict: Sendable {
                 sentences =
                     ratios.isEmpty
                     ? [] : ["Relative to \(base): \(ratios.joined(separator: ", "))."]
+            }
+            if let rounds = CapacityRounds(runs) {
+                let text = (sentences + [rounds.sentence]).joined(separator: " ")
+                return Entry(broker: name, isCorrect: rounds.hasSucceeded, text: text)
             }
             sentences += Self.failures(failed, among: runs.count)
             let refused = runs.reduce(0.0) { $0 + Double($1.end?.connectsRefused ?? 0) }
@@ -66,6 +71,7 @@ package struct Verdict: Sendable {
             case .p99: "p99 latency"
             case .bytesPerConnection: "memory per connection"
             case .connects: "connection rate"
+            case .capacity: "capacity"
             case .p999, .cpuUser, .syscalls, .cores, .memory: nil
             }
         guard let noun, let ratio = row.ratio else { return nil }

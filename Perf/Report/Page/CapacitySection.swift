@@ -30,6 +30,16 @@ enum CapacitySection {
         return result + search
     }
 
+    /// The last run of each search, without its rate, so that the searches of several brokers
+    /// count as a comparison wherever they ended.
+    static func lastRuns(in runs: [RunRecord]) -> [RunRecord] {
+        runs.filter { $0.end?.capacity != nil }.map { run in
+            var run = run
+            run.head.offeredPerSecond = nil
+            return run
+        }
+    }
+
     /// One section for each search.
     static func make(_ runs: [RunRecord]) -> Markup {
         let searches = runs.filter { $0.end?.capacity != nil }

@@ -4,6 +4,7 @@ enum RatioSection {
     static func make(_ runs: ReportRuns) -> Markup {
         guard runs.isComparison else { return "" }
         let table = RatioTable(runs.entries.map(\.record))
+        let blocks = table.blocks.filter { !$0.rows.isEmpty }
         return """
             <section><h2>Verdict</h2>
             <ul class="verdicts">
@@ -13,7 +14,7 @@ enum RatioSection {
             same round. The table shows the median, smallest and largest ratio, the number of \
             rounds with a ratio above one, and the p-value of a sign test (which needs \
             at least \(RatioTable.roundsForSignTest) rounds to reach significance).</p>
-            \(Markup(joining: table.blocks.map { markup($0, table.base).markup() }))</section>
+            \(Markup(joining: blocks.map { markup($0, table.base).markup() }))</section>
 
             """
     }

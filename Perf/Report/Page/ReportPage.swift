@@ -8,10 +8,13 @@ package struct ReportPage {
     package var writtenAt: String
     private let runs: ReportRuns
     private let capacities: Markup
+    /// The last run of each search for a capacity.
+    private let searches: ReportRuns
 
     package init(runs: [RunRecord], title: String = "", writtenAt: String = "") {
         let bounded = runs.map { $0.bounded() }
         capacities = CapacitySection.make(bounded)
+        searches = ReportRuns(CapacitySection.lastRuns(in: bounded))
         self.runs = ReportRuns(CapacitySection.selected(from: bounded))
         self.title = title.isEmpty ? Self.title(of: self.runs.entries.map(\.record.head)) : title
         self.writtenAt = writtenAt
@@ -50,7 +53,7 @@ package struct ReportPage {
             <body><main>
             <header><h1><bdi>\(title)</bdi></h1>
             <p>\(subtitle) · \(count) \(count == 1 ? "run" : "runs")</p></header>
-            \(capacities)\(content(plots))</main>
+            \(RatioSection.make(searches))\(capacities)\(content(plots))</main>
             <footer><p>Written by apus-perf\(writtenAt.isEmpty ? "" : ", \(writtenAt)"). Latency \
             is measured from a message's scheduled send time.</p></footer>
             </body></html>
@@ -62,7 +65,9 @@ package struct ReportPage {
     private func content(_ plots: Markup) -> Markup {
         if runs.entries.isEmpty { return "<p>The given files contain no runs.</p>\n" }
         let details: Markup = "\(OwnerSection.make(runs))\(SetupSection.make(runs))"
-        guard runs.isComparison else { return "\(SummarySection.make(runs))\(plots)\(details)" }
+        guard runs.isComparison, !searches.isComparison else {
+            return "\(SummarySection.make(runs))\(plots)\(details)"
+        }
         return """
             \(RatioSection.make(runs))<p class="note">The plots show one run of each broker: the \
             one with the median p99 latency.</p>
