@@ -58,6 +58,12 @@ import Testing
             ])
     }
 
+    @Test func `user CPU is omitted if the kernel's share is unknown`() {
+        var runs = [Self.run("a", 100, 8), Self.run("b", 100, 8)]
+        runs[1].end?.cpuPerMessage = CPUPerMessage(user: 8, system: 0)
+        #expect(RatioTable(runs).blocks.first?.rows.map(\.metric) == [.received, .cpu])
+    }
+
     @Test func `runs without messages have no message metrics`() {
         let runs = ["a", "b"].map { broker in
             var run = Self.run(broker, 0, 5)

@@ -190,7 +190,7 @@ package struct RatioTable: Sendable {
                 case .p99: end.latency?.value(at: 99)
                 case .p999: end.latency?.value(at: 99.9)
                 case .cpu: end.received > 0 ? end.cpuPerMessage?.whole : nil
-                case .cpuUser: end.received > 0 ? end.cpuPerMessage?.user : nil
+                case .cpuUser: end.received > 0 ? end.cpuPerMessage?.split?.user : nil
                 case .syscalls: end.received > 0 ? end.syscallsPerMessage : nil
                 case .cores: end.brokerCPUCores
                 case .memory: end.memoryAfterBytes.map(Double.init)

@@ -116,8 +116,8 @@ enum SummarySection {
             let end = entry.record.end
             let cpu = end?.cpuPerMessage
             let results = [
-                cpu?.whole, cpu?.user, cpu?.system, end?.syscallsPerMessage, end?.brokerCPUCores,
-                end?.generatorCPUCores,
+                cpu?.whole, cpu?.split?.user, cpu?.split?.system, end?.syscallsPerMessage,
+                end?.brokerCPUCores, end?.generatorCPUCores,
             ]
             table.rows.append(
                 (

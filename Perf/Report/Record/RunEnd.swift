@@ -93,6 +93,8 @@ package struct CPUPerMessage: Sendable, Equatable, Codable {
     package var user: Double
     package var system: Double
     package var whole: Double { user + system }
+    /// Nil if the run was too short to tell the kernel's share. `user` then holds the whole time.
+    var split: (user: Double, system: Double)? { system > 0 ? (user, system) : nil }
 
     package init(user: Double, system: Double) {
         self.user = user
