@@ -64,6 +64,12 @@ import Testing
         #expect(RatioTable(runs).blocks.first?.rows.map(\.metric) == [.received, .cpu])
     }
 
+    @Test func `a single broker gets a table of its own values`() {
+        let runs = [100.0, 300].map { SampleRuns.run("apus", latency: $0) }
+        let text = RatioTable(runs).text()
+        #expect(text.contains("latency, 99%") && text.contains("CPU µs per message"))
+    }
+
     @Test func `runs without messages have no message metrics`() {
         let runs = ["a", "b"].map { broker in
             var run = Self.run(broker, 0, 5)

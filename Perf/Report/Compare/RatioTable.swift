@@ -48,6 +48,8 @@ package struct RatioTable: Sendable {
 
     package let base: String
     package let blocks: [Block]
+    /// The runs of the only broker. Empty if there are several brokers.
+    private let loneRuns: [RunEnd]
     private let verdicts: [(broker: String, words: String)]
 
     /// The broker of the first record is the baseline for the others.
@@ -64,6 +66,7 @@ package struct RatioTable: Sendable {
         blocks = order.dropFirst().map { name in
             Self.block(name, byBroker[name] ?? [], byBroker[base] ?? [])
         }
+        loneRuns = order.count == 1 ? records.compactMap(\.end) : []
         verdicts = order.flatMap { name in
             let runs = byBroker[name] ?? []
             let lines = CapacityRounds(runs)?.searches.map(\.summary) ?? [Self.totals(runs)]
@@ -109,7 +112,7 @@ package struct RatioTable: Sendable {
 
     /// Formats the table for a terminal.
     package func text() -> String {
-        var lines: [String] = []
+        var lines = loneBrokerLines()
         let blocks = blocks.filter { !$0.rows.isEmpty }
         for block in blocks {
             lines.append("\(block.broker) / \(base), \(block.roundsText)")
@@ -128,6 +131,19 @@ package struct RatioTable: Sendable {
             broker + String(repeating: " ", count: width - broker.count) + "  " + words
         }
         return lines.joined(separator: "\n") + "\n"
+    }
+
+    /// A single broker has no ratios, so its own values are shown.
+    private func loneBrokerLines() -> [String] {
+        let rows = Metric.allCases.compactMap { metric -> [String]? in
+            let values = loneRuns.compactMap(metric.value)
+            if metric == .capacity, values.count < loneRuns.count { return nil }
+            return Spread(values).map {
+                [metric.title] + [$0.median, $0.low, $0.high].map(metric.text)
+            }
+        }
+        guard !rows.isEmpty else { return [] }
+        return Self.aligned([[base, "median", "smallest", "largest"]] + rows) + [""]
     }
 
     /// The cells of a row: both medians, the ratio, its spread, the rounds above one, and the
