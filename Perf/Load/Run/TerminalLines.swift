@@ -53,7 +53,7 @@ package struct TerminalLines {
         if let delay = end.sendDelay {
             line(
                 "send delay    p50 " + Self.time(delay.p50) + "  p99 " + Self.time(delay.p99)
-                    + "  max " + Self.time(delay.max) + "  (generator's, included in latency)")
+                    + "  max " + Self.time(delay.max) + "  (included in latency)")
         }
         for (name, times) in [
             ("opened", outcome.opening), ("CONNACK", outcome.connack),

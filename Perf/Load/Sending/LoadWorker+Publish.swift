@@ -342,8 +342,8 @@ extension LoadWorker {
         }
     }
 
-    /// Returns the intended send time of the next message, and records the generator's own send
-    /// delay.
+    /// Returns the intended send time of the next message, and records its send delay, which
+    /// includes any wait for a full window.
     @inline(__always)
     private func intendedTime(
         _ publisher: UnsafeMutablePointer<Publisher>, _ group: GroupState, _ now: UInt64

@@ -30,7 +30,8 @@ package struct RunEnd: Sendable, Equatable, Codable {
     package var receivedPerSecond = 0.0
     /// Nil for a run without messages.
     package var latency: LatencyCurve?
-    /// The generator's own delay in sending, which is included in every latency.
+    /// How late messages were sent, because the generator was busy or the broker left the window
+    /// full. It is included in every latency.
     package var sendDelay: LatencySummary?
     /// The broker's CPU time per message received.
     package var cpuPerMessage: CPUPerMessage?
