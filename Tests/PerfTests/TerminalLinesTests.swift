@@ -26,4 +26,11 @@ struct TerminalLinesTests {
         let line = try #require(try summary(.none).lines.first { $0.hasPrefix("send delay") })
         #expect(!line.contains("generator"))
     }
+
+    @Test("only a failed run ends with a line that says why it failed")
+    func failure() throws {
+        let (lines, end) = try summary(.loss)
+        #expect(lines.last == "The run failed: \(end.lost) messages lost.")
+        #expect(try !summary(.none).lines.contains { $0.hasPrefix("The run failed") })
+    }
 }

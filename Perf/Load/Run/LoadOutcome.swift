@@ -219,10 +219,25 @@ package struct LoadOutcome: Sendable {
 
     /// Whether the run violated a guarantee: a fault listed in `end`, abandoned clients,
     /// unacknowledged publishes, or loss at QoS 1 or 2.
-    package func isFaulty(_ end: RunEnd) -> Bool {
-        end.duplicates > allowedDuplicates || end.orderViolations > 0 || (end.misrouted ?? 0) > 0
-            || (end.corrupt ?? 0) > 0 || lostPromised > 0 || counters.abandoned > 0
-            || counters.unacknowledged > 0 || lacksUnconfirmed
+    package func isFaulty(_ end: RunEnd) -> Bool { !faults(end).isEmpty }
+
+    /// The violated guarantees in words, each with its count.
+    func faults(_ end: RunEnd) -> [String] {
+        let missing = lacksUnconfirmed ? unconfirmed : 0
+        let counts: [(count: Int, words: String)] = [
+            (lostPromised, "lost"), (end.duplicates - allowedDuplicates, "duplicated"),
+            (end.orderViolations, "out of order"), (end.misrouted ?? 0, "misrouted"),
+            (end.corrupt ?? 0, "corrupt"),
+            (max(Int(clamping: counters.unacknowledged), missing), "not acknowledged"),
+        ]
+        var faults = counts.filter { $0.count > 0 }.map {
+            "\($0.count) \($0.count == 1 ? "message" : "messages") \($0.words)"
+        }
+        if counters.abandoned > 0 {
+            let noun = counters.abandoned == 1 ? "client" : "clients"
+            faults.append("\(counters.abandoned) \(noun) without a connection")
+        }
+        return faults
     }
 }
 

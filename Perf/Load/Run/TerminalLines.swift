@@ -88,6 +88,13 @@ package struct TerminalLines {
             table([RunCapacity.columns] + capacity.rows)
             line("\n" + capacity.summary)
         }
+        if end.checks == nil { failure(outcome.faults(end)) }
+    }
+
+    /// The last line of a run that has no checks to decide its verdict.
+    private func failure(_ faults: [String]) {
+        guard !faults.isEmpty, !Interruption.hasOccurred else { return }
+        line("\nThe run failed: \(faults.joined(separator: ", ")).")
     }
 
     /// A shard has no verdict of its own.
