@@ -266,12 +266,12 @@ struct CheckingTests {
         #expect(end.cpuPerMessage == nil && end.brokerCPUCores == nil)
     }
 
-    @Test("connecting to a stopped broker fails with a reason")
+    @Test("connecting to a stopped broker fails with a reason and the address")
     func refused() throws {
         let gone = try FaultyBroker(.none).address
         let error = #expect(throws: ScenarioError.self) {
             try Throughput(.pair, .brief(gone)).run(RunMemory())
         }
-        #expect(error?.description.contains("connection refused") == true)
+        #expect(error?.description.contains("connection refused (\(gone.text))") == true)
     }
 }

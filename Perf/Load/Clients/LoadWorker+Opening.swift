@@ -62,20 +62,29 @@ extension LoadWorker {
         client.pointee.phase = .opening
         client.pointee.frames = ServerFrameWindow()
         state.pointee.openingCount += 1
-        let offset = plan.groups[Int(client.pointee.group)].addressOffset
-        let turn = index + offset + Int(client.pointee.openings)
-        switch loop.connect(to: target.addresses[turn % target.addresses.count], options) {
+        switch loop.connect(to: address(of: client.pointee), options) {
         case .started(let id):
             client.pointee.connection = id
             loop.setSlot(id, Int32(position))
             if ledger != nil { limitReceiveBuffer(client) }
-        case .failed(let failure): failed(position, "\(failure)")
+        case .failed(let failure): failedToConnect(position, failure)
         }
+    }
+
+    /// The broker address of the client's current attempt.
+    private func address(of client: LoadClient) -> ListenerAddress {
+        let addresses = plan.target(of: Int(client.group)).addresses
+        let offset = plan.groups[Int(client.group)].addressOffset
+        return addresses[(Int(client.index) + offset + Int(client.openings)) % addresses.count]
     }
 
     func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {
         let position = loop.slot(of: connection)
-        if position >= 0 { failed(Int(position), "\(failure)") }
+        if position >= 0 { failedToConnect(Int(position), failure) }
+    }
+
+    private func failedToConnect(_ position: Int, _ failure: ConnectFailure) {
+        failed(position, "\(failure) (\(address(of: clients[position]).text))")
     }
 
     /// Handles a client that failed to become ready or lost its connection.
