@@ -60,6 +60,7 @@ final class Observers: RunObserver {
         self.outcome = outcome
         var end = end
         if !outcome.negotiated.isEmpty { end.tls = outcome.negotiated }
+        end.warnIfBrokerWasIdle()
         record?.end = end
         terminal?.end(end, outcome)
         write(.end(end))

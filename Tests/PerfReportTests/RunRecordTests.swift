@@ -201,4 +201,12 @@ import Testing
         try "max 100000\n".write(toFile: folder + "/cpu.max", atomically: true, encoding: .utf8)
         #expect(MachineDescription.gather(root: directory.path).cpuQuotaCores == nil)
     }
+
+    @Test(arguments: [(0.0, true), (0.07, false), (nil, false)] as [(Double?, Bool)])
+    func `a measured process that used no CPU gets a warning`(cpu: Double?, warns: Bool) {
+        var end = RunEnd()
+        end.cpuPerMessage = cpu.map { CPUPerMessage(user: $0, system: 0) }
+        end.warnIfBrokerWasIdle()
+        #expect((end.warnings?.first?.contains("--pid") == true) == warns)
+    }
 }

@@ -59,6 +59,16 @@ package struct RunEnd: Sendable, Equatable, Codable {
 
     package init() {}
 
+    /// In microseconds. The cheapest bursts cost a broker more than ten times as much.
+    private static let cpuPerMessageMin = 0.005
+
+    /// Adds a warning if the measured processes used too little CPU to have served the run.
+    package mutating func warnIfBrokerWasIdle() {
+        guard let cpu = cpuPerMessage, cpu.whole < Self.cpuPerMessageMin else { return }
+        let warning = "the process of --pid used almost no CPU; check that it is the broker"
+        warnings = (warnings ?? []) + [warning]
+    }
+
     private enum CodingKeys: String, CodingKey {
         case durationSeconds = "duration_seconds"
         case sent, expected, received, lost, duplicates
