@@ -31,6 +31,7 @@ struct CompareCommand: ParsableCommand {
             discussion: """
                 The form is [NAME:]KIND[=PROGRAM][,OPTION=VALUE...]. KIND is apus, mosquitto, \
                 flashmq, rabbitmq, nats or forwarder. nodes=3 starts a cluster of apus or nats. \
+                loops=N or loops=auto gives apus or flashmq more than one thread. \
                 Other options are passed to apus with --set.
                 """))
     var brokers: [String] = []
@@ -117,7 +118,10 @@ struct CompareCommand: ParsableCommand {
     private func specs() throws -> [BrokerSpec] {
         let program = try GeneratorProcess.program()
         var specs = try file.map { try ComparisonFile.read(path: $0).brokers } ?? []
-        specs += try brokers.map { try KnownBroker.spec($0, usesTLS: tls, generator: program) }
+        specs += try brokers.map {
+            try KnownBroker.spec(
+                $0, usesTLS: tls, generator: program, defaultLoops: LoopGroup.defaultWorkerCount)
+        }
         if let reason = ComparisonFile(brokers: specs).fault {
             throw ValidationError("the comparison \(reason); a broker is named as NAME:KIND")
         }

@@ -3,7 +3,8 @@ import Testing
 
 @Suite struct KnownBrokerTests {
     private func spec(_ text: String, usesTLS: Bool = false) throws -> BrokerSpec {
-        try KnownBroker.spec(text, usesTLS: usesTLS, generator: "/nowhere/apus-perf")
+        try KnownBroker.spec(
+            text, usesTLS: usesTLS, generator: "/nowhere/apus-perf", defaultLoops: 4)
     }
 
     @Test(arguments: KnownBroker.allCases)
@@ -23,6 +24,13 @@ import Testing
                 "cluster.nodes=127.0.0.1:{port2},127.0.0.2:{port2},127.0.0.3:{port2}"))
     }
 
+    @Test(arguments: [("", 1), (",loops=3", 3), (",loops=auto", 4)])
+    func `flashmq gets as many threads as apus gets loops`(option: String, count: Int) throws {
+        let flashMQ = try spec("flashmq=/bin/true" + option)
+        #expect(flashMQ.files["flashmq.conf"]?.contains("thread_count \(count)\n") == true)
+        #expect(try flashMQ.loops == count && spec("apus=/bin/true" + option).loops == count)
+    }
+
     @Test func `the forwarder is the generator itself`() throws {
         #expect(try spec("forwarder").start.prefix(2) == ["/nowhere/apus-perf", "forwarder"])
     }
@@ -31,6 +39,8 @@ import Testing
         ("", false, "the kind must be one of"), ("emqx", false, "the kind must be one of"),
         ("flashmq=/nowhere/flashmq", false, "program not found"),
         ("mosquitto=/bin/true,loops=2", false, "only apus takes options"),
+        ("flashmq=/bin/true,nodes=2", false, "flashmq takes loops"),
+        ("flashmq=/bin/true,loops=0", false, "auto or a number above 0"),
         ("apus=/bin/true,loops", false, "OPTION=VALUE"),
         ("apus=/bin/true,nodes=many", false, "must be between 1 and 32"),
         ("forwarder", true, "--tls works with"),

@@ -3,15 +3,15 @@ import Glibc
 
 /// A broker that `compare` can configure and start without a comparison file.
 ///
-/// Each serves clients on one thread where it has such a setting, and has its queue limits raised
-/// so that it drops nothing under the presets.
+/// Each serves clients on one thread where it has such a setting, unless the option `loops` says
+/// otherwise. Each has its queue limits raised so that it drops nothing under the presets.
 package enum KnownBroker: String, CaseIterable, Sendable {
     case apus, mosquitto, flashmq, rabbitmq, nats, forwarder
 
     /// Parses `[NAME:]KIND[=PROGRAM][,OPTION=VALUE…]`. `generator` is the path of `apus-perf`,
-    /// which is also the forwarder.
+    /// which is also the forwarder. `defaultLoops` is the number that `loops=auto` stands for.
     package static func spec(
-        _ text: String, usesTLS: Bool, generator: String
+        _ text: String, usesTLS: Bool, generator: String, defaultLoops: Int
     ) throws(ComparisonError) -> BrokerSpec {
         func failure(_ reason: String) -> ComparisonError {
             ComparisonError(subject: "--broker \(text)", reason: reason)
@@ -24,10 +24,15 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         }
         let options = parts.dropFirst().map { $0.joined(separator: "=") }
         let nodes = options.last { $0.hasPrefix("nodes=") }.map { Int($0.dropFirst(6)) ?? 0 }
-        guard parts.dropFirst().allSatisfy({ $0.count == 2 }),
-            kind == .apus || options.count == (kind == .nats && nodes != nil ? 1 : 0)
-        else {
-            throw failure("only apus takes options, in the form ,OPTION=VALUE; nats takes nodes")
+        guard parts.dropFirst().allSatisfy({ $0.count == 2 }), kind.accepts(options) else {
+            throw failure(
+                "only apus takes options, in the form ,OPTION=VALUE; nats takes nodes, and "
+                    + "flashmq takes loops")
+        }
+        let loopsText = options.last { $0.hasPrefix("loops=") }?.dropFirst(6) ?? "1"
+        let loops = loopsText == "auto" ? defaultLoops : Int(loopsText)
+        guard kind != .flashmq || loops ?? 0 > 0 else {
+            throw failure("loops must be auto or a number above 0")
         }
         guard !usesTLS || [.apus, .mosquitto, .flashmq].contains(kind) else {
             throw failure("--tls works with apus, mosquitto and flashmq only")
@@ -38,9 +43,9 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         }
         var spec: BrokerSpec =
             switch kind {
-            case .apus: apus(program, options, usesTLS)
+            case .apus: apus(program, options, usesTLS, loops: loops)
             case .mosquitto: mosquitto(program, usesTLS)
-            case .flashmq: flashMQ(program, usesTLS)
+            case .flashmq: flashMQ(program, usesTLS, threads: loops ?? 1)
             case .rabbitmq: rabbitMQ(program)
             case .nats: nats(program, nodes: nodes ?? 1)
             case .forwarder: BrokerSpec(name: "", start: [program, "forwarder", "-p", "{port}"])
@@ -51,6 +56,15 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         spec.endSeconds = 0.1
         if let reason = spec.fault { throw failure(reason) }
         return spec
+    }
+
+    private func accepts(_ options: [String]) -> Bool {
+        switch self {
+        case .apus: true
+        case .nats: options.count <= 1 && options.allSatisfy { $0.hasPrefix("nodes=") }
+        case .flashmq: options.count <= 1 && options.allSatisfy { $0.hasPrefix("loops=") }
+        case .mosquitto, .rabbitmq, .forwarder: options.isEmpty
+        }
     }
 
     /// Returns the absolute path of the program. Without a path, it is looked for next to the
@@ -72,14 +86,16 @@ package enum KnownBroker: String, CaseIterable, Sendable {
     }
 
     /// The option `nodes` starts a cluster. All other options are passed with `--set`.
-    private static func apus(_ program: String, _ options: [String], _ tls: Bool) -> BrokerSpec {
+    private static func apus(
+        _ program: String, _ options: [String], _ tls: Bool, loops: Int?
+    ) -> BrokerSpec {
         func value(_ name: String) -> String? {
             options.last { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
         }
         var spec = BrokerSpec(name: "", start: [program, "serve", "--data", "{data}/data"])
         spec.version = [program, "--version"]
         spec.nodes = Int(value("nodes") ?? "1") ?? 0
-        spec.loops = Int(value("loops") ?? "1")
+        spec.loops = loops
         spec.poller = value("poller")
         spec.readySeconds = 60
         var settings = ["listeners.tcp={host}:{port}"]
@@ -117,10 +133,10 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         return spec
     }
 
-    private static func flashMQ(_ program: String, _ tls: Bool) -> BrokerSpec {
+    private static func flashMQ(_ program: String, _ tls: Bool, threads: Int) -> BrokerSpec {
         var spec = BrokerSpec(name: "", start: [program, "--config-file", "{data}/flashmq.conf"])
         var lines = [
-            "thread_count 1", "allow_anonymous true", "log_level error",
+            "thread_count \(threads)", "allow_anonymous true", "log_level error",
             "max_qos_msg_pending_per_client 65535", "max_qos_bytes_pending_per_client 1073741824",
             "client_max_write_buffer_size 268435456", "listen {", "protocol mqtt", "port {port}",
             "inet_protocol ip4", "inet4_bind_address {host}", "tcp_nodelay true",
@@ -128,7 +144,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         if tls { lines += ["fullchain {data}/certificate.pem", "privkey {data}/key.pem"] }
         spec.files = ["flashmq.conf": lines.joined(separator: "\n") + "\n}\n"]
         spec.version = [program, "--version"]
-        spec.loops = 1
+        spec.loops = threads
         return spec
     }
 
