@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Mapping
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGES = ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")
@@ -44,6 +45,21 @@ class BenchTargetsTests(unittest.TestCase):
             capture_output=True, text=True, timeout=300)
         self.assertEqual(done.returncode, status, done.stderr)
         self.assertIn(words, done.stderr)
+
+    def page(self, name: str = "RESULTS.md") -> str:
+        return (self.root / ".build/bench" / name).read_text()
+
+    def render(self, runs: Mapping[str, object]) -> str:
+        """Writes the pages from a file in the format of 0.8.0."""
+        self.write(".build/bench/results.json", json.dumps({
+            "conditions": {"Commit": "abc", "Processor": "one"}, "runs": runs, "timeline": [], "outputs": {},
+            "origin": {}}))
+        self.expect("--no-run", 0)
+        return self.page()
+
+    def test_a_connection_rate_that_the_generator_limited_is_marked(self) -> None:
+        page = self.render({"idle-tls": {"Apus": [{"bytes": 2000, "connects": 306, "generator_bound": 1}]}})
+        self.assertIn("| 2,000 | 306 † |\n\n† The load generator was the limit", page)
 
     def test_publishing_replaces_the_results_on_every_page(self) -> None:
         self.expect("--publish", 0)

@@ -13,6 +13,8 @@ TITLES = {
     "faults": "Faults",
 }
 TIMES = {"cpu", "p50", "p99", "delay", "store_cpu"}
+# The metrics that the generator can limit.
+RATES = {"rate", "connects"}
 COLUMNS = {
     CAPACITY: ["rate", "cpu", "p50", "p99", "faults"],
     "real": ["cpu", "p50", "p99", "faults"],
@@ -35,6 +37,7 @@ HEADLINE = [
     ("G", "bytes", "**Memory:** bytes for an idle connection without TLS"),
 ]
 MISSING = "–"
+LOWER_BOUND_NOTE = "\n† The load generator was the limit, so that broker may carry more.\n"
 
 
 def number(value: float) -> str:
@@ -69,7 +72,7 @@ def cell(results: Results, row: Row, broker: str, metric: str) -> str:
     if metric == "faults":
         return number(sum(values))
     text = quantity(metric, statistics.median(values))
-    if metric == "rate" and results.median(row.name, broker, "generator_bound"):
+    if metric in RATES and results.median(row.name, broker, "generator_bound"):
         return text + " †"
     return text + (spread(values) if metric == "cpu" else "")
 
@@ -93,7 +96,7 @@ def headline(results: Results) -> str:
     text = markdown(["QoS 1, 256 B, persistent sessions", *brokers],
                     ([title, *(figure(row, one, metric) for one in brokers)] for row, metric, title in shown))
     if "†" in text:
-        text += "\n† The load generator was the limit, so that broker may carry more.\n"
+        text += LOWER_BOUND_NOTE
     if shown:
         text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
     return text
@@ -103,11 +106,13 @@ def details(results: Results, table: str) -> str:
     """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
     rows = [row for row in ROWS if row.table == table and row.name in results.runs]
     has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
-    return markdown(
+    text = markdown(
         ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
         ([row.title if index == 0 else "", *[broker] * has_peers,
           *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
          for row in rows for index, broker in enumerate(results.runs[row.name])))
+    # The pages explain the mark beside the tables of deliveries.
+    return text + LOWER_BOUND_NOTE * ("†" in text and "connects" in COLUMNS[table])
 
 
 def lasting(results: Results) -> str:
