@@ -20,6 +20,18 @@ while [ "$1" != --json ]; do shift; done
 echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
 {json.dumps(END)}' > "$2"
 """
+# In the short runs, Apus holds 1,000/s and its peers 800/s. For a minute, each holds the rate in NAME.holds.
+CAPACITY_STUB = f"""#!/bin/sh
+name=${{4%%:*}} folder=$(dirname "$0") short=800 passed=true
+[ "$name" = apus ] && short=1000
+case "$*" in *--capacity*) ;; *)
+    [ -n "$RATE" ] && echo "$RATE" >> "$folder/$name.tried"
+    [ "${{RATE:=0}}" -le "$(cat "$folder/$name.holds")" ] || passed=false
+esac
+while [ "$1" != --json ]; do shift; done
+echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
+{json.dumps(END)}' | sed "s/true/$passed/; s/777/$RATE/; s/: 800,/: $short,/" > "$2"
+"""
 
 
 class BenchTargetsTests(unittest.TestCase):
@@ -56,6 +68,27 @@ class BenchTargetsTests(unittest.TestCase):
             "origin": {}}))
         self.expect("--no-run", 0)
         return self.page()
+
+    def descend(self, apus: int, mosquitto: int, status: int) -> list[list[str]]:
+        """Measures the capacity of brokers that hold these rates. Returns the rates that each was tried at."""
+        self.write(".build/release/apus-perf", CAPACITY_STUB)
+        for name, rate in {"apus": apus, "mosquitto": mosquitto, "flashmq": 1000}.items():
+            self.write(f".build/release/{name}.holds", str(rate))
+        self.expect("--only capacity --mosquitto /bin/true --flashmq /bin/true", status)
+        return [(self.root / f".build/release/{name}.tried").read_text().split() for name in ("apus", "mosquitto")]
+
+    def test_all_brokers_descend_the_same_rates_until_one_holds(self) -> None:
+        apus, mosquitto = self.descend(apus=600, mosquitto=750, status=0)
+        self.assertEqual(apus, ["1000", "900", "810", "729", "656", "590"])
+        self.assertEqual(mosquitto, apus[:4])
+        self.assertIn("| 590 | 729 |", self.page("README.md"))
+
+    def test_a_broker_that_holds_no_rate_is_below_the_lowest_that_was_tried(self) -> None:
+        _, mosquitto = self.descend(apus=1000, mosquitto=0, status=1)
+        self.assertIn(f"| mosquitto | below {mosquitto[-1]} | – |", self.page())
+
+    def test_a_capacity_without_a_tried_rate_is_not_called_failed(self) -> None:
+        self.assertIn("| no result | – |", self.render({"capacity": {"Apus": []}}))
 
     def test_a_connection_rate_that_the_generator_limited_is_marked(self) -> None:
         page = self.render({"idle-tls": {"Apus": [{"bytes": 2000, "connects": 306, "generator_bound": 1}]}})

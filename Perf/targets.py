@@ -176,7 +176,7 @@ def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Result
         execute(words, log, ROW_SECONDS_MAX + row.seconds, variables)
         return runs.read_text()
 
-    results.runs[row.name] = capacity.measure(compare, list(known), row, options.quick)
+    results.runs[row.name], results.lowest_failed = capacity.measure(compare, list(known), row, options.quick)
     return all(results.runs[row.name].values())
 
 

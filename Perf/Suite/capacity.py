@@ -1,7 +1,8 @@
 """Finds the rate that one core of each broker holds for a minute.
 
-Short runs of `apus-perf run --capacity` find the limit. Runs of a minute then confirm it, because only they include
-checkpoints and compaction. A broker has the first processor to itself, and the generator the second.
+Short runs of `apus-perf run --capacity` find the highest rate that any broker holds. From there, every broker descends
+the same ladder of rates until it holds one for a minute, because only a long run includes checkpoints and compaction.
+A broker has the first processor to itself, and the generator the second.
 """
 
 import dataclasses
@@ -16,9 +17,10 @@ from .rows import SCENARIOS, Row
 
 SCENARIO = SCENARIOS / "capacity.yaml"
 SEARCH_SECONDS = 3
-# After a failed minute, the rate falls by this factor. A broker gets this many minutes.
+# After a failed minute, the rate falls by this factor.
 STEP = 0.9
-MINUTES_MAX = 4
+# The lowest rate is a tenth of the highest, so that a broker that holds nothing ends the row too.
+RUNGS = 23
 
 # Runs `apus-perf compare` for one broker, with a scenario and its variables. Returns the JSON lines.
 Compare = Callable[[str, Sequence[str], Mapping[str, str]], str]
@@ -42,21 +44,34 @@ def has_held(result: Mapping[str, Any]) -> bool:
     return bool(result.get("checks")) and all(check["passed"] for check in result["checks"])
 
 
-def measure(compare: Compare, brokers: Sequence[str], row: Row, is_quick: bool) -> dict[str, list[Run]]:
-    """The brokers take turns. A broker that held no rate has no run."""
+def highest_held(search: Mapping[str, Any]) -> float:
+    return float(max((trial["per_second"] for trial in search.get("trials", []) if has_held(trial)), default=0))
+
+
+def ladder(top: float) -> list[int]:
+    return [round(top * STEP**rung) for rung in range(RUNGS)]
+
+
+def measure(compare: Compare, brokers: Sequence[str], row: Row,
+            is_quick: bool) -> tuple[dict[str, list[Run]], dict[str, float]]:
+    """Returns each broker's run at the highest rate that it held, and the lowest rate that it failed.
+
+    The brokers take turns at each rate. A broker that held no rate has no run.
+    """
     short = dataclasses.replace(row, seconds=min(row.seconds, SEARCH_SECONDS))
     flags = ["--capacity", *["--maximum", str(row.rate)] * is_quick]
     searches = {one: run(compare, one, short, *flags)[0].get("capacity", {}) for one in brokers}
-    rates = {one: max((trial["per_second"] for trial in search.get("trials", []) if has_held(trial)), default=0)
-             for one, search in searches.items()}
     runs: dict[str, list[Run]] = {one: [] for one in brokers}
+    lowest_failed: dict[str, float] = {}
     # A rate is only a lower bound if the generator was the limit at the next higher one.
     is_lower_bound = {one: search.get("limit") == "generator" for one, search in searches.items()}
-    for _ in range(MINUTES_MAX):
-        for one in [one for one in brokers if rates[one] and not runs[one]]:
-            end, seconds = run(compare, one, dataclasses.replace(row, rate=round(rates[one])))
+    top = max(map(highest_held, searches.values()))
+    for rate in ladder(top) if top else []:
+        for one in [one for one in brokers if not runs[one]]:
+            end, seconds = run(compare, one, dataclasses.replace(row, rate=rate))
             if has_held(end) and not (found := metrics(end, seconds))["faults"]:
                 runs[one] = [found | {"generator_bound": int(is_lower_bound[one])}]
+            elif end:
+                lowest_failed[one] = rate
             is_lower_bound[one] = bool(end.get("generator_bound"))
-            rates[one] *= STEP
-    return runs
+    return runs, lowest_failed

@@ -20,6 +20,7 @@ class Results:
     """`runs` maps a row and a broker to the broker's runs, in the order of the rounds.
 
     `timeline` has the intervals of the long run, and `outputs` the lines that the script of a row printed.
+    `lowest_failed` has the lowest rate at which each broker failed in the capacity row. Older files lack it.
     All rows have the one `origin`.
     """
 
@@ -28,6 +29,7 @@ class Results:
     timeline: list[Run] = dataclasses.field(default_factory=list)
     outputs: dict[str, list[str]] = dataclasses.field(default_factory=dict)
     origin: dict[str, str] = dataclasses.field(default_factory=dict)
+    lowest_failed: dict[str, float] = dataclasses.field(default_factory=dict)
 
     @staticmethod
     def read(path: pathlib.Path) -> "Results":
@@ -43,7 +45,8 @@ class Results:
         return Results(
             {name: value for name, value in self.conditions.items() if name != BASELINE},
             {row: {name: one for name, one in runs.items() if name != BASELINE} for row, runs in self.runs.items()},
-            self.timeline, self.outputs, self.origin)
+            self.timeline, self.outputs, self.origin,
+            {name: rate for name, rate in self.lowest_failed.items() if name != BASELINE})
 
     def has(self, row: str) -> bool:
         return bool(self.outputs.get(row) or self.runs.get(row, {}).get(APUS))

@@ -65,7 +65,15 @@ def markdown(titles: list[str], lines: Iterable[list[str]]) -> str:
     return "| " + " | ".join(titles) + " |\n" + "|---" * len(titles) + "|\n" + "".join(body)
 
 
+def missing_capacity(results: Results, broker: str) -> str:
+    """What is known of a broker that held none of the rates that it was tried at."""
+    rate = results.lowest_failed.get(broker)
+    return f"below {number(rate)}" if rate else "no result"
+
+
 def cell(results: Results, row: Row, broker: str, metric: str) -> str:
+    if row.name == CAPACITY and not results.runs[CAPACITY][broker]:
+        return missing_capacity(results, broker) if metric == "rate" else MISSING
     values = results.values(row.name, broker, metric)
     if not values:
         return MISSING if results.runs[row.name][broker] else "failed"
@@ -88,6 +96,8 @@ def output(results: Results, row: Row) -> str:
 def headline(results: Results) -> str:
     """The table of README.md, and its origin. A broker that was not measured has no column."""
     def figure(row: str, broker: str, metric: str) -> str:
+        if row == CAPACITY and results.runs[row].get(broker) == []:
+            return missing_capacity(results, broker)
         is_lower_bound = metric == "rate" and bool(results.median(row, broker, "generator_bound"))
         return quantity(metric, results.median(row, broker, metric)) + " †" * is_lower_bound
 
