@@ -58,6 +58,12 @@ class BenchTargetsTests(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stderr)
         self.assertIn(words, done.stderr)
 
+    def commands(self, *arguments: str) -> list[str]:
+        """The lines of --list, with all peers installed."""
+        peers = [f"--{name}=/bin/true" for name in ("baseline", "mosquitto", "flashmq", "nats", "rabbitmq")]
+        return subprocess.run([sys.executable, "-B", str(self.root / "Perf/targets.py"), "--list", *peers, *arguments],
+                              capture_output=True, text=True, check=True).stdout.splitlines()
+
     def page(self, name: str = "RESULTS.md") -> str:
         return (self.root / ".build/bench" / name).read_text()
 
@@ -89,6 +95,18 @@ class BenchTargetsTests(unittest.TestCase):
 
     def test_a_capacity_without_a_tried_rate_is_not_called_failed(self) -> None:
         self.assertIn("| no result | – |", self.render({"capacity": {"Apus": []}}))
+
+    def test_only_one_memory_row_sets_compact(self) -> None:
+        changed = [line for line in self.commands() if "compact=" in line]
+        self.assertEqual([line.split(":")[0] for line in changed], ["idle-not-compact"])
+        self.assertIn("compact=false", changed[0])
+        self.assertEqual([line.split(":")[0] for line in self.commands("--only", "idle-compact")], ["idle-tls"])
+
+    def test_older_results_keep_their_rows_with_compact_true(self) -> None:
+        page = self.render({"idle-compact": {"Apus": [{"bytes": 2010}]},
+                            "saturated-core": {"Apus": [{"rate": 2}], "Apus, `compact: true`": [{"rate": 3}]}})
+        self.assertIn("| The same, with `compact: true` | 2,010 |", page)
+        self.assertIn("| Apus, `compact: true` | 3 |", page)
 
     def test_a_connection_rate_that_the_generator_limited_is_marked(self) -> None:
         page = self.render({"idle-tls": {"Apus": [{"bytes": 2000, "connects": 306, "generator_bound": 1}]}})

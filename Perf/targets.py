@@ -65,7 +65,7 @@ def parse_arguments() -> argparse.Namespace:
     options.out = options.out or ROOT / (".build/bench-quick" if options.quick else ".build/bench")
     try:
         options.rows = [timed(row, options) for row in rows.ROWS
-                        if any(re.search(options.only, x) for x in (row.name, row.table))]
+                        if any(re.search(options.only, x) for x in (row.name, row.table, row.former_name) if x)]
     except re.error as error:
         parser.error(f"--only {options.only}: {error}")
     if not options.rows:
@@ -104,7 +104,6 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     known = {
         rows.APUS: f"apus:{apus}",
         rows.TWO_LOOPS: f"apus-2-loops:{apus},loops=2",
-        rows.COMPACT: f"apus-compact:{apus},listeners.tls.compact=true",
         rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{row.options}",
         rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
         rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}",

@@ -6,7 +6,7 @@ import pathlib
 import statistics
 from typing import Any
 
-from .rows import APUS, BASELINE, COMMANDS, COMPACT, LASTING, TWO_LOOPS
+from .rows import APUS, BASELINE, COMMANDS, LASTING, TWO_LOOPS
 
 # The metrics of one run, by name. Times are in microseconds.
 Run = dict[str, float]
@@ -63,7 +63,7 @@ class Results:
         runs: dict[str, list[Run]] = {broker: [] for broker in brokers.values()}
         for head, seconds, end in finished_runs(lines):
             broker = brokers[head["broker"]["name"]]
-            if broker not in (TWO_LOOPS, COMPACT) and (version := head["broker"].get("version")):
+            if broker != TWO_LOOPS and (version := head["broker"].get("version")):
                 self.conditions[broker] = version
             found = metrics(end, seconds)
             if row == COMMANDS:

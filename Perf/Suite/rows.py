@@ -8,7 +8,6 @@ import shlex
 SCENARIOS = pathlib.Path(__file__).resolve().parents[1] / "Scenarios"
 APUS = "Apus"
 TWO_LOOPS = "Apus, 2 loops"
-COMPACT = "Apus, `compact: true`"
 BASELINE = "earlier Apus"
 MOSQUITTO = "mosquitto"
 FLASHMQ = "FlashMQ"
@@ -60,6 +59,8 @@ class Row:
     # Instead of a scenario: a script in Tests/System/EndToEnd that prints its results, and its argument.
     script: str = ""
     messages: int = 0
+    # The row that measured this workload in earlier releases. --only still accepts its name.
+    former_name: str = ""
 
     @property
     def variables(self) -> dict[str, str]:
@@ -112,10 +113,10 @@ LASTING = "lasting"
 COMMANDS = "commands"
 
 ROWS = [
-    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (COMPACT, BASELINE, *PEERS), seconds=60, uses_tls=True,
+    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (BASELINE, *PEERS), seconds=60, uses_tls=True,
         is_pinned=True, devices=6000, rate=16_000),
     Row("saturated-core", CAPACITY, "One core, saturated: each device awaits its PUBACK",
-        f"{REAL} --publishers 6000 -F 1", (COMPACT, BASELINE, *PEERS), (NO_COSTLIER,), rounds=1,
+        f"{REAL} --publishers 6000 -F 1", (BASELINE, *PEERS), (NO_COSTLIER,), rounds=1,
         seconds=HEADLINE_SECONDS, uses_tls=True, is_pinned=True),
     real(1, 3000, (BASELINE, *PEERS), NO_COSTLIER),
     Row(COMMANDS, "real", "One node, 3,000 commands/s from six backends to random devices",
@@ -144,10 +145,10 @@ ROWS = [
     burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
     burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
     Row("idle", "memory", "Idle connection, clean session", f"idle -c 15000 {SOURCES}", rounds=1, seconds=0.5),
-    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", (MOSQUITTO,), rounds=1, seconds=5,
-        uses_tls=True),
-    Row("idle-compact", "memory", "The same, with `compact: true`", "idle -c 5000", (), (Target("bytes", 2500),),
-        ",listeners.tls.compact=true", rounds=1, seconds=5, uses_tls=True),
+    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", (MOSQUITTO,),
+        (Target("bytes", 2500),), rounds=1, seconds=5, uses_tls=True, former_name="idle-compact"),
+    Row("idle-not-compact", "memory", "The same, with `compact: false`", "idle -c 5000",
+        options=",listeners.tls.compact=false", rounds=1, seconds=5, uses_tls=True),
     Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
         (Target("bytes", 1, (MOSQUITTO,)),), rounds=1, seconds=5),
     Row("stored-1n", "stored", "One node", STORED, (*PEERS, NATS, RABBITMQ), rounds=1, warmup=0.5,
@@ -186,3 +187,6 @@ ROWS = [
     bifromq("false_900_900_q1_p32_50mps", 3, 1),
     bifromq("false_300_300_q1_p32_50mps", 3, 3),
 ]
+
+# Rows that only older results contain. A table shows each below the row that has it as its `former_name`.
+FORMER_ROWS = {"idle-compact": Row("idle-compact", "memory", "The same, with `compact: true`", "")}
