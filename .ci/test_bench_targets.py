@@ -17,7 +17,7 @@ END = {"line": "end", "sent": 1, "received": 1, "received_per_second": 777, **PA
        "cpu_us_per_message": {"user": 1}, "capacity": {"trials": [{"per_second": 800, **PASSED}]}}
 STUB = f"""#!/bin/sh
 while [ "$1" != --json ]; do shift; done
-echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
+echo '{json.dumps({"line": "run", "broker": {"name": "apus", "loops": 4}})}
 {json.dumps(END)}' > "$2"
 """
 # In the short runs, Apus holds 1,000/s and its peers 800/s. For a minute, each holds the rate in NAME.holds.
@@ -95,6 +95,17 @@ class BenchTargetsTests(unittest.TestCase):
 
     def test_a_capacity_without_a_tried_rate_is_not_called_failed(self) -> None:
         self.assertIn("| no result | – |", self.render({"capacity": {"Apus": []}}))
+
+    def test_fleets_run_on_default_loops_and_flashmq_gets_as_many_threads(self) -> None:
+        for line in self.commands("--only", "^(real|fleet|lasting)$"):
+            for name, options in re.findall(r"--broker (\w+):(\S+)", line):
+                self.assertEqual("loops=auto" in options, name in ("apus", "earlier", "flashmq"), line)
+        self.assertNotIn("loops=auto", "".join(self.commands("--only", "capacity|burst")))
+
+    def test_the_pages_say_how_many_loops_the_fleets_had(self) -> None:
+        self.expect("--only ^real-1n-3000$", 0)
+        self.assertIn("in the fleets | 4 |", self.page())
+        self.assertIn("default number of event loops (4)", self.page("README.md"))
 
     def test_only_one_memory_row_sets_compact(self) -> None:
         changed = [line for line in self.commands() if "compact=" in line]

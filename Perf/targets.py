@@ -100,13 +100,14 @@ def refuse_to_mix(results: Results, options: argparse.Namespace) -> None:
 
 def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     """The --broker argument of each broker of the row that is installed."""
-    apus = f"apus={options.build.absolute() / 'apus'}{row.options}"
+    loops = ",loops=auto" * row.has_default_loops
+    apus = f"apus={options.build.absolute() / 'apus'}{row.options}{loops}"
     known = {
         rows.APUS: f"apus:{apus}",
         rows.TWO_LOOPS: f"apus-2-loops:{apus},loops=2",
-        rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{row.options}",
+        rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{row.options}{loops}",
         rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
-        rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}",
+        rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}{loops}",
         rows.RABBITMQ: options.rabbitmq and f"rabbitmq:rabbitmq={options.rabbitmq}",
         rows.NATS: options.nats and f"nats:nats={options.nats}{row.options}",
         rows.FORWARDER: "forwarder:forwarder",

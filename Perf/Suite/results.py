@@ -6,13 +6,15 @@ import pathlib
 import statistics
 from typing import Any
 
-from .rows import APUS, BASELINE, COMMANDS, LASTING, TWO_LOOPS
+from .rows import APUS, BASELINE, COMMANDS, LASTING, ROWS, TWO_LOOPS
 
 # The metrics of one run, by name. Times are in microseconds.
 Run = dict[str, float]
 # One JSON line of apus-perf.
 Line = dict[str, Any]
 INTERVAL_SECONDS = 10
+# The condition that says how many loops were the default on the machine. Older files lack it.
+FLEET_LOOPS = "Loops of Apus and threads of FlashMQ in the fleets"
 
 
 @dataclasses.dataclass
@@ -61,10 +63,13 @@ class Results:
     def take(self, row: str, lines: str, brokers: dict[str, str]) -> None:
         """Replaces a row with the runs that apus-perf wrote. `brokers` maps their names to ours."""
         runs: dict[str, list[Run]] = {broker: [] for broker in brokers.values()}
+        has_default_loops = any(one.has_default_loops for one in ROWS if one.name == row)
         for head, seconds, end in finished_runs(lines):
             broker = brokers[head["broker"]["name"]]
             if broker != TWO_LOOPS and (version := head["broker"].get("version")):
                 self.conditions[broker] = version
+            if has_default_loops and broker == APUS and (loops := head["broker"].get("loops")):
+                self.conditions[FLEET_LOOPS] = str(loops)
             found = metrics(end, seconds)
             if row == COMMANDS:
                 # apus-perf cannot know that each command is for exactly one device.

@@ -63,6 +63,11 @@ class Row:
     former_name: str = ""
 
     @property
+    def has_default_loops(self) -> bool:
+        """A fleet runs on Apus's default loops, and FlashMQ gets as many threads. Other rows have one of each."""
+        return self.table in ("real", "fleet", LASTING)
+
+    @property
     def variables(self) -> dict[str, str]:
         """The environment of a scenario file. Each broker is discarded, so its sessions need not be deleted."""
         return {"DEVICES": str(self.devices), "RATE": str(self.rate), "HOLD": f"{round(self.seconds * 1000)}ms",
