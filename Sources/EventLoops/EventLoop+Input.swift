@@ -23,8 +23,11 @@ extension EventLoop {
     /// A read extends this far beyond a large packet. It thus shows whether more input is waiting,
     /// and includes the header of the next packet.
     private static var lookahead: Int { 512 }
-    /// The largest block that is allocated for input that has been announced but not received.
+    /// The first block for input that has been announced but not received. A packet that waits for
+    /// memory gets no further.
     private static var expectedBlockMax: Int { 256 * 1024 }
+    /// The next block is at most this many times as large. Doubling would copy a packet twice.
+    private static var expectedGrowthMax: Int { 32 }
 
     /// The outcome of reading from a socket with `recv`.
     private enum DirectRead {
@@ -508,7 +511,9 @@ extension EventLoop {
     ) -> Int {
         guard count >= Self.smallTailMax else { return count }
         let expected = record.pointee.largePacketSize + Self.lookahead
-        return max(count, min(expected, Self.expectedBlockMax))
+        let most =
+            count <= Self.expectedBlockMax ? Self.expectedBlockMax : count * Self.expectedGrowthMax
+        return max(count, min(expected, most))
     }
 
     /// Closes a connection that buffers too much input. A paused connection is exempt: it keeps
