@@ -1,6 +1,5 @@
 """Clients of four TLS libraries exchange messages with a compact listener, which is the default."""
 
-import os
 import pathlib
 import random
 import socket
@@ -110,8 +109,8 @@ class DefaultTests(unittest.TestCase):
         for name, more in {"tls": {}, "wss": {"kind": "wss"}, "full": {"compact": False},
                            "fullwss": {"kind": "wss", "compact": False}}.items():
             options |= certificates.listener(name, server, **more)
-        with unittest.mock.patch.dict(os.environ, {name: str(cluster.write(name, text))
-                                                   for name, text in environment.items()}):
+        files = {name: str(cluster.write(name, text)) for name, text in environment.items()}
+        with unittest.mock.patch.dict(harness.ENVIRONMENT, files):
             self.node, = cluster.start(1, options)
         self.tls = harness.trusting(server)
 
