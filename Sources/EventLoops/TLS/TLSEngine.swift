@@ -243,8 +243,9 @@ package final class TLSEngine {
         else { return .none }
         let whole = Self.wholeRecords(UnsafeRawBufferPointer(rebasing: buffer[rawStart...]))
         guard whole > 0 else { return .none }
-        if let compact = session.pointee.compact?.takeUnretainedValue() {
-            return checkAutomaticResponses(slot, read(slot, base, count: whole, compact))
+        if let compact = session.pointee.compact {
+            let event = compact._withUnsafeGuaranteedRef { read(slot, base, count: whole, $0) }
+            return checkAutomaticResponses(slot, event)
         }
         if session.pointee.phase == .silent, !start(slot) { return fail(slot, Self.busy) }
         ERR_clear_error()
@@ -486,8 +487,11 @@ package final class TLSEngine {
     private func write(_ slot: Int32, _ bytes: UnsafeRawBufferPointer) -> Bool {
         let session = sessions[pointer: slot]
         let recordBytes = session.pointee.recordSize.bytes
-        if let compact = session.pointee.compact?.takeUnretainedValue() {
-            if compact.write(bytes, recordBytes: recordBytes, workspace) { return true }
+        if let compact = session.pointee.compact {
+            let isSent = compact._withUnsafeGuaranteedRef {
+                $0.write(bytes, recordBytes: recordBytes, workspace)
+            }
+            if isSent { return true }
             session.pointee.phase = .ended
             return false
         }

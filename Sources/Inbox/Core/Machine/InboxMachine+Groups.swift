@@ -342,8 +342,9 @@ extension InboxMachine {
         else { return false }
         leases.lease(entry, to: best)
         leases.nextUnleased = entry.sequence + 1
-        let member = leases.members[best]
-        sendGroupPush(index, to: member.address, token: member.token, output) { writer in
+        // A copy of the whole member would retain each of its arrays.
+        let (address, token) = (leases.members[best].address, leases.members[best].token)
+        sendGroupPush(index, to: address, token: token, output) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
             writer.append(entry.flags & 7)
