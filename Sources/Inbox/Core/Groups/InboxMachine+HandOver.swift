@@ -31,9 +31,11 @@ extension InboxMachine {
         let end = session.pointee.nextSequence
         _ = removeQueue(index, keepsRows: true, output)
         discardRows(oldest..<end, of: index)
+        // Only a detach tells what the connection has sent.
+        let sentThrough = session.pointee.connection >= 0 ? end - 1 : session.pointee.sentThrough
         let handOver = HandOver(
-            sequences: (earlier?.sequences.lowerBound ?? oldest)..<end,
-            sentThrough: session.pointee.sentThrough, groups: groups)
+            sequences: (earlier?.sequences.lowerBound ?? oldest)..<end, sentThrough: sentThrough,
+            groups: groups)
         setHandOver(handOver, of: index, output)
         return true
     }
