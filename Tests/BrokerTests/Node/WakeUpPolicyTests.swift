@@ -189,6 +189,28 @@ struct WakeUpPolicyTests {
         #expect(second.run() == automatic)
     }
 
+    @Test("a client that awaits ten PUBACKs and then works ends the automatic interval")
+    func awaitedBursts() {
+        var fleet = Fleet()
+        #expect(fleet.run() == automatic)
+        let interval = fleet.run { policy, millisecond, now in
+            guard millisecond % 45 < 20, millisecond % 45 % 2 == 0 else { return }
+            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+        }
+        #expect(interval == .zero)
+    }
+
+    @Test("only brief connections in quick succession end the interval", arguments: [5, 30])
+    func briefConnections(lifetime: Int) {
+        var fleet = Fleet()
+        let interval = fleet.run { policy, millisecond, now in
+            if millisecond % 10 == 0 { policy.recordConnect(of: Int32(millisecond / 10), at: now) }
+            guard millisecond > lifetime, (millisecond - lifetime) % 10 == 0 else { return }
+            policy.recordClose(of: Int32((millisecond - lifetime) / 10), at: now)
+        }
+        #expect(interval == (lifetime == 5 ? .zero : automatic))
+    }
+
     @Test("workers gather by the rate and the clients of their whole node", arguments: [2, 8])
     func nodeRate(workers: Int) {
         let load = NodeLoad()

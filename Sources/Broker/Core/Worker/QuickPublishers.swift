@@ -2,22 +2,32 @@ import Base
 
 /// The turns in which one client has sent in quick succession. When the series ends, the next
 /// client starts its own, so a quick client stays.
+///
+/// Each turn extends the series by `WakeUpPolicy.quickGapMax`. A client that works between its
+/// bursts is therefore quick if its gaps are short on average.
 struct QuickSeries {
     /// A device that sends a few messages and falls silent stays below this.
     private static var lengthMin: Int { 16 }
 
     private var index: Int32 = -1
     private var lastTurn = Instant.zero
+    private var end = Instant.zero
     private var length = 0
 
     /// Returns whether this client has a long series.
     mutating func add(_ client: Int32, at now: Instant) -> Bool {
-        if now.nanoseconds(since: lastTurn) > WakeUpPolicy.quickGapMax {
+        if now > end {
             index = client
             length = 0
+            end = now
         }
         guard client == index else { return false }
-        if now > lastTurn { length &+= 1 }
+        if now > lastTurn {
+            length &+= 1
+            let gap = WakeUpPolicy.quickGapMax
+            let latest = now.nanoseconds &+ gap &* UInt64(Self.lengthMin)
+            end = Instant(nanoseconds: min(end.nanoseconds &+ gap, latest))
+        }
         lastTurn = now
         return length >= Self.lengthMin
     }

@@ -4,10 +4,17 @@ import Base
 ///
 /// Races are harmless: they move an instant by a window, or repeat a notice.
 final class SharedGathering: Sendable {
-    /// The input of all workers so far. Both counts wrap around.
+    /// The input of all workers so far. The counts wrap around.
     struct Input {
         var arrivals: UInt64 = 0
         var senders: UInt64 = 0
+        var briefConnections: UInt64 = 0
+
+        func since(_ earlier: Input) -> Input {
+            Input(
+                arrivals: arrivals &- earlier.arrivals, senders: senders &- earlier.senders,
+                briefConnections: briefConnections &- earlier.briefConnections)
+        }
     }
 
     /// Each is the instant until which something holds.
@@ -21,7 +28,7 @@ final class SharedGathering: Sendable {
     }
 
     private let ends = AtomicCells(count: Period.allCases.count)
-    private let input = AtomicCells(count: 2)
+    private let input = AtomicCells(count: 3)
 
     func holds(_ period: Period, at now: Instant) -> Bool {
         now.nanoseconds < ends.load(period.rawValue)
@@ -38,6 +45,7 @@ final class SharedGathering: Sendable {
     func add(_ window: Input) -> Input {
         Input(
             arrivals: input.add(0, window.arrivals) &+ window.arrivals,
-            senders: input.add(1, window.senders) &+ window.senders)
+            senders: input.add(1, window.senders) &+ window.senders,
+            briefConnections: input.add(2, window.briefConnections) &+ window.briefConnections)
     }
 }

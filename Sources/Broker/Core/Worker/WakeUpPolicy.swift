@@ -22,8 +22,9 @@ package struct WakeUpOptions: Sendable {
 /// workers of all nodes for `holdTime` at any sign that a client needs low latency:
 /// - A publish goes straight to a clean session. Otherwise it waits for a disk anyway.
 /// - A quick publisher is not known to keep its rate under the interval: see `QuickPublishers`.
-/// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, or the
-///   HTTP API publishes in quick succession.
+/// - One subscriber acknowledges in quick succession while its Receive Maximum limits it, a client
+///   subscribes in quick succession, or the HTTP API publishes so.
+/// - The node has `BriefConnections` in quick succession.
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
@@ -74,6 +75,7 @@ package struct WakeUpPolicy {
     private var publishers = QuickPublishers()
     /// Apart from `publishers`, in which a large fleet would hide them.
     private var roundTrips = QuickSeries()
+    private var brief = BriefConnections()
 
     package init(_ options: WakeUpOptions) { self.options = options }
 
@@ -110,9 +112,17 @@ package struct WakeUpPolicy {
 
     /// Records input from a client whose rate depends on how soon the node responds.
     @inline(never)
-    mutating func recordRoundTrip(of index: Int32, at now: Instant) {
+    package mutating func recordRoundTrip(of index: Int32, at now: Instant) {
         guard options.isAutomatic else { return }
         if roundTrips.add(index, at: now) { recordUrgentClient() }
+    }
+
+    package mutating func recordConnect(of index: Int32, at now: Instant) {
+        brief.recordConnect(of: index, at: now)
+    }
+
+    package mutating func recordClose(of index: Int32, at now: Instant) {
+        brief.recordClose(of: index, at: now)
     }
 
     package func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
@@ -129,15 +139,19 @@ package struct WakeUpPolicy {
         let isAnyGathering =
             shared.holds(.gathering, at: now) || shared.holds(.peerGathering, at: now)
         publishers.endWindow(wasFree: !isDelayed && !isAnyGathering)
-        if hasUrgentClient { shared.extend(.lowLatency, until: now + Self.holdTime) }
         let passed = now - windowStart
+        let input = takeNodeInput(shared)
+        // A window may have ended early, and a few connections in it prove nothing.
+        let span = UInt64(max(passed, Self.window).nanoseconds)
+        if input.briefConnections >= span / Self.quickGapMax { hasUrgentClient = true }
+        if hasUrgentClient { shared.extend(.lowLatency, until: now + Self.holdTime) }
         // An idle worker has no turn in which a window could end.
         let wasActive = passed < Self.window * 2
         let mayGather =
             options.isAutomatic && peers != .uninformed && !shared.holds(.lowLatency, at: now)
         let gapMax = peers == .none ? Self.publishGapMax : Self.replicatedGapMax
-        if hasFleet(shared, arrivalsMin: passed.nanoseconds / gapMax.nanoseconds), wasActive,
-            mayGather
+        if mayGather, wasActive, input.senders >= Self.crowdMin,
+            input.arrivals >= passed.nanoseconds / gapMax.nanoseconds
         {
             shared.extend(.gathering, until: now + Self.window * 2)
         }
@@ -155,13 +169,13 @@ package struct WakeUpPolicy {
         return notice
     }
 
-    /// Adds this window to the node's input, and judges what all workers have added during it.
-    private mutating func hasFleet(_ shared: SharedGathering, arrivalsMin: Int64) -> Bool {
+    /// Adds this window to the node's input, and returns what all workers have added during it.
+    private mutating func takeNodeInput(_ shared: SharedGathering) -> SharedGathering.Input {
         let own = SharedGathering.Input(
-            arrivals: UInt64(arrivals), senders: UInt64(senders.nonzeroBitCount))
+            arrivals: UInt64(arrivals), senders: UInt64(senders.nonzeroBitCount),
+            briefConnections: brief.takeCount())
         let before = exchange(&nodeInput, with: shared.add(own))
-        return nodeInput.senders &- before.senders >= Self.crowdMin
-            && nodeInput.arrivals &- before.arrivals >= arrivalsMin
+        return nodeInput.since(before)
     }
 
     private func takeNotice(at now: Instant, _ shared: SharedGathering) -> GatheringNotice? {

@@ -205,6 +205,7 @@ extension Worker {
                 queued, bytes: session.pointee.windows.queue.byteCount, session.pointee.tenant)
         }
         storageReads.end(session)
+        input.wakeUps.recordClose(of: session.index, at: now)
         // A persistent member's queue holds only leases, which its groups have taken back.
         let unsent =
             output.endBacklog(session, isReset: isReset)

@@ -337,6 +337,7 @@ extension Worker {
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
+        input.wakeUps.recordConnect(of: session.index, at: now)
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
         let tenant = tenants[session.pointee.tenant]
         session.pointee.adoptLimits(&tenant.pointee.settings)

@@ -212,9 +212,11 @@ extension Worker {
         case .publish, .puback, .pubrec, .pubrel, .pubcomp, .pingreq: break
         case .subscribe:
             let packet = try SubscribePacket.decode(header, bytes, options)
+            input.wakeUps.recordRoundTrip(of: session.index, at: now)
             handleSubscribe(packet, bytes, session)
         case .unsubscribe:
             let packet = try UnsubscribePacket.decode(header, bytes, options)
+            input.wakeUps.recordRoundTrip(of: session.index, at: now)
             handleUnsubscribe(packet, bytes, session)
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)
