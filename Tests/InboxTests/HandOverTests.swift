@@ -67,6 +67,20 @@ struct HandOverTests {
         #expect(other.store.count < 10 && dropped(host) + dropped(other) == 0)
     }
 
+    @Test("a member that has unsubscribed still hands over, also after a restart")
+    func unsubscribed() {
+        host.insert("left", to: [member.receiver(ids: [mark])])
+        host.apply(
+            .unsubscribe(
+                UnsubscribeCommand(
+                    session: member.session, ownerEpoch: member.epoch, filters: [filter])))
+        member.disconnect(host)
+        let other = host.rebuilt()
+        other.lead()
+        other.pass(seconds: 61)
+        #expect(handOver(other) == ["left"] && dropped(other) == 0)
+    }
+
     @Test("before cluster version 7, the messages end with the session")
     func olderVersion() {
         host.version = .retention

@@ -113,7 +113,7 @@ package struct InboxRowReader {
             return key.u64() >= firstOffset && !isErased ? .streamMessage : .other
         case .delayed: return .delayedMessage
         case .outbox, .source, .will, .idempotency, .streamSegment, .streamSlot, .replay,
-            .declaration:
+            .declaration, .formerGroups:
             return .other
         }
     }

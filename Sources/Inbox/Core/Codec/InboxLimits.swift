@@ -207,6 +207,8 @@ package enum InboxLimits {
     /// One step of a `HandOver` reads this many entries, or ends with the one that fills the bytes.
     static let handOverEntries = 1_024
     static let handOverBytes = 256 << 10
+    /// A session remembers this many ordered groups that it has left.
+    static let formerGroupsMax = 64
 
     // MARK: Backpressure
 

@@ -10,13 +10,34 @@ import KV
 ///                          └──────────────────────────────────────────┘
 /// ```
 extension InboxMachine {
+    /// Call it when a session unsubscribes. Messages of that group may be queued or in flight.
+    func rememberGroup(of filter: [UInt8], _ index: Int32, _ output: MachineOutput) {
+        guard version.handsOverToGroups, let id = InboxKeys.orderedGroupID(of: filter) else {
+            return
+        }
+        let others = extras(index).formerGroups.filter { $0 != id }
+        setFormerGroups(others.suffix(InboxLimits.formerGroupsMax - 1) + [id], of: index, output)
+    }
+
+    private func setFormerGroups(_ ids: [[UInt8]], of index: Int32, _ output: MachineOutput) {
+        extras(index).formerGroups = ids
+        beginKey(index, .formerGroups)
+        guard !ids.isEmpty else { return delete(output) }
+        beginValue()
+        value.append(list16: ids) { $0.append(lengthPrefixed16: $1) }
+        put(output)
+    }
+
     /// Returns false if the queue has no message for a group. Otherwise removes it from memory.
     /// Call it while the session has its subscriptions. The caller stores the counters.
     func beginHandOver(_ index: Int32, _ output: MachineOutput) -> Bool {
-        guard version.handsOverToGroups, backlog(index).messages > 0 else { return false }
         let session = sessions[index]
+        let former = session.pointee.extras?.formerGroups ?? []
+        if !former.isEmpty { setFormerGroups([], of: index, output) }
+        guard version.handsOverToGroups, backlog(index).messages > 0 else { return false }
         let earlier = session.pointee.extras?.handOver
-        var groups = earlier?.groups ?? []
+        let known = former + (earlier?.groups ?? []).filter { !former.contains($0) }
+        var groups = Array(known.prefix(InboxLimits.itemsPerCommandMax))
         session.pointee.bytes.forEachSubscription {
             if let id = InboxKeys.orderedGroupID(of: $0.filter), !groups.contains(id),
                 groups.count < InboxLimits.itemsPerCommandMax

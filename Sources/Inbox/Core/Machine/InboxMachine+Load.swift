@@ -82,6 +82,7 @@ extension InboxMachine {
         case .replay: extras(index).replays.append(StoredReplay(&row))
         case .unfinishedReplays: extras(index).unfinishedReplays = [UnfinishedReplay](&row)
         case .handOver: extras(index).handOver = HandOver(&row)
+        case .formerGroups: extras(index).formerGroups = row.list16 { $0.bytes16() }
         case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:
             let entry = DelayedIndex.Entry(

@@ -101,6 +101,7 @@ extension InboxMachine {
                 continue
             }
             deleteSubscription(index, filter, output)
+            rememberGroup(of: filter, index, output)
             let intent = addIntent(
                 index, isAddition: false, old, carrier: command.carrier, output)
             result.items.append(.init(outcome: .changed, intent: intent))

@@ -100,6 +100,7 @@ extension InboxMachine {
             lines.append("\(extras.group.taken) \(extras.group.members)")
             if let discarded = extras.discarded { lines.append("\(discarded)") }
             if let handOver = extras.handOver { lines.append("\(handOver)") }
+            if !extras.formerGroups.isEmpty { lines.append("\(extras.formerGroups)") }
         }
         return lines.joined(separator: "\n")
     }

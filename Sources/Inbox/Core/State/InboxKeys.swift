@@ -57,6 +57,7 @@ package enum InboxKeys {
         case delayed = 19
         case unfinishedReplays = 20
         case handOver = 21
+        case formerGroups = 22
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.

@@ -71,6 +71,8 @@ final class SessionExtras {
     var discarded: DiscardedRows?
     /// Its entries are among the `discarded`.
     var handOver: HandOver?
+    /// The inbox IDs of the ordered groups from which the session has unsubscribed, oldest first.
+    var formerGroups: [[UInt8]] = []
     /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
     /// receivers with every entry.
     var outboxOrigin: UInt64 = 0
@@ -115,6 +117,7 @@ final class SessionExtras {
         !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
             && idempotency.isEmpty && discarded == nil && stream == nil
             && replays.isEmpty && unfinishedReplays.isEmpty && delayed == nil
+            && formerGroups.isEmpty
     }
 
     /// The delayed message that enters the outbox next, unless that is full.
