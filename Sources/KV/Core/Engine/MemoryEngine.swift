@@ -112,7 +112,10 @@ package final class MemoryEngine: Engine {
         batch.forEach(
             put: { key, value, isNew in put(key, value, isNew: isNew) },
             delete: { key in delete(key) },
-            insert: { key, head, tail in insert(key.borrowedBytes, head.borrowedBytes, tail) })
+            insert: { key, head, tail in
+                put(key, head, isNew: true)
+                extendValue(of: key.borrowedBytes, by: tail)
+            })
     }
 
     package func find(_ key: RawSpan) -> Found {
@@ -188,18 +191,14 @@ package final class MemoryEngine: Engine {
         allocator.free(block, size: 8 &+ Self.key(block).count &+ Self.value(block).count)
     }
 
-    /// The value ends with `spare` further bytes, which the caller writes.
-    @inline(__always)
     private func makeBlock(
-        _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32,
-        spare: Int = 0
+        _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ flags: UInt32
     ) -> UnsafeMutableRawPointer {
-        let size = value.count &+ spare
-        invariant(size <= Int(Self.lengthMask), "value too large: \(size) bytes")
-        let block = allocator.allocate(8 + key.count + size)
+        invariant(value.count <= Int(Self.lengthMask), "value too large: \(value.count) bytes")
+        let block = allocator.allocate(8 + key.count + value.count)
         block.storeBytes(of: UInt32(truncatingIfNeeded: key.count), as: UInt32.self)
         block.storeBytes(
-            of: UInt32(truncatingIfNeeded: size) | flags, toByteOffset: 4, as: UInt32.self)
+            of: UInt32(truncatingIfNeeded: value.count) | flags, toByteOffset: 4, as: UInt32.self)
         if let base = key.baseAddress {
             (block + 8).copyMemory(from: base, byteCount: key.count)
         }
@@ -324,32 +323,12 @@ package final class MemoryEngine: Engine {
         _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, flags: UInt32
     ) {
         let found = position(key)
-        if found.isFound { return replace(found.chunk, found.index, key, value, flags) }
-        add(makeBlock(key, value, flags), key, at: found)
-    }
-
-    /// Inserts a pair whose value is `head` followed by `tail`.
-    @inline(never)
-    private func insert(
-        _ key: UnsafeRawBufferPointer, _ head: UnsafeRawBufferPointer,
-        _ tail: UnsafeRawBufferPointer
-    ) {
-        let flags = isLayer ? Self.newFlag : 0
-        let found = position(key)
-        guard !found.isFound else {
-            return ([UInt8](head) + tail).withUnsafeBytes { put(key, $0, flags: flags) }
-        }
-        let block = makeBlock(key, head, flags, spare: tail.count)
-        UnsafeMutableRawBufferPointer(start: block + 8 + key.count + head.count, count: tail.count)
-            .copyMemory(from: tail)
-        add(block, key, at: found)
-    }
-
-    @inline(__always)
-    private func add(
-        _ block: UnsafeMutableRawPointer, _ key: UnsafeRawBufferPointer, at found: Position
-    ) {
         var (chunk, index) = (found.chunk, found.index)
+        if found.isFound {
+            replace(chunk, index, key, value, flags)
+            return
+        }
+        let block = makeBlock(key, value, flags)
         byteCount += Self.byteCount(block)
         if chunks.isEmpty {
             let entries = UnsafeMutablePointer<Entry>.allocate(capacity: Self.chunkEntries)
@@ -405,6 +384,24 @@ package final class MemoryEngine: Engine {
         byteCount += Self.byteCount(block)
         chunks[chunk].entries[index].block = block
         if index == 0 { chunks[chunk].refreshFirstKey() }
+        free(old)
+    }
+
+    /// Appends to the value of a key that has one.
+    @inline(never)
+    private func extendValue(of key: UnsafeRawBufferPointer, by tail: UnsafeRawBufferPointer) {
+        let found = position(key)
+        let old = chunks[found.chunk].entries[found.index].block
+        let size = Self.value(old).count + tail.count
+        invariant(size <= Int(Self.lengthMask), "value too large: \(size) bytes")
+        let kept = 8 + key.count + Self.value(old).count
+        let block = allocator.allocate(kept + tail.count)
+        block.copyMemory(from: old, byteCount: kept)
+        block.storeBytes(of: UInt32(size) | Self.flags(old), toByteOffset: 4, as: UInt32.self)
+        UnsafeMutableRawBufferPointer(start: block + kept, count: tail.count).copyMemory(from: tail)
+        chunks[found.chunk].entries[found.index].block = block
+        if found.index == 0 { chunks[found.chunk].refreshFirstKey() }
+        byteCount += tail.count
         free(old)
     }
 
