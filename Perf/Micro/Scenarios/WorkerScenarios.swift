@@ -47,8 +47,8 @@ enum WorkerScenarios {
             count: 2_000,
             make: { pair(.v5, .atLeastOnce, expirySeconds: 3_600, prefix: "$share/group/") }),
         Scenario(
-            name: "worker-qos1-stored-large", what: "256 KiB to an online persistent session",
-            count: 100, make: { large(256 << 10, .atLeastOnce, expirySeconds: 3_600) }),
+            name: "worker-qos1-stored-large", what: "48 KiB to an online persistent session",
+            count: 100, make: { large(48 << 10, .atLeastOnce, expirySeconds: 3_600) }),
         Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
             count: 4_000, make: { shared() }),
