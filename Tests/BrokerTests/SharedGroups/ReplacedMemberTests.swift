@@ -54,6 +54,22 @@ struct ReplacedMemberTests {
         #expect(rig.drops(.sessionClosed) == 1)
     }
 
+    @Test("a backlog keeps its order although the group's queue is full")
+    func fullGroup() throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let old = rig.connect("old", expiry: 20)
+        #expect(rig.subscribe(old, "$oshare/g/q") == "0x2")
+        rig.end(old)
+        let publisher = rig.connect("publisher")
+        let payloads = (0..<300).map { "\($0)" }
+        for payload in payloads { #expect(rig.publish(publisher, "q", payload) == "0x0") }
+        try rig.set(["SessionInboxSize": "8"])
+        let new = rig.connect("new", expiry: 600)
+        #expect(rig.subscribe(new, "$oshare/g/q") == "0x2")
+        rig.settle(120_000) { new.payloads.count == payloads.count }
+        #expect(new.payloads == payloads)
+    }
+
     @Test("a clean start returns what the member has not acknowledged")
     func cleanStart() throws {
         let rig = try SettingRig { $0.versions = [.supported] }

@@ -198,6 +198,9 @@ final class GroupReturn {
 /// The messages that are being returned to one group's inbox, oldest first. Many are in flight at
 /// once while the inbox accepts them. While it is full, one is retried at intervals.
 ///
+/// An ordered group's messages go in rounds, each after the last has ended, and rejected ones go
+/// first. Otherwise a later message could take the room that appears after a rejection.
+///
 /// These messages have been acknowledged to their publishers. None is dropped as long as the total
 /// size of the return queues on the members' worker is within `WorkerLimits.groupReturnBytesMax`.
 final class GroupReturnQueue {
@@ -216,9 +219,21 @@ final class GroupReturnQueue {
     /// The number of retries to skip before the next attempt.
     private var skips = 0
 
+    /// In an ordered group, the messages of this round that the inbox has rejected.
+    private var rejected: [GroupReturn?] = []
+
     init(group: SessionName) { self.group = group }
 
-    var isDone: Bool { openCount == 0 && !isRetried && head == waiting.count }
+    private var isOrdered: Bool { InboxKeys.isOrderedGroup(group.clientID) }
+
+    var isDone: Bool { openCount == 0 && !isRetried && head == waiting.count && rejected.isEmpty }
+
+    /// Returns whether `next` may be called now.
+    func beginRound() -> Bool {
+        guard openCount == 0 else { return !isOrdered }
+        if !rejected.isEmpty { waiting.insert(contentsOf: exchange(&rejected, with: []), at: head) }
+        return true
+    }
 
     func append(_ task: GroupReturn) { waiting.append(task) }
 
@@ -244,12 +259,13 @@ final class GroupReturnQueue {
         skips = 0
     }
 
-    /// Requeues a message that the inbox has rejected, behind the others, which may still fit.
+    /// Requeues a message that the inbox has rejected. Unless the group is ordered, it goes behind
+    /// the others, which may still fit.
     /// Returns true if the caller must schedule a retry.
     func refuse(_ task: GroupReturn) -> Bool {
         openCount -= 1
         openMax = 0
-        waiting.append(task)
+        if isOrdered { rejected.append(task) } else { waiting.append(task) }
         guard !isRetried else { return false }
         isRetried = true
         skips = pause

@@ -252,6 +252,7 @@ extension Worker {
 
     /// Sends as many returned messages as the group's inbox may take now.
     func sendReturns(_ queue: GroupReturnQueue) {
+        guard queue.beginRound() else { return }
         while let task = queue.next() {
             if !put(task) { finish(task, of: queue) }
         }
