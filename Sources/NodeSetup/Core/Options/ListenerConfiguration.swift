@@ -101,7 +101,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var minimumTLS = TLSVersion.tls12
     /// 0 derives the limit from the node's memory.
     package var handshakes = 0
-    private var compact: Bool?
+    /// The default for `tls` and `wss`. An HTTP listener has too few connections to gain from it.
+    package var isCompact: Bool
     package var recordBytes = RecordBytes.auto
     /// The application protocols. If empty, the kind's standard name is used.
     package var alpn: [String] = []
@@ -110,13 +111,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package init(name: String, kind: Kind, address: ListenAddress? = nil) {
         self.name = name
         self.kind = kind
+        isCompact = kind.usesTLS
         endpoint = .address(address ?? .ip(.v4Loopback, port: kind.standardPort))
-    }
-
-    /// The default for `tls` and `wss`. An HTTP listener has too few connections to gain from it.
-    package var isCompact: Bool {
-        get { compact ?? kind.usesTLS }
-        set { compact = newValue }
     }
 
     /// True if clients connect with TLS. An HTTP listener uses TLS if it has a certificate or key.
