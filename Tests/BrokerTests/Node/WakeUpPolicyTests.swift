@@ -200,6 +200,19 @@ struct WakeUpPolicyTests {
         #expect(interval == .zero)
     }
 
+    @Test("a new publisher is not compared with an earlier session that had its index")
+    func reusedIndex() {
+        var fleet = Fleet()
+        func publish(_ policy: inout WakeUpPolicy, _ millisecond: Int, _ now: Instant) {
+            guard millisecond % 2 == 0 else { return }
+            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+        }
+        _ = fleet.run(perSecond: 0, other: publish)
+        #expect(fleet.run(other: publish) == automatic)
+        fleet.policy.recordClose(of: 5_000, at: fleet.now)
+        #expect(fleet.run(other: publish) == .zero)
+    }
+
     @Test("only brief connections in quick succession end the interval", arguments: [5, 30])
     func briefConnections(lifetime: Int) {
         var fleet = Fleet()

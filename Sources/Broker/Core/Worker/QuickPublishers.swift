@@ -129,6 +129,12 @@ struct QuickPublishers {
         return slot.rate.record(Double(count), after: Double(gap))
     }
 
+    /// The next session with this index must not be compared with this one's rate.
+    mutating func forget(_ index: Int32) {
+        let slot = Int(index) & (Self.slotCount - 1)
+        if slots[slot].index == index { slots[slot].index = -1 }
+    }
+
     /// `wasFree` means that no worker had an interval in this window.
     mutating func endWindow(wasFree: Bool) {
         for at in slots.indices { slots[at].rate.endWindow(wasFree: wasFree) }

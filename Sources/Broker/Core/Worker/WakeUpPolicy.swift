@@ -123,6 +123,7 @@ package struct WakeUpPolicy {
 
     package mutating func recordClose(of index: Int32, at now: Instant) {
         brief.recordClose(of: index, at: now)
+        publishers.forget(index)
     }
 
     package func isReviewDue(at now: Instant) -> Bool { now >= windowEnd }
