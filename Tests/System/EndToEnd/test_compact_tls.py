@@ -21,8 +21,9 @@ def frame(header, body):
 
 
 CONNECT, CONNACK = frame(0x10, b"\0\4MQTT\4\2\0\0\0\1c"), frame(0x20, b"\0\0")
-UPGRADE = (b"GET /mqtt HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
-           b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: mqtt\r\n\r\n")
+UPGRADE = (b"GET /mqtt HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+           b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
+           b"Sec-WebSocket-Protocol: mqtt\r\n\r\n")
 
 
 def send_frames(link, data):
@@ -159,5 +160,6 @@ class DefaultTests(unittest.TestCase):
         self.check("tls", 0, range(16_000, 32_000))
 
     def test_a_connection_with_configured_padding_stays_with_openssl(self):
-        self.start(OPENSSL_CONF="openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nRecordPadding = 512\n")
+        sections = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n"
+        self.start(OPENSSL_CONF=sections + "[c]\nRecordPadding = 512\n")
         self.check("tls", 0)
