@@ -56,7 +56,8 @@ package enum RecordFuzzing {
             let step = Step(
                 seed: random.next(), input: Array(input.prefix(17_000)),
                 isTLS13: suite.hasPrefix("TLS_"),
-                contentBytesMax: code == 0 ? 16_384 : 256 << code)
+                contentBytesMax: code == 0 ? 16_384 : 256 << code,
+                isTakenOver: compact.engine.counters.compact == 1)
             for client in clients where !step.perform(on: client) { isValid = false }
             let place =
                 "step \(number) with \(suite): \(reference.end ?? .none), \(compact.end ?? .none)"
@@ -78,6 +79,7 @@ package enum RecordFuzzing {
         var input: [UInt8]
         var isTLS13: Bool
         var contentBytesMax: Int
+        var isTakenOver: Bool
 
         /// Returns whether the step is certainly valid.
         func perform(on client: ScriptedTLSClient) -> Bool {
@@ -105,7 +107,10 @@ package enum RecordFuzzing {
             case 14..<26: client.reply(data + data + input)
             default: bytes = client.record(data) + client.record([7])
             }
-            let split = random.below(bytes.count + 1)
+            var split = random.below(bytes.count + 1)
+            // After a damaged type, ciphertext decides whether a session of OpenSSL waits for the
+            // second part. It differs between the two sessions, and neither is compact.
+            if kind == 3, !isTakenOver, bytes.first != 23 { split = 0 }
             client.send(bytes[..<split])
             client.send(bytes[split...])
             return kind > 3
