@@ -275,10 +275,15 @@ class LostDataTests(MachineTest):
 
     def test_a_missing_segment_is_rebuilt(self):
         first, _, third = self.cluster.start(3)
-        third.restart()
+        third.stop()
+        older = {path: path.read_bytes() for path in third.data.glob("log/*.log")}
+        third.start()
         self.queue(first, 20)
         third.kill()
         max(third.data.glob("log/*.log")).unlink()
+        # The node may have removed the older segment by now, and it rightly refuses an empty log.
+        if not any(third.data.glob("log/*.log")):
+            max(older).write_bytes(older[max(older)])
         self.assertEqual(harness.apus("fsck", "--data", third.data).returncode, 1)
         third.start()
         self.assertIn("LOG_DAMAGED", third.log)
