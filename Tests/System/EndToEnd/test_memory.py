@@ -22,7 +22,8 @@ class SlowDeviceTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.server = cls.cluster.certificate()
-        return certificates.listener("secure", cls.server) | {
+        full = certificates.listener("full", cls.server, compact=False)
+        return certificates.listener("secure", cls.server) | full | {
             "tenants.cameras.TotalSessionMemoryBytes": "1MiB", "tenants.tight.TotalSessionMemoryBytes": "5MiB"}
 
     def test_a_stalled_download_holds_little_memory_and_other_packets_follow_it(self):
@@ -65,7 +66,7 @@ class SlowDeviceTests(harness.ClusterTest):
             self.assertEqual(self.connect(node, name, clean=False).pending(), [])
 
     def test_a_tenant_is_charged_for_tls_until_its_connection_closes(self):
-        device = self.connect(self.node, user="bank/device", listener="secure", tls=harness.trusting(self.server))
+        device = self.connect(self.node, user="bank/device", listener="full", tls=harness.trusting(self.server))
         wait_until(lambda: gauge(self.node, "memory", "bank") > 20_000, "the TLS state is charged")
         device.close()
         wait_until(lambda: gauge(self.node, "memory", "bank") == 0, "all is released")
