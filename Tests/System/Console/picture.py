@@ -1,42 +1,67 @@
-"""Takes README's picture: the overview of three nodes while three groups of devices connect and publish.
+"""Takes README's picture: the topic tree while the machines of a bottling plant publish.
 
-    SCREENSHOTS=Docs/Start PYTHONPATH=Tests/System/EndToEnd /usr/bin/python3 -B Tests/System/Console/picture.py
-
-Use a release build on an idle machine. `apus-perf` must be beside `apus`.
+    SCREENSHOTS=Docs PYTHONPATH=Tests/System/EndToEnd /usr/bin/python3 -B Tests/System/Console/picture.py
+    pngquant --nofs --strip --speed 1 --force --ext .png Docs/topic-tree.png
 """
 
 import contextlib
-import subprocess
+import json
+import math
+import random
 import time
 
 import harness
 from browser import Browser
 
-# The pairs of clients in each group, their messages per second, and their further options.
-GROUPS = [(600, 600, ["-q", "1"]), (400, 400, []), (200, 200, ["--persistent"])]
-SECONDS_PER_GROUP = 45
+CHOSEN = "plant/line-1/filler/telemetry"
+# The chart spans a minute.
+ROUNDS = 120
+ROUND_SECONDS = 0.5
+RETAINED = {
+    "plant/line-1/filler/status": "running",
+    "plant/line-1/labeller/status": "running",
+    "plant/line-1/order": {"id": "A-20417", "product": "still water 0.5 l", "bottles": 48000},
+    "plant/line-2/filler/status": "cleaning",
+    "plant/utilities/compressor/status": "running",
+}
+
+
+def readings(turn: int, noise: random.Random) -> dict[str, object]:
+    """The messages of one round by topic. The meters report less often than the machines."""
+    def near(value: float, spread: float, digits: int = 1) -> float:
+        return round(value + spread * (math.sin(turn / 11) + noise.uniform(-0.15, 0.15)), digits)
+
+    machines: dict[str, object] = {
+        CHOSEN: {"pressureBar": near(2.4, 0.3, 2), "bottlesPerMinute": round(near(412, 6)), "celsius": near(8.2, 0.3)},
+        "plant/line-1/labeller/telemetry": {"labelsLeft": 18250 - 3 * turn, "rejects": 4},
+    }
+    meters: dict[str, object] = {
+        "plant/line-2/filler/telemetry": {"pressureBar": near(1.1, 0.1, 2), "bottlesPerMinute": 0},
+        "plant/utilities/compressor/bar": near(7.4, 0.2),
+    }
+    return machines | (meters if turn % 4 == 0 else {})
 
 
 def main() -> None:
     with harness.Cluster() as cluster, contextlib.ExitStack() as cleanup:
-        nodes = cluster.start(3)
+        node = cluster.start()[0]
         browser = cleanup.enter_context(contextlib.closing(Browser()))
-        with nodes[0].connect("setup") as client:
-            for number in range(120):
-                client.publish(f"lines/{number}/status", "running", retain=True)
-        hosts = ",".join(node.listeners["tcp"] for node in nodes)
-        for number, (pairs, rate, options) in enumerate(GROUPS):
-            load = cleanup.enter_context(subprocess.Popen([
-                f"{harness.BINARY}-perf", "pair", "--quiet", "--loops", "1", "-h", hosts, "--prefix", f"site-{number}",
-                "--publishers", str(pairs), "--subscribers", str(pairs), "--rate", str(rate), "--duration", "600",
-                "--connrate", "100", *options]))
-            cleanup.callback(load.kill)
-            time.sleep(SECONDS_PER_GROUP)
+        gateway = cleanup.enter_context(node.connect("gateway-hall-a"))
+        for topic, value in RETAINED.items():
+            gateway.publish(topic, value if isinstance(value, str) else json.dumps(value), retain=True)
         browser.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
-        browser.resize(1440, 824)
-        browser.driver.get(nodes[0].url)
-        browser.expect("All 3 nodes are reachable")
-        browser.screenshot("console")
+        browser.resize(1360, 866)
+        browser.driver.get(node.url + "/#/topics")
+        browser.expect("running", "header .badge")
+        noise = random.Random(1)
+        for turn in range(ROUNDS):
+            for topic, reading in readings(turn, noise).items():
+                gateway.publish(topic, json.dumps(reading))
+            if turn == 0:
+                browser.click(CHOSEN)
+            time.sleep(ROUND_SECONDS)
+        browser.run("document.activeElement.blur()")
+        browser.screenshot("topic-tree")
 
 
 if __name__ == "__main__":
