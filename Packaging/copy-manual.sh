@@ -6,6 +6,6 @@
 set -euo pipefail
 target=$(realpath -m "${1:?usage: copy-manual.sh DIRECTORY}")
 cd "$(dirname "$0")/.."
-find CHANGELOG.md Docs -path Docs/Internals -prune -o -type f -print | while read -r file; do
+find CHANGELOG.md Perf/*.md Docs -path Docs/Internals -prune -o -type f -print | while read -r file; do
     install -D -m 644 "$file" "$target/$file"
 done

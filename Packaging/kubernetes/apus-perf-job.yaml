@@ -1,4 +1,4 @@
-# Runs one scenario of apus-perf in four pods. Docs/Compare/SHARDS.md shows how to start it and how
+# Runs one scenario of apus-perf in four pods. Perf/SHARDS.md shows how to start it and how
 # to merge the results. The ConfigMap `apus-perf` has scenario.yaml, HOST, RUN and START_AT.
 apiVersion: batch/v1
 kind: Job

@@ -13,7 +13,7 @@ struct FairnessCommand: ParsableCommand {
         abstract: "Measures one tenant's losses and latency while another misbehaves.",
         discussion: """
             The broker must derive the tenant from the user name (tenant/user, the default in \
-            Apus). The tenants are victim and noisy. Docs/Reference/APUS-PERF.md has the \
+            Apus). The tenants are victim and noisy. Perf/README.md has the \
             aggressors. The aggressor quota expects a limit such as
 
               tenants: {noisy: {InBoundBandWidth: 250KiB}}

@@ -3,7 +3,7 @@ import ConfigurationFiles
 import NodeSetup
 import PerfLoad
 
-/// Reads and checks a scenario file. Docs/Reference/SCENARIOS.md describes its fields.
+/// Reads and checks a scenario file. Perf/SCENARIOS.md describes its fields.
 struct ScenarioFile {
     private static let groupsMax = 1_000
     private static let actions = ClientAction.allCases.filter { $0 != .forget }

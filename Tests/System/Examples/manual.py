@@ -83,6 +83,6 @@ def resolve(page: Path, link: str) -> tuple[Path, str]:
 
 
 def user_pages() -> list[Path]:
-    """The README, and the manual without the pages for contributors."""
-    pages = sorted((REPOSITORY / "Docs").rglob("*.md"))
+    """The README, the manual without the pages for contributors, and the pages of `apus-perf`."""
+    pages = sorted([*(REPOSITORY / "Docs").rglob("*.md"), *(REPOSITORY / "Perf").glob("*.md")])
     return [REPOSITORY / "README.md", *(page for page in pages if page.parent.name != "Internals")]

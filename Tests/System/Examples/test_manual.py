@@ -12,7 +12,7 @@ import examples
 import manual
 from manual import REPOSITORY
 
-MANUAL_PATH = re.compile(r"\bDocs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
+MANUAL_PATH = re.compile(r"\b(?:Docs|Perf)/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
 
