@@ -12,6 +12,9 @@ import Base
 /// ```
 /// Owned by one loop. `rotation` holds exactly the keys of `expiries`, at most `connectionsMax`.
 /// A connection that is not listed loses nothing but its early reads.
+///
+/// A larger credit would not help a subscriber with a small Receive Maximum. Pausing publishers
+/// whenever a queue grows would let one slow subscriber delay all others.
 struct EarlyReads: ~Copyable {
     static var connectionsMax: Int { 1_024 }
     /// With `clientBytesMax`, this bounds what early reads add to a turn, whatever clients send.

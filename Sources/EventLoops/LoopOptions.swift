@@ -136,7 +136,7 @@ package struct ListenerOptions: Sendable {
     package var noDelay = true
     /// Limits the unsent bytes that the kernel buffers for a slow peer (TCP_NOTSENT_LOWAT). Without
     /// it, megabytes would accumulate before the slow peer was noticed, and all later output would
-    /// queue behind them.
+    /// queue behind them. A small send buffer would also throttle fast, distant clients.
     package var unsentMax = 256 * 1024
     /// The idle time in seconds before TCP keep-alive probes start, or nil to disable them.
     package var keepAliveSeconds: Int? = 60

@@ -6,6 +6,9 @@
 ///   busy:   the last read left input behind    served in rotation, within the turn's budget
 /// ```
 /// Owned by one loop. A flag in each record keeps a connection from being in a list twice.
+///
+/// A larger pool of io_uring buffers would not replace the rotation: it would only take more
+/// flooding sockets to exhaust it. Connections take turns, because a loop knows no tenants.
 struct ReadSchedule: ~Copyable {
     /// The smallest read. Smaller ones would cost more in system calls than they save in latency.
     static var shareMin: Int { 4 * EventLoop.smallTailMax }

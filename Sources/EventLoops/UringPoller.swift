@@ -11,6 +11,9 @@ import CLinux
 /// A connection's small buffered tail is copied into the headroom. A packet that spans two reads
 /// thus becomes contiguous without copying the new bytes. The struct is a handle to manually
 /// managed memory. It is owned by one loop.
+///
+/// It is cheaper than epoll with many ready connections, but is not available everywhere. Its
+/// receive buffers have 16 KiB, because 4 KiB lost up to 25 % on batches.
 struct UringPoller {
     /// No signature of the poller may name `apus_uring`. Modules that also import swift-system
     /// would then load liburing's types, which conflict with those of the kernel's header.

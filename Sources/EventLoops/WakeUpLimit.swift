@@ -13,6 +13,8 @@ import Base
 ///   read, start a write, pause . . written: send, pause . . . . . read, start a write
 /// ```
 /// Owned by one loop. The handler chooses the interval: see `EventLoop.limitWakeUps`.
+///
+/// The cluster loop needs no interval, because only workers give it work.
 package struct WakeUpLimit {
     /// A shorter pause, in nanoseconds, is not worth its system call.
     private static var pauseMin: UInt64 { 20_000 }

@@ -6,6 +6,9 @@ import Base
 /// their handshake. Small records cost CPU time, which matters only at high rates. An adaptive
 /// connection therefore starts with small records, and changes to full ones for good once it has
 /// taken more than a small device could: `surplusBytesMin` on top of `deviceBytesPerSecond`.
+///
+/// The size of a burst proves nothing, because a sleeping device's queue is a burst too. Records
+/// ignore packet boundaries: one for each packet would multiply the cost of a fan-out.
 package struct RecordSize: Hashable, Sendable {
     /// A record of this size fits into one TCP segment on Ethernet.
     private static var smallBytes: UInt16 { 1_400 }

@@ -17,6 +17,8 @@ import COpenSSL
 /// `sharedKeyHandshakesMax` that use pre-shared keys. Each handshake may receive
 /// `handshakeBytesMax` bytes, and each call may produce `outputBytesMax` bytes. The loop handles
 /// timeouts and sockets, and decides when to read.
+///
+/// A socket BIO would hide OpenSSL's reads from io_uring.
 package final class TLSEngine {
     /// The size of the largest record that TLS 1.2 allows, including the header. This bounds the
     /// input that remains undecrypted.

@@ -7,6 +7,9 @@ import COpenSSL
 /// The keys are derived from the node's secrets and the listener's name. A ticket is therefore
 /// valid only on listeners of the same name, on every node that has the secret. A session ID
 /// is valid on the same listener of this node.
+///
+/// The secrets are random, so tickets are lost when all nodes stop. A secret derived from the
+/// cluster key would let a leaked key decrypt every past ticket.
 package final class TLSTicketKeys: Sendable {
     private let secrets: TLSTicketSecrets
     private let listener: [UInt8]

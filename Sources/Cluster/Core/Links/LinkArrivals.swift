@@ -6,6 +6,8 @@ import Base
 /// and the new connection may be accepted by different loops of this node, so sequence numbers are
 /// checked here, on the destination loop. Owned by one `LinkPeer`; bounded by
 /// `LinkOptions.loopsMax`.
+///
+/// Moving the socket to one loop instead would gain nothing, because a sender talks to all loops.
 package struct LinkArrivals {
     /// The connection on which a block arrived: the local loop that owns the connection, and its
     /// key on that loop.

@@ -24,6 +24,8 @@ package enum LinkFrameKind: UInt8, Sendable, CaseIterable {
 }
 
 /// A parsed frame whose body remains in the input buffer.
+///
+/// Frames have a checksum, because that of TCP misses some corruption.
 package struct LinkFrame: Equatable {
     package var kind: LinkFrameKind
     /// Zero if the frame kind has no such field.

@@ -16,6 +16,9 @@ import Base
 /// The same calls with the same seed give the same actions. Owned by one loop. It reports only
 /// which nodes respond, not which may act: the authoritative decision that a node is dead is
 /// committed elsewhere. Bounded by `MembershipLimits`.
+///
+/// Updates are ordered by epoch first. With SWIM's incarnation alone, a restarted node would stay
+/// dead until it learned what to refute.
 package struct MembershipMachine: Sendable {
     /// This node's own membership phase.
     enum Phase: Equatable {

@@ -8,6 +8,10 @@ import Policy
 ///
 /// Owned by the worker, and confined to its loop. It is not on the message path, so it may call the
 /// worker.
+///
+/// A rebalance is not stored, because every node gets its whole state and can continue it. A node
+/// sheds clients only under a lease, so no failure leaves it unready. It still accepts clients,
+/// because the will of one that knows no other address would be published.
 final class Rebalancer {
     @OwningWorker var worker: Worker
     private var member = RebalanceMember()

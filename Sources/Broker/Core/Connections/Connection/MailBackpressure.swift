@@ -10,6 +10,8 @@ import Policy
 /// `WorkerLimits.crowdedBytes`, and the publishers' own windows bound the rest.
 ///
 /// Owned by one worker. Holds one entry per destination that is behind or has waiting publishers.
+///
+/// Tenants share the rings, because one for each would break the order that acknowledgements need.
 struct MailBackpressure {
     /// A worker that is behind, and the publishers that wait for it.
     private final class Destination {

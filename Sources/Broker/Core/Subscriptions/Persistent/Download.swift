@@ -9,6 +9,9 @@ import Base
 /// It arrives whole, and stays while memory is plentiful. Otherwise, if the client does not take it
 /// promptly, the cache is dropped, and the rest is read again whenever the socket has room. Owned
 /// by the connection's `StoredState`.
+///
+/// Bodies in chunks would avoid the repeated reads, but splits, backups and every reader of a queue
+/// would have to know them.
 final class Download {
     /// What a slow reader may keep in memory, besides one piece.
     static var heldBytesMax: Int { 64 << 10 }

@@ -15,6 +15,8 @@ import KV
 ///
 /// Owned by one worker. The caller adds a session at most once until it is released. Bounded by
 /// `sessionsPerRangeMax` for each inbox range. The timer is set whenever a session is held.
+///
+/// A group's leases end only with the commit, so a member's PUBACKs wait only while it has credit.
 struct HeldAcknowledgements {
     /// How long a range collects PUBACKs, so that a busy session needs one command for many.
     static var gatherTime: Duration { .milliseconds(10) }

@@ -5,6 +5,8 @@ import MQTT
 ///
 /// A write charges an upper bound. The review replaces it by the port's count, and removes the
 /// connections that have caught up. Owned by the `OutputWriter`; at most one entry per connection.
+///
+/// An exact count at each write would cost every packet.
 struct OutputBacklogs {
     /// One connection's unsent output.
     struct Entry {
