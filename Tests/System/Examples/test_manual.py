@@ -1,4 +1,4 @@
-"""Checks the links and the markup of the manual. It needs no build."""
+"""Checks the links, the size and the markup of the manual. It needs no build."""
 
 import functools
 import os
@@ -15,6 +15,9 @@ from manual import REPOSITORY
 MANUAL_PATH = re.compile(r"\b(?:Docs|Perf)/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
+# At these limits, cut a passage that the code or `--help` already has. Do not raise them.
+MANUAL_WORDS_MAX = 110_000
+CHANGELOG_BYTES_MAX = 10_000
 
 
 @functools.cache
@@ -66,6 +69,13 @@ class ManualTests(unittest.TestCase):
             for path in MANUAL_PATH.findall(file.read_text(errors="replace"))
             if not exists(*manual.resolve(REPOSITORY / "README.md", path))]
         self.assertEqual(missing, [])
+
+    def test_the_manual_is_within_its_limit_of_words(self):
+        words = sum(len(page.read_bytes().split()) for page in (REPOSITORY / "Docs").rglob("*.md"))
+        self.assertLessEqual(words, MANUAL_WORDS_MAX)
+
+    def test_the_changelog_is_within_its_limit_of_bytes(self):
+        self.assertLessEqual((REPOSITORY / "CHANGELOG.md").stat().st_size, CHANGELOG_BYTES_MAX)
 
     def test_the_index_lists_every_page(self):
         index = REPOSITORY / "Docs/README.md"
