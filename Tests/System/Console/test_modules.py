@@ -14,6 +14,11 @@ class ModuleTests(ConsoleTest):
         words = self.browser.with_module("format.js", "return [...values].map(module.words)", "offlineQoS0", "diskFull")
         self.assertEqual(words, ["offline QoS 0", "disk full"])
 
+    def test_durations_from_a_minute_on_are_whole(self):
+        cases = {0.00125: "1.25 ms", 60: "1 min", 90: "90 s", 121: "2 min", 3600: "1 h", 5400: "90 min", 200000: "2 d"}
+        texts = self.browser.with_module("format.js", "return [...values].map(module.duration)", *cases)
+        self.assertEqual(texts, list(cases.values()))
+
     def test_indenting_json_changes_no_token(self):
         text = self.browser.with_module(
             "payload.js", "return new module.PayloadView({payload: values[0]}).body.textContent",

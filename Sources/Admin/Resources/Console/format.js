@@ -4,6 +4,11 @@ const whole = new Intl.NumberFormat("en");
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 export const missing = "–";
 
+/** @type {[seconds: number, name: string][]} */
+const longUnits = [[86400, "d"], [3600, "h"], [60, "min"]];
+/** @type {[seconds: number, name: string][]} */
+const shortUnits = [[1, "s"], [1e-3, "ms"]];
+
 /** @param {number | undefined} value */
 export const count = (value) => (value === undefined ? missing : whole.format(value));
 
@@ -24,13 +29,19 @@ export function bytes(value) {
   return `${Number((value / 1024 ** power).toFixed(power === 0 ? 0 : 1))} ${units[power]}`;
 }
 
-/** @param {number | undefined} seconds */
+/**
+ * From a minute on, it is a whole number: `90 s`, `2 min`, `1 h`, `36 h`.
+ * @param {number | undefined} seconds
+ */
 export function duration(seconds) {
   if (seconds === undefined) return missing;
   if (seconds === 0) return "0 s";
-  /** @type {[number, string][]} */
-  const units = [[86400, "d"], [3600, "h"], [60, "min"], [1, "s"], [1e-3, "ms"]];
-  const [size, unit] = units.find((candidate) => seconds >= candidate[0]) ?? [1e-6, "µs"];
+  if (seconds >= 60) {
+    const [size, unit] =
+      longUnits.find(([one]) => seconds >= 2 * one || seconds === one) ?? [1, "s"];
+    return `${count(Math.round(seconds / size))} ${unit}`;
+  }
+  const [size, unit] = shortUnits.find(([one]) => seconds >= one) ?? [1e-6, "µs"];
   return `${Number((seconds / size).toPrecision(3))} ${unit}`;
 }
 

@@ -85,7 +85,10 @@ export function clusterHealth({ nodes: listed, toleratedFailures, brokenLinks, z
   const noun = storing.length < nodes.length ? "storing node" : "node";
   const missing = nodes.filter((node) => !node.isReachable).length;
   let margin = `The cluster tolerates the failure of ${plural(toleratedFailures, noun)}.`;
-  if (toleratedFailures === 0) margin = `The failure of a ${noun} can make data unavailable.`;
+  if (toleratedFailures === 0) {
+    const failure = missing > 0 ? "One more failure" : `The failure of a ${noun}`;
+    margin = `${failure} can make data unavailable.`;
+  }
   if (2 * storing.filter((node) => node.isReachable).length <= storing.length) {
     margin = "This node has no majority.";
   }
