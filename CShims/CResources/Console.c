@@ -17,6 +17,9 @@ static const apus_text_file console_files[] = {
     {"columns.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/columns.js" suffix(, 0)
     }},
+    {"connect-guide.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/connect-guide.js" suffix(, 0)
+    }},
     {"connector-editor.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/connector-editor.js" suffix(, 0)
     }},
@@ -34,6 +37,9 @@ static const apus_text_file console_files[] = {
     }},
     {"dom.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/dom.js" suffix(, 0)
+    }},
+    {"first-command.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/first-command.js" suffix(, 0)
     }},
     {"format.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/format.js" suffix(, 0)
@@ -76,6 +82,9 @@ static const apus_text_file console_files[] = {
     }},
     {"message.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/message.js" suffix(, 0)
+    }},
+    {"mqtt-listeners.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/mqtt-listeners.js" suffix(, 0)
     }},
     {"narrow.css", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/narrow.css" suffix(, 0)
@@ -235,6 +244,9 @@ static const apus_text_file console_files[] = {
     }},
     {"transfer.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/transfer.js" suffix(, 0)
+    }},
+    {"user-warnings.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/user-warnings.js" suffix(, 0)
     }},
     {"chart.min.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/vendor/chart.min.js" suffix(, 0)

@@ -14,6 +14,8 @@ from selenium.webdriver.support.select import Select
 
 # The open dialog if there is one, because the page behind it takes no input.
 SCOPE = "(document.querySelector('dialog[open]') ?? document.body)"
+# The name under which a browser on another machine would know a node. It leads to 127.0.0.1.
+OTHER_HOST = "broker.test"
 
 
 class Browser:
@@ -22,9 +24,10 @@ class Browser:
     def __init__(self):
         options = webdriver.ChromeOptions()
         options.binary_location = shutil.which("chromium")
-        # Chromium's sandbox does not start as root. The browser resolves no name, so it reaches only the test's nodes.
+        # Chromium's sandbox does not start as root. The browser uses no DNS, so it reaches only the test's nodes.
         arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking",
-                     "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+                     "--no-proxy-server",
+                     f"--host-resolver-rules=MAP {OTHER_HOST} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
         for argument in arguments + (["--no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(argument)
         self._downloads = pathlib.Path(tempfile.mkdtemp(prefix="apus-downloads-"))

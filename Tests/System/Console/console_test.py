@@ -58,3 +58,8 @@ class ConsoleTest(harness.ClusterTest):
         finally:
             browser.screenshot(f"{name}-400")
             browser.resize(1440, 900)
+
+    def screenshots_in_both_themes(self, name):
+        for suffix in ["", "-dark"]:
+            self.screenshots(name + suffix)
+            self.browser.with_module("theme.js", "module.toggleTheme()")

@@ -29,6 +29,9 @@ export function selectTenant(name) {
 export const isOwnKey = ({ name, tenant }) =>
   caller.source === "store" && caller.name === name && caller.tenant === tenant;
 
+/** Whether a user name such as `acme/ann` selects a tenant. */
+export const namesTenantInLogin = () => caller.tenantFromUsername;
+
 /**
  * Reads `acme/ann` as the node reads it in a CONNECT.
  * @param {string} login

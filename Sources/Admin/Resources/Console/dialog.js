@@ -27,6 +27,7 @@ export function openDialog({ title, action, isDestructive, isWide }, content, su
 export function showDialog(title, ...content) {
   const close = button("Close", () => dialog.close());
   const dialog = modal(title, true, stack(content, el("footer", { class: "row" }, close)));
+  return dialog;
 }
 
 /**

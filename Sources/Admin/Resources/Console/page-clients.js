@@ -4,11 +4,13 @@ import { seesCluster, splitLogin } from "./access.js";
 import {
   clientColumn, numberColumn, statusColumn, tenantColumns, textColumn, timeColumn, wordColumn,
 } from "./columns.js";
+import { connectGuide } from "./connect-guide.js";
+import { showDialog } from "./dialog.js";
 import { fill } from "./dom.js";
-import { form, input, select, submitButton } from "./forms.js";
+import { button, form, input, select, submitButton } from "./forms.js";
 import { rememberLocation } from "./location.js";
 import { nodeChoices, reporter } from "./nodes.js";
-import { pagedTable } from "./table.js";
+import { pagedTable, readList } from "./table.js";
 import { card, stack } from "./widgets.js";
 
 /** @returns {Column<Session>[]} */
@@ -26,7 +28,7 @@ const columns = () => [
 ];
 
 /** @param {PageContext} context */
-export function clientsPage({ query, listedTenant }) {
+export function clientsPage({ query, listedTenant, signal }) {
   const results = stack();
 
   /** @param {Values} values */
@@ -50,6 +52,26 @@ export function clientsPage({ query, listedTenant }) {
         query.online),
       seesCluster() && select("Node", "node", [["", "any"], ...nodeChoices()], query.node),
       submitButton("Search"))),
-    card({}, results),
+    card({ title: "Clients", actions: button("How to connect", showGuide) }, results),
+    !seesCluster() && guideForEmptyTenant(signal),
   ];
+}
+
+function showGuide() {
+  const shown = new AbortController();
+  showDialog("Connect a client", connectGuide(shown.signal))
+    .addEventListener("close", () => shown.abort());
+}
+
+/**
+ * A key that is limited to a tenant has no overview, and starts on this page.
+ * @param {AbortSignal} signal
+ */
+function guideForEmptyTenant(signal) {
+  const element = stack();
+  // The table above shows the error if this fails.
+  readList("/sessions", {}, 1).then(({ items, cursor }) => fill(element,
+    items.length === 0 && cursor === undefined
+      && card({ title: "Connect a client" }, connectGuide(signal))), () => {});
+  return element;
 }

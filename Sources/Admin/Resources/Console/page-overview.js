@@ -1,34 +1,76 @@
-// The cluster's health, alerts, main figures and charts.
+// The cluster's health, alerts, main figures and charts. An unused one shows how to connect.
 
 import { get } from "./api.js";
-import { el } from "./dom.js";
+import { connectGuide } from "./connect-guide.js";
+import { el, fill } from "./dom.js";
 import { bytes, compact, count, plural } from "./format.js";
 import { HistoryCharts, sum } from "./history-charts.js";
 import { live } from "./live.js";
 import { clusterHealth, gapNotice, loadNodes } from "./nodes.js";
 import { alertLink, alertTone } from "./page-alerts.js";
-import { grid, link, tile } from "./widgets.js";
+import { card, grid, link, stack, tile } from "./widgets.js";
 
 const shownAlertsMax = 3;
 
 /** @param {PageContext} context */
 export function overviewPage({ signal }) {
   const charts = new HistoryCharts(signal);
+  const guide = guideCard(signal);
+  charts.element.hidden = true;
   /** @type {() => Promise<[NodeList, ClusterMetrics, ListPage<Alert>, Sample | undefined]>} */
   const load = () =>
     Promise.all([loadNodes(), get("/cluster/metrics"), get("/cluster/alerts"), charts.load()]);
   return [
     live(signal, load, ([nodes, metrics, alerts, newest]) => {
-      charts.draw();
+      const isEmpty = isUnused(metrics, newest);
+      guide.show(isEmpty);
+      charts.element.hidden = isEmpty;
+      if (!isEmpty) charts.draw();
       return [
         clusterHealth(nodes),
         alertSummary(alerts.items),
         gapNotice({ ...alerts, unreachableNodes: metrics.silent }),
-        tiles(metrics.total, newest),
+        !isEmpty && tiles(metrics.total, newest),
       ];
     }),
+    guide.element,
     charts.element,
   ];
+}
+
+/**
+ * Whether every figure of the tiles is zero, on all nodes.
+ * @param {ClusterMetrics} metrics
+ * @param {Sample} [newest]
+ */
+function isUnused({ total: { values, drops }, silent }, newest) {
+  const { queues = 0, delivered = 0 } = newest?.sinks ?? {};
+  return silent.length === 0 && [
+    values.sessions_connected, values.sessions_stored - queues, values.publishes_received_total,
+    values.publishes_sent_total + delivered, values.messages_stored, values.retained_topics,
+    sum(drops),
+  ].every((figure) => !figure || figure < 0);
+}
+
+/**
+ * The guide makes requests only while it is shown.
+ * @param {AbortSignal} signal
+ */
+function guideCard(signal) {
+  const element = stack();
+  /** @type {AbortController | undefined} */
+  let shown;
+  signal.addEventListener("abort", () => shown?.abort());
+  /** @param {boolean} isShown */
+  function show(isShown) {
+    if (isShown === Boolean(shown)) return;
+    shown?.abort();
+    shown = isShown ? new AbortController() : undefined;
+    fill(element, shown && card({ title: "Connect a client" },
+      el("p", {}, "Figures and charts appear here with the first client or message."),
+      connectGuide(shown.signal)));
+  }
+  return { element, show };
 }
 
 /** @param {Alert[]} alerts the critical ones first */
@@ -57,7 +99,8 @@ function tiles({ values, drops }, newest) {
       `${compact(values.publishes_sent_total + delivered)} since start`
         + (delivered > 0 ? `, ${compact(delivered)} to sinks` : ""), "subscriptions"),
     tile("Stored in queues", count(values.messages_stored), bytes(values.message_bytes_stored),
-      "queues"),
-    tile("Retained topics", count(values.retained_topics), "in all tenants", "retained"),
+      "consumers"),
+    tile("Retained topics", count(values.retained_topics), "in all tenants", "topics",
+      { retained: true }),
     tile("Dropped", compact(sum(drops)), "messages since start", "drops"));
 }

@@ -9,6 +9,7 @@ import { button, form, input, submitButton, tenantInput, valuesIn } from "./form
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
+import { keepWarnings, userWarnings } from "./user-warnings.js";
 import { card, facts, linkButton, mono, stack } from "./widgets.js";
 
 const disconnection = "Clients that are logged in as this user will be disconnected.";
@@ -37,6 +38,7 @@ export function usersPage(context) {
   const conditions = tenant ? { tenant, prefix: name } : { allTenants: true };
   const add = button("Add user", () => askForUser(context), { role: "admin", style: "primary" });
   return [
+    userWarnings(),
     card({}, form("row", (values) => go("users", { tenant: listedTenant, ...values }),
       input("Name starts with", "prefix", { value: prefix }), submitButton("Search"))),
     card({ title: "Stored users", actions: add }, pagedTable("/users", conditions, columns,
@@ -66,7 +68,8 @@ function askForUser(context) {
       const exists = hasStatus(error, "preconditionFailed");
       throw exists ? new Error(`the user '${name}' exists already in tenant '${tenant}'`) : error;
     });
-    confirmChange(`The user has been added to tenant ${tenant}.`, response);
+    confirmChange(`The user has been added to tenant ${tenant}.`);
+    keepWarnings(response);
     go("users", { tenant: context.listedTenant && tenant });
   });
 }
@@ -83,7 +86,8 @@ function askForPassword({ tenant, name, algorithm: current, revision }, { reload
     async ({ password }) => {
       const response = await request("PUT", `/users/${segment(name)}`, { tenant },
         { password, algorithm }, ifUnchanged(revision));
-      confirmChange("The password has been changed.", response);
+      confirmChange("The password has been changed.");
+      keepWarnings(response);
       reload();
     });
 }
