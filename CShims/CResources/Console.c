@@ -137,14 +137,8 @@ static const apus_text_file console_files[] = {
     {"page-overview.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-overview.js" suffix(, 0)
     }},
-    {"page-queues.js", (const unsigned char[]){
-#embed "../../Sources/Admin/Resources/Console/page-queues.js" suffix(, 0)
-    }},
     {"page-ranges.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-ranges.js" suffix(, 0)
-    }},
-    {"page-retained.js", (const unsigned char[]){
-#embed "../../Sources/Admin/Resources/Console/page-retained.js" suffix(, 0)
     }},
     {"page-rules.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-rules.js" suffix(, 0)
@@ -196,6 +190,15 @@ static const apus_text_file console_files[] = {
     }},
     {"rebalance.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/rebalance.js" suffix(, 0)
+    }},
+    {"redirects.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/redirects.js" suffix(, 0)
+    }},
+    {"retained-deletion.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/retained-deletion.js" suffix(, 0)
+    }},
+    {"retained-message.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/retained-message.js" suffix(, 0)
     }},
     {"rule-builder.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/rule-builder.js" suffix(, 0)

@@ -13,15 +13,18 @@ class BackendTests(ConsoleTest):
         self.device = self.connect(self.node)
 
     def test_a_group_is_declared_and_withdrawn(self):
-        browser = self.open("Clients", "Groups and queues")
+        browser = self.open("Consumers")
         browser.click("Declare group")
         browser.fill(name="ingest", filter="devices/#", strategy="topic[1]")
         browser.click("Save")
-        browser.expect("topic[1]", "table")
-        self.screenshots("declared-group")
+        browser.click("$share/ingest/devices/#")
+        browser.expect("topic[1]", ".facts")
+        browser.settle()
+        self.screenshots_in_both_themes("declared-group")
         browser.click("Withdraw")
+        browser.expect("Messages that are lost", "dialog")
         browser.click("Withdraw")
-        browser.expect("No client has a shared subscription")
+        browser.expect("There is no consumer to show.")
 
     def test_a_delayed_message_is_discarded(self):
         self.device.publish("$delayed/3600/lights/off", MARKUP_PAYLOAD)

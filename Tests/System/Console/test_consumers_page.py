@@ -57,7 +57,7 @@ class ConsumerPageTests(ConsoleTest):
         browser = self.open("Consumers")
         wait_until(lambda: set(browser.column("Kind")) == {"group", "sink", "reader", "session"})
         browser.expect("No member is online.", "table")
-        self.screenshots("consumers")
+        self.screenshots_in_both_themes("consumers")
         for label, text in [("$share/billing/orders/#", "Dead letters"), ("archive", "Partition"),
                             (MARKUP_ID, "Subscriptions")]:
             self.open("Consumers").click(label)
@@ -66,12 +66,12 @@ class ConsumerPageTests(ConsoleTest):
         wait_until(lambda: browser.column("Kind") == ["reader"])
 
     def test_the_form_of_a_group_sets_and_keeps_its_deliveries_and_deadline(self):
-        browser = self.open("Clients", "Groups and queues")
+        browser = self.open("Consumers")
         browser.click("Declare group")
         browser.fill(name="a-form", filter="form/#", maxDeliveries="3", ackTimeout="30s")
         self.screenshots("group-form")
         browser.click("Save")
-        browser.expect("$share/a-form/form/#", "table")
+        browser.click("$share/a-form/form/#")
         browser.click("Edit")
         browser.fill(maxAge="1h")
         browser.click("Save")
@@ -81,6 +81,14 @@ class ConsumerPageTests(ConsoleTest):
             return "maxAge" in definition and definition
         definition = wait_until(edited)
         self.assertEqual((definition["maxDeliveries"], definition["ackTimeout"]), (3, "30s"))
+
+    def test_more_groups_are_shown_on_request(self):
+        for number in range(30):
+            self.node.api("PUT", f"/groups/g{number}?tenant=many", {"filter": "a"})
+        browser = self.visit("consumers?tenant=many")
+        browser.expect("Only the first 25 of each kind")
+        browser.click("Show more")
+        wait_until(lambda: browser.count("tbody tr") == 30)
 
     def test_stored_rules_show_their_number(self):
         self.node.api("PUT", "/rules?tenant=counted", {"text": "allow publish a\nallow subscribe b\ndefault deny"})

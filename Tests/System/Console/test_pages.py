@@ -235,7 +235,7 @@ class ClusterConsoleTests(ConsoleTest):
         tab_to("Clients")
         browser.press(Keys.ENTER)
         browser.expect("1 to 50")
-        tab_to("Groups and queues")
+        tab_to("Subscriptions")
         browser.press(Keys.TAB, "keyb", Keys.ENTER)
         wait_until(lambda: browser.count("tbody tr") == 1)
         tab_to("keyboard")
@@ -251,11 +251,13 @@ class ClusterConsoleTests(ConsoleTest):
 
     def test_retained_tree_shows_and_deletes_a_message(self):
         self.node.api("POST", "/publish", {"topic": "/old//value", "payloadBase64": "/w==", "retain": True, "qos": 1})
-        browser = self.open("Topics", "Retained messages")
+        browser = self.open("Topics")
+        browser.field("retained").click()
+        browser.control("Search")
         for level in ["plant", "markup", MARKUP_TOPIC]:
             browser.click(level)
         browser.expect(MARKUP_PAYLOAD, ".payload")
-        self.screenshots("retained")
+        self.screenshots_in_both_themes("retained")
         browser.fill(search="old//")
         browser.click("/old//value")
         browser.expect("\n1 B", "[aria-selected=true]")
@@ -268,11 +270,10 @@ class ClusterConsoleTests(ConsoleTest):
         self.assertEqual(self.node.api("GET", "/retained/%2Fold%2F%2Fvalue").status, 404)
 
     def test_groups_and_slow_consumers_are_listed(self):
-        browser = self.open("Clients", "Groups and queues")
-        browser.expect("2 of 2")
+        browser = self.open("Consumers")
         browser.expect(MARKUP_ID)
-        self.screenshots("queues")
         browser.click("$share/etl/plant/#")
+        browser.expect("2 of 2")
         browser.expect("etl-2")
         wait_until(lambda: "Loading" not in browser.text())
         self.assertEqual(browser.count("[role=alert]"), 0)
@@ -448,7 +449,7 @@ class FailingClusterConsoleTests(ConsoleTest):
         wait_until(
             lambda: browser.count("tbody tr") == len(self.node.api("GET", "/cluster/balancer").json["decisions"]))
         self.nodes[2].kill()
-        browser.expect("1 of 3 nodes cannot be reached")
+        browser.expect("1 of 3 nodes cannot be reached. One more failure can make data unavailable.")
         browser.expect("2 of 3 up")
         self.open("Nodes").expect("down", ".badge")
         self.assertRegex(browser.text(".nodes"), r"Clients\s+–")

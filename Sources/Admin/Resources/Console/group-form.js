@@ -19,7 +19,8 @@ export async function askForGroup({ tenant, reload }, group) {
   const {
     strategy = "balanced", keepWithoutMembers, maxAge, queueBytes, maxDeliveries, ackTimeout,
   } = old?.definition ?? {};
-  openDialog({ title: group ? `Edit ${group.name}` : "Declare a group", action: "Save" }, [
+  const title = group ? `Edit ${group.name}` : `Declare a group in tenant ${tenant}`;
+  openDialog({ title, action: "Save" }, [
     !group && [
       input("Name", "name", { required: true }, "Members subscribe to $share/NAME/FILTER."),
       input("Topic filter", "filter", { required: true }),

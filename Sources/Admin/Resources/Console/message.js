@@ -2,30 +2,23 @@
 
 import { el } from "./dom.js";
 import { bytes, dateTime, moment } from "./format.js";
-import { payloadPreview, PayloadView } from "./payload.js";
+import { payloadPreview, sizeOf } from "./payload.js";
 import { pagedTable } from "./table.js";
-import { facts, mono } from "./widgets.js";
+import { clientLink, facts, mono } from "./widgets.js";
 
-/**
- * @param {Message} message
- * @returns {Content}
- */
-export function messageDetails(message) {
+/** @param {Message} message */
+export function messageFacts(message) {
   const properties = message.userProperties?.map(({ name, value }) =>
     el("div", {}, mono(name), ": ", mono(value)));
-  return [
-    facts({
-      Topic: mono(message.topic),
-      QoS: message.qos,
-      Publisher: mono(message.publisher),
-      Published: dateTime(message.publishedAt),
-      Expires: message.expiresAt === undefined ? "never" : dateTime(message.expiresAt),
-      "Content type": message.contentType && mono(message.contentType),
-      "Response topic": message.responseTopic && mono(message.responseTopic),
-      "User properties": properties,
-    }),
-    new PayloadView(message).element,
-  ];
+  return facts({
+    Published: `${dateTime(message.publishedAt)}, QoS ${message.qos}`,
+    Size: bytes(sizeOf(message)),
+    Publisher: clientLink(message.publisher),
+    Expires: message.expiresAt === undefined ? "never" : dateTime(message.expiresAt),
+    "Content type": message.contentType && mono(message.contentType),
+    "Response topic": message.responseTopic && mono(message.responseTopic),
+    "User properties": properties,
+  });
 }
 
 /** @type {Column<Message>[]} */

@@ -1,16 +1,20 @@
 // Groups, sinks, stream readers and sessions, with their backlogs and what blocks them.
 
 import { get } from "./api.js";
-import { tenantColumns } from "./columns.js";
+import { numberColumn, tenantColumns } from "./columns.js";
 import { el } from "./dom.js";
-import { compact, count, duration, words } from "./format.js";
-import { switcher } from "./forms.js";
+import { bytes, compact, count, duration, words } from "./format.js";
+import { button, switcher } from "./forms.js";
+import { askForGroup } from "./group-form.js";
 import { live, slowRefreshMilliseconds } from "./live.js";
 import { go } from "./location.js";
-import { table } from "./table.js";
-import { annotated, badge, card, link, mono, muted, notice, withCode } from "./widgets.js";
+import { SortedTable } from "./table.js";
+import {
+  annotated, badge, card, empty, link, mono, muted, notice, row, withCode,
+} from "./widgets.js";
 
-const shownPerKindMax = 25;
+/** The consumers of each kind that are shown at first, and on request. */
+const perKind = { usual: 25, most: 1000 };
 /** An operator has chosen these, or they pass by themselves. */
 const harmlessCodes = ["offline", "paused", "starting"];
 
@@ -42,41 +46,47 @@ function nameCell({ kind, tenant, name, stream, filter, retentionPercent }) {
 /** @returns {Column<Consumer>[]} */
 const columns = () => [
   ["Kind", (one) => one.kind, "nowrap"],
-  ["Name", nameCell, "long"],
+  ["Name", nameCell, "long", (one) => one.name],
   ...tenantColumns(),
-  ["Backlog", backlogText, "number"],
-  ["Oldest", (one) => duration(one.oldestAgeSeconds), "number"],
-  ["Per second", (one) => compact(one.rate), "number"],
-  ["Dead letters", (one) => count(one.deadLetters), "number"],
+  ["Backlog", backlogText, "number", (one) => one.backlog],
+  numberColumn("Size", (one) => one.backlogBytes, bytes),
+  numberColumn("Oldest", (one) => one.oldestAgeSeconds, duration),
+  numberColumn("Per second", (one) => one.rate, compact),
+  numberColumn("Dead letters", (one) => one.deadLetters),
   ["Blocked by", ({ blockedBy }) => blockedBy
     && annotated(badge(blockerTone(blockedBy), words(blockedBy.code)), withCode(blockedBy.text)),
   "long"],
 ];
 
 /**
- * @param {Query} query of `/consumers`
- * @param {string} emptyText
+ * @param {Query & {limit: number}} query of `/consumers`
+ * @param {Content} more offers to show more if the limit has left consumers out
  * @param {AbortSignal} signal
  */
-export function consumerTable(query, emptyText, signal) {
+function consumerTable(query, more, signal) {
   /** @type {() => Promise<ConsumerList>} */
-  const load = () => get("/consumers", { ...query, limit: shownPerKindMax });
+  const load = () => get("/consumers", query);
+  const sorted = new SortedTable(columns(), "There is no consumer to show.");
   return live(signal, load, ({ items, warnings, truncated }) => [
     warnings.map((warning) => notice("warn", "Incomplete: ", withCode(warning))),
-    table(columns(), items, warnings.length > 0 ? "Nothing was found." : emptyText),
-    truncated && muted(`Only the first ${shownPerKindMax} of each kind are shown.`),
+    items.length === 0 && warnings.length > 0 ? empty("Nothing was found.") : sorted.show(items),
+    truncated && row(muted(`Only the first ${count(query.limit)} of each kind are shown.`), more),
   ], slowRefreshMilliseconds);
 }
 
 /** @param {PageContext} context */
-export function consumersPage({ query, listedTenant: tenant, signal }) {
+export function consumersPage(context) {
+  const { query, listedTenant: tenant, signal } = context;
   const titles = Object.keys(kinds);
   const chosen = titles.find((title) => kinds[title] === query.kind) ?? titles[0];
   const stream = tenant && query.kind === "reader" ? query.stream : undefined;
-  const chooser = switcher("Kind", titles, chosen,
-    (title) => go("consumers", { tenant, kind: kinds[title] }));
+  const actions = [
+    switcher("Kind", titles, chosen, (title) => go("consumers", { tenant, kind: kinds[title] })),
+    button("Declare group", () => askForGroup(context), { role: "admin" }),
+  ];
   const scope = tenant ? { tenant } : { allTenants: true };
-  return card({ title: stream ? ["Readers of ", mono(stream)] : "Backlogs", actions: chooser },
-    consumerTable({ ...scope, kind: kinds[chosen], stream }, "There is no consumer to show.",
-      signal));
+  const limit = query.more ? perKind.most : perKind.usual;
+  const more = !query.more && button("Show more", () => go("consumers", { ...query, more: true }));
+  return card({ title: stream ? ["Readers of ", mono(stream)] : "Backlogs", actions },
+    consumerTable({ ...scope, kind: kinds[chosen], stream, limit }, more, signal));
 }

@@ -1,19 +1,25 @@
-// One shared group: its state, members, backlog and dead letters.
+// One shared group: its state, declaration, members, backlog and dead letters.
 
 import { get, getIfPresent, request, segment } from "./api.js";
 import { clientColumn, numberColumn, textColumn } from "./columns.js";
 import { deadLetterCard } from "./dead-letters.js";
 import { openDialog } from "./dialog.js";
 import { el } from "./dom.js";
-import { bytes, compact, duration } from "./format.js";
+import { bytes, compact, count, duration } from "./format.js";
 import { button } from "./forms.js";
+import { askForGroup, askToWithdraw } from "./group-form.js";
 import { live, loading } from "./live.js";
+import { go } from "./location.js";
 import { queueTable } from "./message.js";
 import { askToDisconnect } from "./page-client.js";
 import { backlogText, blockerTone } from "./page-consumers.js";
-import { pagedTable } from "./table.js";
+import { pagedTable, readList } from "./table.js";
 import { confirmChange } from "./toast.js";
-import { badge, card, facts, mono, muted, notice, presence, row, withCode } from "./widgets.js";
+import {
+  badge, card, facts, grid, mono, muted, notice, presence, row, withCode,
+} from "./widgets.js";
+
+const groupsPerRequest = 1000;
 
 /**
  * A session's own queue does not include the messages that it has from the group.
@@ -72,6 +78,50 @@ function state(consumer, context) {
   ];
 }
 
+/**
+ * The API has these figures only in the list of a tenant's groups.
+ * @param {string} subscription
+ * @param {string} tenant
+ * @returns {Promise<Group | undefined>}
+ */
+async function findGroup(subscription, tenant) {
+  /** @type {string | undefined} */
+  let from;
+  do {
+    const { items, cursor } = await readList("/groups", { tenant }, groupsPerRequest, from);
+    const found = items.find(({ name }) => name === subscription);
+    if (found) return found;
+    from = cursor;
+  } while (from !== undefined);
+  return undefined;
+}
+
+/**
+ * @param {string} subscription
+ * @param {PageContext} context
+ */
+async function distribution(subscription, context) {
+  const { tenant } = context;
+  const group = await findGroup(subscription, tenant);
+  if (!group) return muted("This group has no member, and is not declared.");
+  const { strategy, ordered, members, onlineMembers, inFlight } = group;
+  // The dialog says how many messages are lost, so it needs the figures of this moment.
+  const withdraw = async () => askToWithdraw(
+    { ...context, reload: () => go("consumers", { tenant }) },
+    await findGroup(subscription, tenant) ?? group);
+  return [
+    facts({
+      Strategy: strategy ?? (ordered ? "publisher" : "none"),
+      "Members online":
+        badge(onlineMembers > 0 ? "good" : "warn", `${count(onlineMembers)} of ${count(members)}`),
+      "In flight": count(inFlight),
+    }),
+    strategy && el("div", { class: "row compact" },
+      button("Edit", () => askForGroup(context, group), { role: "admin" }),
+      button("Withdraw", withdraw, { role: "admin" })),
+  ];
+}
+
 /** @param {PageContext} context */
 async function content(context) {
   const { query: { group = "" }, tenant, signal, reload } = context;
@@ -86,7 +136,9 @@ async function content(context) {
   const columns = memberColumns(declared?.status?.blockedBy?.member);
   return [
     card({ title: mono(subscription), actions: button("Refresh", reload) },
-      live(signal, load, ({ items }) => items.map((one) => state(one, context)))),
+      grid("halves",
+        live(signal, load, ({ items }) => items.map((one) => state(one, context))),
+        loading(distribution(subscription, context)))),
     declared?.subscription === subscription
       && deadLetterCard({ name, path, needsCluster: false }, context),
     card({ title: "Members" },

@@ -1,8 +1,8 @@
 // The live topic tree: retained messages, and everything that is published while the page is open.
 
 import { el, fill } from "./dom.js";
-import { compact, plural } from "./format.js";
-import { button, form, input, submitButton } from "./forms.js";
+import { bytes, compact, plural } from "./format.js";
+import { button, checkbox, form, input, submitButton } from "./forms.js";
 import { pause } from "./live.js";
 import { go } from "./location.js";
 import { askToPublish } from "./publish.js";
@@ -22,9 +22,11 @@ const relistMilliseconds = 4000;
 export function topicsPage(context) {
   const { tenant, signal } = context;
   const filter = context.query.filter || "#";
+  const isWatching = context.query.retained === undefined;
   const index = new TopicIndex();
   const [summary, problems, body] = [muted(""), stack(), stack()];
-  const waiting = empty(`Waiting for messages of tenant ${tenant} on ${filter}`);
+  const waiting = empty(
+    isWatching ? `Waiting for messages of tenant ${tenant} on ${filter}` : "Loading…");
   const overflow = notice("info",
     `The tree is full at ${plural(topicsMax, "topic")}. Narrow the filter to see others.`);
   const side = stack(card({}, empty("Choose a topic to see its messages.")));
@@ -32,10 +34,11 @@ export function topicsPage(context) {
   let updateDetails = () => {};
   signal.addEventListener("abort", () => choice.abort());
 
-  const tree = new TopicTree(index, (level) => figures(index, level), (level) => {
+  const rowEnd = isWatching ? figures.bind(undefined, index) : size;
+  const tree = new TopicTree(index, rowEnd, (level) => {
     choice.abort();
     choice = new AbortController();
-    const details = topicDetails(index, level, tenant, choice.signal);
+    const details = topicDetails(index, level, { ...context, signal: choice.signal }, draw);
     fill(side, details.element);
     updateDetails = details.update;
     updateDetails();
@@ -47,7 +50,8 @@ export function topicsPage(context) {
 
   function draw() {
     const { root } = index;
-    fill(summary, `${plural(root.topicCount, "topic")}, ${compact(index.rateOf(root))} messages/s`);
+    fill(summary, plural(root.topicCount, "topic"),
+      isWatching && `, ${compact(index.rateOf(root))} messages/s`);
     overflow.hidden = !index.isOverflowing;
     fill(body, root.hasChildren ? tree.element : waiting);
     tree.draw();
@@ -56,11 +60,14 @@ export function topicsPage(context) {
 
   async function start() {
     // The watch starts first, so that no change falls between it and the list.
-    await reader.start(watchOf(filter));
-    const list = await readList("/retained", { tenant, filter, payloads: true }, retainedTopicsMax);
+    if (isWatching) await reader.start(watchOf(filter));
+    const list = await readList("/retained", { tenant, filter, payloads: true },
+      isWatching ? retainedTopicsMax : topicsMax);
     index.addRetained(list.items);
+    if (!isWatching) fill(waiting, "No retained message found.");
     fill(problems, list.cursor !== undefined && notice("info",
-      `Only the first ${plural(list.items.length, "retained message")} were loaded.`));
+      `Only the first ${plural(list.items.length, "retained message")} were loaded. `,
+      "Narrow the filter to see others."));
     if (!signal.aborted) draw();
     if (list.cursor === undefined) followDeletions(index, reader, { tenant, filter });
   }
@@ -68,13 +75,26 @@ export function topicsPage(context) {
   draw();
   start().catch((error) => fill(problems, errorNotice(error)));
   return [
-    card({}, form("row", (values) => go("topics", { tenant, ...values }),
-      input("Topic filter, such as plant/# or $SYS/#", "filter", { value: filter }),
-      row(submitButton("Watch"), reader.stopButton,
-        button("Publish", () => askToPublish(tenant), { role: "operator" })))),
+    card({}, filterForm(tenant, filter, isWatching ? reader : undefined)),
     problems, reader.warnings, overflow,
     grid("wide-narrow", card({ title: "Topics", actions: [summary, reader.status] }, body), side),
   ];
+}
+
+/**
+ * @param {string} tenant
+ * @param {string} filter
+ * @param {TraceReader} [reader] absent if only retained messages are shown, which needs no trace
+ */
+function filterForm(tenant, filter, reader) {
+  const element = form("row", (values) => go("topics", { tenant, ...values }),
+    input("Topic filter, such as plant/# or $SYS/#", "filter", { value: filter }),
+    row(
+      checkbox("Retained only", "retained",
+        { value: "true", checked: !reader, change: () => element.requestSubmit() }),
+      submitButton(reader ? "Watch" : "Search"), reader?.stopButton,
+      button("Publish", () => askToPublish(tenant), { role: "operator" })));
+  return element;
 }
 
 /**
@@ -95,6 +115,12 @@ async function followDeletions(index, reader, query) {
     index.markRetained(new Set(list.items.map(({ topic }) => topic)));
     listed = list.items.length;
   }
+}
+
+/** @param {import("./topic-index.js").TopicLevel} level */
+function size({ history: [last], isRetained }) {
+  if (last && !isRetained) return badge("plain", "deleted");
+  return el("small", { class: "figure" }, last && bytes(last.payloadBytes));
 }
 
 /**

@@ -15,9 +15,7 @@ import { logPage } from "./page-log.js";
 import { messagesPage } from "./page-messages.js";
 import { delayedPage } from "./page-delayed.js";
 import { overviewPage } from "./page-overview.js";
-import { queuesPage } from "./page-queues.js";
 import { rangesPage } from "./page-ranges.js";
-import { retainedPage } from "./page-retained.js";
 import { accessRulesPage, clusterRulesPage, tenantRulesPage } from "./page-rules.js";
 import { settingsPage } from "./page-settings.js";
 import { sinkPage, sinksPage } from "./page-sinks.js";
@@ -111,11 +109,6 @@ export const pages = [
     scope: "tenant", render: subscriptionsPage,
   },
   {
-    name: "queues", title: "Groups and queues", parent: "clients", isTab: true,
-    summary: "Shared subscriptions, and the consumers that fall behind.",
-    scope: "tenant", render: queuesPage,
-  },
-  {
     name: "consumers", title: "Consumers", icon: "queue",
     summary: "How far behind each group, sink, stream reader and session is, and what blocks it.",
     scope: "tenants", render: consumersPage,
@@ -129,11 +122,6 @@ export const pages = [
     name: "topics", title: "Topic tree", menuTitle: "Topics", icon: "tree",
     summary: "Retained messages, and everything that is published while this page is open.",
     scope: "tenant", render: topicsPage,
-  },
-  {
-    name: "retained", title: "Retained messages", parent: "topics", isTab: true,
-    summary: "The last retained message of each topic.",
-    scope: "tenant", render: retainedPage,
   },
   {
     name: "delayed", title: "Delayed", parent: "topics", isTab: true,
@@ -221,12 +209,12 @@ export const pages = [
     scope: "cluster", render: tenantsPage,
   },
   {
-    name: "usage", title: "Tenant usage", icon: "chart",
+    name: "usage", title: "Tenant usage", parent: "tenants", isTab: true,
     summary: "The traffic of one tenant, and how much of its quotas it uses.",
     scope: "tenant", render: usagePage,
   },
   {
-    name: "tenant", title: "Tenant settings", icon: "sliders",
+    name: "tenant", title: "Tenant settings", parent: "tenants", isTab: true,
     summary: "The settings and quotas that are in force.",
     scope: "tenant", render: settingsPage,
   },

@@ -6,12 +6,14 @@ import { el, fill } from "./dom.js";
 import { bytes } from "./format.js";
 import { button, switcher } from "./forms.js";
 import { copyButton, download } from "./transfer.js";
-import { codeBlock, mono, muted, row, stack } from "./widgets.js";
+import { codeBlock, mono, muted, row } from "./widgets.js";
 
 const previewCharactersMax = 160;
 const previewBytesMax = 16;
-/** Of a larger payload, only the start is shown. A download has all of it. */
-const shownBytesMax = 64 << 10;
+/** The browser needs seconds to lay out megabytes, so the rest is shown only on request. */
+const shownBytesMax = 256 << 10;
+/** Longer JSON is indented without colours, which need an element for each token. */
+const colouredCharactersMax = 64 << 10;
 const indentLevelsMax = 24;
 const bytesPerLine = 8;
 
@@ -23,6 +25,9 @@ function bytesOf({ payload, payloadBase64 }) {
   if (payloadBase64 === undefined) return new TextEncoder().encode(payload);
   return Uint8Array.from(atob(payloadBase64), (character) => character.charCodeAt(0));
 }
+
+/** @param {Payload} message */
+export const sizeOf = (message) => message.payloadBytes ?? bytesOf(message).length;
 
 /**
  * Small binary numbers are valid UTF-8 too, so control characters also count.
@@ -62,28 +67,33 @@ export function parseJSON(text) {
 }
 
 /**
- * Indents the tokens of valid JSON. Parsing and printing it would round long numbers, reorder
- * numeric keys and hide repeated ones.
+ * Indents the tokens of valid JSON, or of its start. Parsing and printing it would round long
+ * numbers, reorder numeric keys and hide repeated ones.
  * @param {string} text
  * @returns {Content}
  */
 function indentedJSON(text) {
-  const tokens = text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
+  const tokens =
+    text.match(/"[^"\\]*(?:\\.[^"\\]*)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g) ?? [];
   let depth = 0;
   /** @param {number} step */
   function newLine(step) {
     depth += step;
     return `\n${"  ".repeat(Math.min(depth, indentLevelsMax))}`;
   }
-  const result = el("span");
-  for (const [index, token] of tokens.entries()) {
+  const isColoured = text.length <= colouredCharactersMax;
+  const parts = tokens.map((token, index) => {
+    if (token === "{" || token === "[") return token + newLine(1);
+    if (token === "}" || token === "]") return newLine(-1) + token;
+    if (token === ",") return token + newLine(0);
+    if (token === ":") return ": ";
+    if (!isColoured) return token;
     const kind = token.startsWith("\"") ? "json-text" : "json-value";
-    if (token === "{" || token === "[") result.append(token + newLine(1));
-    else if (token === "}" || token === "]") result.append(newLine(-1) + token);
-    else if (token === ",") result.append(token + newLine(0));
-    else if (token === ":") result.append(": ");
-    else result.append(el("span", { class: tokens[index + 1] === ":" ? "json-key" : kind }, token));
-  }
+    return el("span", { class: tokens[index + 1] === ":" ? "json-key" : kind }, token);
+  });
+  if (!isColoured) return parts.join("");
+  const result = el("span");
+  for (const part of parts) result.append(part);
   return result;
 }
 
@@ -132,28 +142,30 @@ export class PayloadView {
     /** @private */
     this.notation = "";
     /** @private */
+    this.showsAll = false;
+    /** @private */
     this.tools = row();
     /** @private */
-    this.note = stack();
+    this.note = el("div", { class: "row compact" });
     /** @private */
     this.body = codeBlock("");
     /** @private */
     this.copy = copyButton("Copy", () => this.body.textContent ?? "");
-    this.element = el("div", { class: "stack compact" }, this.tools, this.body, this.note);
+    this.element = el("div", { class: "stack compact" }, this.tools, this.note, this.body);
     this.show(message);
   }
 
   /** @param {Payload & {topic?: string}} message */
   show(message) {
     const data = bytesOf(message);
-    const start = data.subarray(0, shownBytesMax);
+    const start = this.showsAll ? data : data.subarray(0, shownBytesMax);
     const size = message.payloadBytes ?? data.length;
-    const isJSON = start.length === size && parseJSON(message.payload) !== undefined;
-    const isSparkplug = !isJSON && start.length === size && size > 0
+    const isJSON = data.length === size && parseJSON(message.payload) !== undefined;
+    const isSparkplug = !isJSON && data.length === size && size > 0
       && /(^|\/)spBv1\.0\//.test(message.topic ?? "");
     /** @type {Record<string, () => Content>} */
     const notations = {
-      ...(isJSON && { JSON: () => indentedJSON(message.payload ?? "") }),
+      ...(isJSON && { JSON: () => indentedJSON(new TextDecoder().decode(start)) }),
       ...(isSparkplug && { Sparkplug: () => sparkplug(data) }),
       Text: () => new TextDecoder().decode(start),
       Hex: () => hexDump(start),
@@ -162,6 +174,7 @@ export class PayloadView {
     const names = Object.keys(notations);
     const usual = isBinary(message) && !isSparkplug ? "Hex" : names[0];
     const current = names.includes(this.notation) ? this.notation : usual;
+    const extension = isJSON ? "json" : isBinary(message) ? "bin" : "txt";
     this.tools.hidden = this.body.hidden = data.length === 0;
     fill(this.tools,
       switcher("Notation", names, current, (choice) => {
@@ -169,12 +182,17 @@ export class PayloadView {
         this.show(message);
       }),
       this.copy,
-      data.length === size && button("Download", () => download("payload", "bin", [data])));
+      data.length === size && button("Download", () => download("payload", extension, [data])));
+    this.body.classList.toggle("unwrapped", current === "Hex");
     fill(this.body, notations[current]());
     let note = start.length < size && `The first ${bytes(start.length)} of ${bytes(size)}.`;
     if (!hasPayload(message)) note = "Live payloads need a key with the role operator.";
     if (size === 0) note = "The payload is empty.";
-    fill(this.note, note && muted(note));
+    this.note.hidden = !note;
+    fill(this.note, note && muted(note), start.length < data.length && button("Show all", () => {
+      this.showsAll = true;
+      this.show(message);
+    }));
   }
 }
 

@@ -9,6 +9,7 @@ import { currentLocation, go, pageURL } from "./location.js";
 import { brand } from "./login.js";
 import { loadNodes } from "./nodes.js";
 import { pages } from "./pages.js";
+import { redirectOldAddress } from "./redirects.js";
 import { readList } from "./table.js";
 import { toggleTheme } from "./theme.js";
 import { errorNotice, muted, notice, stack } from "./widgets.js";
@@ -55,6 +56,7 @@ export function showShell(root, caller, signal, signOut) {
     visit = new AbortController();
     closeDialogs();
     showMenu(false);
+    redirectOldAddress();
     const { page: name, query } = currentLocation();
     if (query.tenant) selectTenant(query.tenant);
     const page = pages.find((one) => one.name === name) ?? pages.filter(mayOpen)[0];
@@ -97,22 +99,32 @@ function body(page, context) {
   }
 }
 
-/** @param {Page} current */
+/**
+ * Those of a menu entry's page and its tabs that the key may open.
+ * @param {string} entry
+ */
+const pagesOf = (entry) => pages.filter(mayOpen)
+  .filter(({ name, parent, isTab }) => name === entry || (isTab && parent === entry));
+
+/**
+ * An entry leads to the first of its pages that the key may open.
+ * @param {Page} current
+ */
 function menuEntries(current) {
-  return pages.filter(mayOpen).map((page) => [
-    page.section !== undefined && el("p", {}, page.section),
-    page.icon && el("a", {
-      href: urlOf(page), "aria-current": page.name === (current.parent ?? current.name) && "page",
-    }, icon(page.icon), page.menuTitle ?? page.title),
-  ]);
+  return pages.map((entry) => {
+    const [page] = pagesOf(entry.name);
+    const isCurrent = entry.name === (current.parent ?? current.name);
+    return page && entry.icon && [
+      entry.section !== undefined && el("p", {}, entry.section),
+      el("a", { href: urlOf(page), "aria-current": isCurrent && "page" },
+        icon(entry.icon), page.menuTitle ?? page.title),
+    ];
+  });
 }
 
 /** @param {Page} current */
 function tabs(current) {
-  const first = current.parent ?? current.name;
-  const group = pages.filter(mayOpen)
-    .filter(({ name, parent, isTab }) => name === first || (isTab && parent === first))
-    .filter(({ isForwarding }) => !isForwarding);
+  const group = pagesOf(current.parent ?? current.name).filter(({ isForwarding }) => !isForwarding);
   return group.length > 1 && group.includes(current)
     && el("nav", { class: "tabs", "aria-label": "Related pages" }, group.map((page) =>
       el("a", { href: urlOf(page), "aria-current": page === current && "page" }, page.title)));

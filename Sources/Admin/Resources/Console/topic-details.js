@@ -1,12 +1,13 @@
-// The chosen level of the live topic tree: its last message, a chart of its numbers, its history.
+// The chosen level of the live topic tree: its last and retained messages, a chart, its history.
 
 import { el, fill } from "./dom.js";
 import { bytes, compact, count, moment } from "./format.js";
 import { button } from "./forms.js";
 import { isInUse } from "./live.js";
-import { deleteRetainedButton } from "./page-retained.js";
 import { numbersIn, payloadPreview, PayloadView, plottedFieldsMax } from "./payload.js";
 import { askToPublish } from "./publish.js";
+import { deleteBranchButton, deleteRetainedButton } from "./retained-deletion.js";
+import { retainedMessage } from "./retained-message.js";
 import { topicHistory } from "./stream-history.js";
 import { table } from "./table.js";
 import { TimeChart } from "./time-chart.js";
@@ -76,27 +77,29 @@ function valueChart(history, signal) {
 /**
  * @param {import("./topic-index.js").TopicIndex} index
  * @param {import("./topic-index.js").TopicLevel} level
- * @param {string} tenant
- * @param {AbortSignal} signal aborts when another level is chosen
+ * @param {PageContext} context its signal aborts when another level is chosen
+ * @param {() => void} redraw draws the tree and these details
  */
-export function topicDetails(index, level, tenant, signal) {
+export function topicDetails(index, level, { tenant, signal, reload }, redraw) {
   const { topic, history } = level;
-  const [summary, earlier] = [stack(), stack()];
+  const [summary, lastPayload, earlier] = [stack(), stack(), stack()];
   const payload = new PayloadView({});
   const chart = valueChart(history, signal);
-  const remove = deleteRetainedButton(tenant, topic, () => {
+  const retained = retainedMessage(level, tenant, deleteRetainedButton(tenant, topic, () => {
     level.isRetained = false;
-    update();
-  });
+    redraw();
+  }));
+  const removeBranch = deleteBranchButton(tenant, topic, reload);
   const draft = () => ({ ...(history.at(-1)?.truncated ? {} : history.at(-1)), topic });
   const actions = el("div", { class: "row compact" },
     button("Publish here", () => askToPublish(tenant, draft()), { role: "operator" }),
     level.hasChildren
       ? linkButton("topics", { tenant, filter: `${topic}/#` }, "Watch only this")
       : linkButton("subscriptions", { tenant, topic }, "Subscribers"),
-    copyButton("Copy topic", () => topic), remove);
+    copyButton("Copy topic", () => topic), removeBranch);
   const element = stack(
-    card({ title: mono(topic) }, actions, summary, payload.element), chart.element, earlier,
+    card({ title: mono(topic) }, actions, summary, lastPayload), retained.element,
+    chart.element, earlier,
     (history.length > 0 || !level.hasChildren) && topicHistory(topic, tenant, signal));
   /** @type {TopicMessage | undefined} */
   let shown;
@@ -104,15 +107,20 @@ export function topicDetails(index, level, tenant, signal) {
   function update() {
     if (isInUse(element)) return;
     const last = history.at(-1);
+    // The card of the retained message shows that one whole.
+    const own = last?.retain && level.isRetained ? undefined : last;
     fill(summary, facts({
       Topics: level.hasChildren ? count(level.topicCount) : undefined,
-      Messages: `${count(level.messageCount)} seen, ${compact(index.rateOf(level))} per second`,
-      Last: last && [`${moment(last.time)}, QoS ${last.qos}, ${bytes(last.payloadBytes)} `,
-        last.retain && badge("info", "retain")],
-      Publisher: last?.clientID ? clientLink(last.clientID, tenant) : undefined,
+      Messages: level.messageCount === 0 ? undefined
+        : `${count(level.messageCount)} seen, ${compact(index.rateOf(level))} per second`,
+      Last: own && [`${moment(own.time)}, QoS ${own.qos}, ${bytes(own.payloadBytes)} `,
+        own.retain && badge("plain", "no longer retained")],
+      Publisher: own?.clientID ? clientLink(own.clientID, tenant) : undefined,
     }));
-    remove.hidden = !level.isRetained;
-    payload.element.hidden = !last;
+    summary.hidden = summary.textContent === "";
+    removeBranch.hidden = !level.hasChildren || !level.holdsRetained;
+    fill(lastPayload, own && payload.element);
+    retained.update();
     if (!last || last === shown) return;
     shown = last;
     payload.show({ ...last, topic });

@@ -82,6 +82,14 @@ export class TopicLevel {
     return this.ordered.length > 0;
   }
 
+  /**
+   * Whether this topic or one below it has a retained message.
+   * @returns {boolean}
+   */
+  get holdsRetained() {
+    return this.isRetained || this.ordered.some((child) => child.holdsRetained);
+  }
+
   /** In the order of their names. */
   get children() {
     if (!this.isSorted) this.ordered.sort((left, right) => compareNames(left.name, right.name));
