@@ -3,7 +3,7 @@
 /// ```
 ///   ticket u64 | is drained u8
 /// ```
-package struct FrontRequest: Equatable, Sendable {
+package struct FrontRequest: Equatable, Sendable, WireRecord {
     /// Drawn at each start like a new node ID. Requests with the same ticket get the same result.
     package var ticket: UInt64
     /// Whether the node was drained when it last ran.
@@ -16,15 +16,12 @@ package struct FrontRequest: Equatable, Sendable {
 
     package static let byteCount = 9
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: ticket)
-        writer.append(isDrained ? 1 : 0)
-    }
+    package static var blank: Self { Self(ticket: 0) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        ticket = try reader.readUInt64(bytes)
-        isDrained = try reader.readUInt8(bytes) != 0
-        guard ticket != 0 else { throw ByteShortage() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&ticket)
+        wire.lenientFlag(&isDrained)
+        wire.require(ticket != 0)
     }
 }
 
@@ -33,7 +30,7 @@ package struct FrontRequest: Equatable, Sendable {
 /// ```
 ///   node u64 | epoch u64
 /// ```
-package struct FrontAdmission: Equatable, Sendable {
+package struct FrontAdmission: Equatable, Sendable, WireRecord {
     package var node: NodeID
     package var epoch: LivenessEpoch
 
@@ -44,13 +41,10 @@ package struct FrontAdmission: Equatable, Sendable {
 
     package static let byteCount = 16
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: node.rawValue)
-        writer.append(bigEndian: epoch.rawValue)
-    }
+    package static var blank: Self { Self(node: NodeID(0), epoch: LivenessEpoch(0)) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        node = NodeID(try reader.readUInt64(bytes))
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&node)
+        wire.field(&epoch)
     }
 }

@@ -1,5 +1,5 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
-package struct VersionRange: Equatable, Sendable {
+package struct VersionRange: Equatable, Sendable, WireRecord {
     /// The versions of this release.
     package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .fingerprints)
 
@@ -32,15 +32,12 @@ package struct VersionRange: Equatable, Sendable {
             + "upgrade the older node, or roll back the newer one if the upgrade is not finalized"
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(oldest.rawValue)
-        writer.append(newest.rawValue)
-    }
+    package static var blank: Self { supported }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        oldest = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-        newest = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-        guard oldest <= newest else { throw ByteShortage() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&oldest)
+        wire.field(&newest)
+        wire.require(oldest <= newest)
     }
 }
 
