@@ -7,9 +7,9 @@ import Base
 ///  step u8 | store u8 | range number u64 | target worker u16 | is small u8 | handover to the end
 /// ```
 /// It never leaves the node and has no version.
-package struct HomeMoveMessage: Equatable, Sendable {
+package struct HomeMoveMessage: Equatable, Sendable, WireRecord {
     /// What the message says, and between which loops.
-    package enum Step: UInt8, Sendable {
+    package enum Step: UInt8, Sendable, WireValue {
         /// Old home to the cluster loop: move this replica.
         case request = 1
         /// Cluster loop to the old home: the replica stays.
@@ -42,28 +42,22 @@ package struct HomeMoveMessage: Equatable, Sendable {
         self.target = target
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard let step = Step(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
-        self.step = step
-        range = try reader.readRangeID(bytes)
-        target = WorkerIndex(try reader.readUInt16(bytes))
-        isSmall = try reader.readUInt8(bytes) != 0
-        handover = bytes.array(try reader.take(reader.remaining))
-    }
-
     /// Another step of the same move.
     func next(_ step: Step) -> HomeMoveMessage {
         HomeMoveMessage(step, range: range, target: target)
     }
 
     func send(to receiver: WorkerAddress, _ sendBuffer: SendBuffer) {
-        sendBuffer.send(.homeMove, to: receiver) { writer in
-            writer.append(step.rawValue)
-            writer.append(rangeID: range)
-            writer.append(bigEndian: target.rawValue)
-            writer.append(isSmall ? 1 : 0)
-            writer.append(handover)
-        }
+        sendBuffer.send(.homeMove, to: receiver, encode)
+    }
+
+    package static var blank: Self { Self(.request, range: .blank, target: WorkerIndex(0)) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&step)
+        wire.field(&range)
+        wire.field(&target)
+        wire.lenientFlag(&isSmall)
+        wire.rest(&handover)
     }
 }

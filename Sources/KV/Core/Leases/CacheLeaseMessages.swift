@@ -14,7 +14,7 @@ package protocol CachedMachine: AnyObject {
 ///  holder's epoch u64 | end of the lease by the holder's boot clock, in nanoseconds u64
 ///  empty entries u64 (from `ClusterVersion.definitions` on, and only if it is not 0)
 /// ```
-package struct CacheLeaseGrant: Equatable, Sendable {
+package struct CacheLeaseGrant: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -38,25 +38,19 @@ package struct CacheLeaseGrant: Equatable, Sendable {
         self.until = until
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        for number in [boundaryVersion, term, index, epoch.rawValue, until.nanoseconds] {
-            writer.append(bigEndian: number)
-        }
-        if emptyEntries > 0 { writer.append(bigEndian: emptyEntries) }
+    package static var blank: Self {
+        Self(to: .blank, term: 0, index: 0, until: Instant(nanoseconds: 0))
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        boundaryVersion = try reader.readUInt64(bytes)
-        term = try reader.readUInt64(bytes)
-        index = try reader.readUInt64(bytes)
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        until = Instant(nanoseconds: try reader.readUInt64(bytes))
-        if !reader.isAtEnd { emptyEntries = try reader.readUInt64(bytes) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&boundaryVersion)
+        wire.field(&term)
+        wire.field(&index)
+        wire.field(&epoch)
+        wire.field(&until)
+        if wire.continues(if: emptyEntries > 0) { wire.field(&emptyEntries) }
     }
 }
 
@@ -66,7 +60,7 @@ package struct CacheLeaseGrant: Equatable, Sendable {
 ///  version u8 = 1 | range id | term u64 | previous index u64 | log index u64
 ///  has changes u8 | changes to the end, in the machine's format
 /// ```
-package struct CacheInvalidation: Equatable, Sendable {
+package struct CacheInvalidation: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -87,24 +81,19 @@ package struct CacheInvalidation: Equatable, Sendable {
         self.changes = changes
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: term)
-        writer.append(bigEndian: previousIndex)
-        writer.append(bigEndian: index)
-        writer.append(changes == nil ? 0 : 1)
-        if let changes { writer.append(changes) }
+    package static var blank: Self {
+        Self(range: .blank, term: 0, previousIndex: 0, index: 0, changes: nil)
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        term = try reader.readUInt64(bytes)
-        previousIndex = try reader.readUInt64(bytes)
-        index = try reader.readUInt64(bytes)
-        guard try reader.readUInt8(bytes) != 0 else { return }
-        changes = bytes.extracting(reader.offset..<reader.end).array
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&term)
+        wire.field(&previousIndex)
+        wire.field(&index)
+        var (hasChanges, bytes) = (changes != nil, changes ?? [])
+        wire.lenientFlag(&hasChanges)
+        wire.rest(&bytes)
+        changes = hasChanges ? bytes : nil
     }
 }

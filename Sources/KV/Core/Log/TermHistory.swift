@@ -7,7 +7,7 @@ import Base
 /// index. A replica that is about to be replaced or removed uses this to find which of its own
 /// entries are committed, and applies them first. One of them may split the range, and the other
 /// half then relies on a replica on this node. Only the last `countMax` term changes are kept.
-package struct TermHistory: Equatable, Sendable {
+package struct TermHistory: Equatable, Sendable, WireRecord {
     static let countMax = 64
 
     /// The first index of each term. Both index and term increase.
@@ -25,15 +25,10 @@ package struct TermHistory: Equatable, Sendable {
 
     func term(at index: UInt64) -> UInt64? { begins.last { $0.index <= index }?.term }
 
-    /// count u16, then index u64 and term u64 each.
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: UInt16(begins.count))
-        for begin in begins { begin.encode(into: &writer) }
-    }
+    package static var blank: Self { Self() }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        let count = Int(try reader.readUInt16(bytes))
-        guard count <= Self.countMax else { throw ByteShortage() }
-        for _ in 0..<count { begins.append(try LogPosition(bytes, reader: &reader)) }
+    /// count u16, then index u64 and term u64 each.
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&begins, .u16, atMost: Self.countMax)
     }
 }

@@ -99,7 +99,7 @@ package enum RefusedEntry {
 ///  store u8 | range number u64 | term u64 | leads u8 | leader's node u64, 0 if not known
 ///  clock's lead u64
 /// ```
-package struct Leadership: Equatable, Sendable {
+package struct Leadership: Equatable, Sendable, WireRecord {
     package var range: RangeID
     package var term: UInt64
     package var isHere: Bool
@@ -115,21 +115,14 @@ package struct Leadership: Equatable, Sendable {
         self.leader = leader
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: range)
-        writer.append(bigEndian: term)
-        writer.append(isHere ? 1 : 0)
-        writer.append(bigEndian: leader?.rawValue ?? 0)
-        writer.append(bigEndian: UInt64(bitPattern: clockLead))
-    }
+    package static var blank: Self { Self(range: .blank, term: 0, isHere: false, leader: nil) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        range = try reader.readRangeID(bytes)
-        term = try reader.readUInt64(bytes)
-        isHere = try reader.readUInt8(bytes) != 0
-        let node = try reader.readUInt64(bytes)
-        leader = node == 0 ? nil : NodeID(node)
-        clockLead = Int64(bitPattern: try reader.readUInt64(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&range)
+        wire.field(&term)
+        wire.lenientFlag(&isHere)
+        wire.field(&leader, none: NodeID(0))
+        wire.signed(&clockLead)
     }
 }
 
@@ -139,7 +132,7 @@ package struct Leadership: Equatable, Sendable {
 /// ```
 ///  store u8 | range number u64 | index u64 | term u64
 /// ```
-package struct CoveredEntries: Equatable, Sendable {
+package struct CoveredEntries: Equatable, Sendable, WireRecord {
     package var range: RangeID
     package var index: UInt64
     package var term: UInt64
@@ -150,16 +143,12 @@ package struct CoveredEntries: Equatable, Sendable {
         self.term = term
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: range)
-        writer.append(bigEndian: index)
-        writer.append(bigEndian: term)
-    }
+    package static var blank: Self { Self(range: .blank, index: 0, term: 0) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        range = try reader.readRangeID(bytes)
-        index = try reader.readUInt64(bytes)
-        term = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&range)
+        wire.field(&index)
+        wire.field(&term)
     }
 }
 
@@ -169,7 +158,7 @@ package struct CoveredEntries: Equatable, Sendable {
 /// ```
 ///  covered entries | members | term history | is candidate u8
 /// ```
-package struct OpenedReplica: Equatable, Sendable {
+package struct OpenedReplica: Equatable, Sendable, WireRecord {
     package var covered: CoveredEntries
     package var members: GroupMembers
     package var history: TermHistory
@@ -182,18 +171,15 @@ package struct OpenedReplica: Equatable, Sendable {
         self.history = history
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        covered.encode(into: &writer)
-        members.encode(into: &writer)
-        history.encode(into: &writer)
-        writer.append(isCandidate ? 1 : 0)
+    package static var blank: Self {
+        Self(covered: .blank, members: GroupMembers(voters: []), history: .blank)
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        covered = try CoveredEntries(bytes, reader: &reader)
-        members = try GroupMembers(bytes, reader: &reader)
-        history = try TermHistory(bytes, reader: &reader)
-        isCandidate = try reader.readUInt8(bytes) != 0
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&covered)
+        wire.field(&members)
+        wire.field(&history)
+        wire.lenientFlag(&isCandidate)
     }
 }
 

@@ -91,7 +91,7 @@ package enum RangeMapMessage {
 ///  worker u16) | liveness epoch u64 | number u64 | applied index u64
 /// ```
 /// The holder counts the lease from the sending of the request, by its own boot clock.
-package struct LeaseRequest: Equatable, Sendable {
+package struct LeaseRequest: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -117,24 +117,20 @@ package struct LeaseRequest: Equatable, Sendable {
         self.appliedIndex = appliedIndex
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: boundaryVersion)
-        writer.append(address: holder)
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(bigEndian: number)
-        writer.append(bigEndian: appliedIndex)
+    package static var blank: Self {
+        Self(
+            range: .blank, boundaryVersion: 0, holder: .blank, epoch: LivenessEpoch(0), number: 0,
+            appliedIndex: 0)
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        boundaryVersion = try reader.readUInt64(bytes)
-        holder = try reader.readWorkerAddress(bytes)
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
-        appliedIndex = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&boundaryVersion)
+        wire.field(&holder)
+        wire.field(&epoch)
+        wire.field(&number)
+        wire.field(&appliedIndex)
     }
 }
 
@@ -144,7 +140,7 @@ package struct LeaseRequest: Equatable, Sendable {
 ///  version u8 = 1 | store u8 | range number u64 | number u64 | term u64
 ///  milliseconds u32 | commit index u64 | the range's time u64
 /// ```
-package struct LeaseGrant: Equatable, Sendable {
+package struct LeaseGrant: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -172,23 +168,17 @@ package struct LeaseGrant: Equatable, Sendable {
         self.time = time
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: number)
-        writer.append(bigEndian: term)
-        writer.append(bigEndian: milliseconds)
-        writer.append(bigEndian: commitIndex)
-        writer.append(bigEndian: time.milliseconds)
+    package static var blank: Self {
+        Self(range: .blank, number: 0, term: 0, milliseconds: 0, commitIndex: 0, time: .zero)
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        number = try reader.readUInt64(bytes)
-        term = try reader.readUInt64(bytes)
-        milliseconds = try reader.readUInt32(bytes)
-        commitIndex = try reader.readUInt64(bytes)
-        time = WallTime(milliseconds: try reader.readUInt64(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&number)
+        wire.field(&term)
+        wire.field(&milliseconds)
+        wire.field(&commitIndex)
+        wire.field(&time)
     }
 }

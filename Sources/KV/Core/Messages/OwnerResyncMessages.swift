@@ -7,7 +7,7 @@ import Base
 ///  version u8 = 1 | store u8 | range number u64 | term u64 | leader (node u64, worker u16)
 ///  is relayed u8 | has end u8 | start: length u32, key | end: length u32, key
 /// ```
-package struct OwnerResyncRequest: Equatable, Sendable {
+package struct OwnerResyncRequest: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -26,27 +26,19 @@ package struct OwnerResyncRequest: Equatable, Sendable {
         self.isRelayed = isRelayed
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: term)
-        writer.append(address: leader)
-        writer.append(isRelayed ? 1 : 0)
-        writer.append(bounds.end == nil ? 0 : 1)
-        writer.append(lengthPrefixed32: bounds.start.span.bytes)
-        if let end = bounds.end { writer.append(lengthPrefixed32: end.span.bytes) }
+    package static var blank: Self {
+        Self(range: .blank, bounds: .all, term: 0, leader: .blank, isRelayed: false)
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        term = try reader.readUInt64(bytes)
-        leader = try reader.readWorkerAddress(bytes)
-        isRelayed = try reader.readUInt8(bytes) != 0
-        let hasEnd = try reader.readUInt8(bytes) != 0
-        bounds = KeyBounds(start: bytes.array(try reader.takeLengthPrefixed32(bytes)), end: nil)
-        if hasEnd { bounds.end = bytes.array(try reader.takeLengthPrefixed32(bytes)) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&term)
+        wire.field(&leader)
+        wire.lenientFlag(&isRelayed)
+        var hasEnd = bounds.end != nil
+        wire.lenientFlag(&hasEnd)
+        wire.keys(&bounds, hasEnd: hasEnd)
     }
 }
 
@@ -55,7 +47,7 @@ package struct OwnerResyncRequest: Equatable, Sendable {
 /// ```
 ///  version u8 = 1 | store u8 | range number u64 | term u64 | workers of the node u16
 /// ```
-package struct OwnerResyncDone: Equatable, Sendable {
+package struct OwnerResyncDone: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -68,18 +60,12 @@ package struct OwnerResyncDone: Equatable, Sendable {
         self.workers = workers
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: term)
-        writer.append(bigEndian: workers)
-    }
+    package static var blank: Self { Self(range: .blank, term: 0, workers: 0) }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        term = try reader.readUInt64(bytes)
-        workers = try reader.readUInt16(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&term)
+        wire.field(&workers)
     }
 }

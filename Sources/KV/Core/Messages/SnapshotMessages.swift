@@ -8,7 +8,7 @@ import Raft
 ///  last entry: index u64, term u64 | offset u64 | checksum u32 | flags u8: 1 last
 ///  bytes to the end
 /// ```
-package struct SnapshotPartMessage: Equatable, Sendable {
+package struct SnapshotPartMessage: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -24,34 +24,23 @@ package struct SnapshotPartMessage: Equatable, Sendable {
         self.part = part
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: replica.rawValue)
-        writer.append(bigEndian: number)
-        part.position.encode(into: &writer)
-        writer.append(bigEndian: part.offset)
-        writer.append(bigEndian: part.sum)
-        writer.append(part.isLast ? 1 : 0)
-        writer.append(part.bytes)
+    package static var blank: Self {
+        Self(
+            range: .blank, replica: .none, number: 0,
+            part: SnapshotPart(position: .zero, offset: 0, sum: 0, isLast: false, bytes: []))
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        replica = ReplicaID(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
-        let position = try LogPosition(bytes, reader: &reader)
-        let offset = try reader.readUInt64(bytes)
-        let sum = try reader.readUInt32(bytes)
-        let flags = try reader.readUInt8(bytes)
-        guard flags < 2, offset < 1 << 62, reader.remaining <= SnapshotLimits.partBytesMax else {
-            throw ByteShortage()
-        }
-        let body = try reader.take(reader.remaining)
-        part = SnapshotPart(
-            position: position, offset: offset, sum: sum, isLast: flags & 1 != 0,
-            bytes: bytes.array(body))
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&replica)
+        wire.field(&number)
+        wire.field(&part.position)
+        wire.field(&part.offset)
+        wire.field(&part.sum)
+        wire.field(&part.isLast)
+        wire.require(part.offset < 1 << 62 && wire.unread.count <= SnapshotLimits.partBytesMax)
+        wire.rest(&part.bytes)
     }
 }
 
@@ -61,11 +50,11 @@ package struct SnapshotPartMessage: Equatable, Sendable {
 ///  version u8 = 1 | store u8 | range number u64 | receiving replica u64 | transfer's number u64
 ///  kind u8 | offset u64
 /// ```
-package struct SnapshotStatus: Equatable, Sendable {
+package struct SnapshotStatus: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     /// Numbers are part of the format.
-    package enum Kind: UInt8, Sendable {
+    package enum Kind: UInt8, Sendable, WireValue {
         /// The receiver requests the part at `offset`.
         case wanted = 0
         /// All parts have arrived, and the snapshot is being installed.
@@ -92,23 +81,15 @@ package struct SnapshotStatus: Equatable, Sendable {
         self.offset = offset
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: replica.rawValue)
-        writer.append(bigEndian: number)
-        writer.append(kind.rawValue)
-        writer.append(bigEndian: offset)
-    }
+    package static var blank: Self { Self(.wanted, range: .blank, replica: .none, number: 0) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        replica = ReplicaID(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
-        self.kind = kind
-        offset = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&replica)
+        wire.field(&number)
+        wire.field(&kind)
+        wire.field(&offset)
     }
 }
 
@@ -120,7 +101,7 @@ package struct SnapshotStatus: Equatable, Sendable {
 ///   version u8 = 1 | store u8 | range number u64 | replica u64 | last index u64 | term history
 /// ```
 /// The history identifies the committed entries up to the last index. Both are empty in a query.
-package struct ReplicaName: Equatable, Sendable {
+package struct ReplicaName: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID
@@ -138,20 +119,14 @@ package struct ReplicaName: Equatable, Sendable {
         self.history = history
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: range)
-        writer.append(bigEndian: replica.rawValue)
-        writer.append(bigEndian: lastIndex)
-        history.encode(into: &writer)
-    }
+    package static var blank: Self { Self(range: .blank, replica: .none) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        range = try reader.readRangeID(bytes)
-        replica = ReplicaID(try reader.readUInt64(bytes))
-        lastIndex = try reader.readUInt64(bytes)
-        history = try TermHistory(bytes, reader: &reader)
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&range)
+        wire.field(&replica)
+        wire.field(&lastIndex)
+        wire.field(&history)
     }
 }
 
@@ -161,7 +136,7 @@ package struct ReplicaName: Equatable, Sendable {
 /// ```
 ///  store u8 | range number u64 | leader u64 (0: any) | voters, learners: count u16, node u64 each
 /// ```
-package struct ReconfigureRequest: Equatable, Sendable {
+package struct ReconfigureRequest: Equatable, Sendable, WireRecord {
     package var range: RangeID
     package var voters: [NodeID]
     package var learners: [NodeID]
@@ -175,25 +150,12 @@ package struct ReconfigureRequest: Equatable, Sendable {
         self.leader = leader
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: range)
-        writer.append(bigEndian: leader?.rawValue ?? 0)
-        for nodes in [voters, learners] {
-            writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
-            for node in nodes { writer.append(bigEndian: node.rawValue) }
-        }
-    }
+    package static var blank: Self { Self(range: .blank, voters: [], learners: []) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        range = try reader.readRangeID(bytes)
-        let leader = try reader.readUInt64(bytes)
-        self.leader = leader == 0 ? nil : NodeID(leader)
-        (voters, learners) = ([], [])
-        for _ in 0..<(try reader.readUInt16(bytes)) {
-            voters.append(NodeID(try reader.readUInt64(bytes)))
-        }
-        for _ in 0..<(try reader.readUInt16(bytes)) {
-            learners.append(NodeID(try reader.readUInt64(bytes)))
-        }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&range)
+        wire.field(&leader, none: NodeID(0))
+        wire.list(&voters, .u16)
+        wire.list(&learners, .u16)
     }
 }

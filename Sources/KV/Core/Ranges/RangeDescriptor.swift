@@ -52,49 +52,23 @@ package struct RangeDescriptor: Equatable, Sendable {
     }
 }
 
-extension RangeDescriptor {
+extension RangeDescriptor: WireRecord {
     package static let formatVersion: UInt8 = 1
 
+    package static var blank: Self { Self(id: .blank, bounds: .all, leader: nil, voters: []) }
+
     /// Layout: Sources/FORMATS.md, range descriptor.
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(rangeID: id)
-        writer.append(bigEndian: boundaryVersion)
-        writer.append(bigEndian: configurationVersion)
-        writer.append(bigEndian: leaderTerm)
-        writer.append((bounds.end == nil ? 0 : 1) | (leader == nil ? 0 : 2))
-        writer.append(lengthPrefixed32: bounds.start.span.bytes)
-        if let end = bounds.end { writer.append(lengthPrefixed32: end.span.bytes) }
-        if let leader { writer.append(address: leader) }
-        for nodes in [voters, learners] {
-            writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
-            for node in nodes { writer.append(bigEndian: node.rawValue) }
-        }
-    }
-
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        id = try reader.readRangeID(bytes)
-        boundaryVersion = try reader.readUInt64(bytes)
-        configurationVersion = try reader.readUInt64(bytes)
-        leaderTerm = try reader.readUInt64(bytes)
-        let flags = try reader.readUInt8(bytes)
-        bounds = .all
-        bounds.start = bytes.array(try reader.takeLengthPrefixed32(bytes))
-        if flags & 1 != 0 { bounds.end = bytes.array(try reader.takeLengthPrefixed32(bytes)) }
-        leader = flags & 2 != 0 ? try reader.readWorkerAddress(bytes) : nil
-        voters = try Self.readNodes(bytes, reader: &reader)
-        learners = try Self.readNodes(bytes, reader: &reader)
-    }
-
-    private static func readNodes(
-        _ bytes: RawSpan, reader: inout ByteReader
-    ) throws(ByteShortage) -> [NodeID] {
-        let count = Int(try reader.readUInt16(bytes))
-        guard count <= RangeLimits.replicasMax else { throw ByteShortage() }
-        var nodes: [NodeID] = []
-        for _ in 0..<count { nodes.append(NodeID(try reader.readUInt64(bytes))) }
-        return nodes
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&id)
+        wire.field(&boundaryVersion)
+        wire.field(&configurationVersion)
+        wire.field(&leaderTerm)
+        let flags = wire.flags()
+        wire.keys(&bounds, hasEnd: wire.has(flags[1], if: bounds.end != nil))
+        wire.field(&leader, flags[2])
+        wire.nodes(&voters)
+        wire.nodes(&learners)
     }
 
     /// Several descriptors: count u16, then each. At most `RangeLimits.descriptorsPerMessage`.
@@ -109,9 +83,7 @@ extension RangeDescriptor {
         let count = Int(try reader.readUInt16(bytes))
         guard count <= RangeLimits.descriptorsPerMessage else { throw ByteShortage() }
         var list: [RangeDescriptor] = []
-        for _ in 0..<count {
-            list.append(try RangeDescriptor(bytes, reader: &reader))
-        }
+        for _ in 0..<count { list.append(try RangeDescriptor(bytes, reader: &reader)) }
         return list
     }
 }

@@ -1,0 +1,49 @@
+import Base
+import Raft
+
+/// The encodings that the control messages of ranges have in common.
+extension Wire {
+    /// count u16, node u64 each.
+    mutating func nodes(_ nodes: inout [NodeID]) {
+        list(&nodes, .u16, atMost: RangeLimits.replicasMax)
+    }
+
+    /// start bytes32, and end bytes32 if an earlier field says that there is one.
+    mutating func keys(_ bounds: inout KeyBounds, hasEnd: Bool) {
+        bytes32(&bounds.start)
+        var end = bounds.end ?? []
+        if hasEnd { bytes32(&end) }
+        bounds.end = hasEnd ? end : nil
+    }
+
+    mutating func signed(_ number: inout Int64) {
+        var bits = UInt64(bitPattern: number)
+        field(&bits)
+        number = Int64(bitPattern: bits)
+    }
+
+    /// A flag, which is true unless it is 0, and the value if it is true.
+    mutating func lenientOptional<Value: WireValue>(_ value: inout Value?) {
+        var isPresent = value != nil
+        lenientFlag(&isPresent)
+        field(&value, if: isPresent)
+    }
+}
+
+extension ReplicaID: WireID {}
+
+extension GroupMembers: WireValue {
+    package static func read(from wire: inout Wire) -> Self {
+        wire.read(or: Self(voters: []), Self.init(_:reader:))
+    }
+
+    package func write(to wire: inout Wire) { wire.write(encode) }
+}
+
+extension LogPosition: WireValue {
+    package static func read(from wire: inout Wire) -> Self {
+        wire.read(or: .zero, Self.init(_:reader:))
+    }
+
+    package func write(to wire: inout Wire) { wire.write(encode) }
+}
