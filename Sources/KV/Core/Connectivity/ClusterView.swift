@@ -10,9 +10,9 @@ import Base
 ///   unfit nodes: count u16, node u64 each, then the code u8 of each
 /// ```
 /// It never leaves the node and has no version. All lists are sorted, and may include this node.
-package struct ClusterView: Equatable, Sendable {
+package struct ClusterView: Equatable, Sendable, WireRecord {
     /// What this node does with clients.
-    package enum Service: UInt8, Sendable {
+    package enum Service: UInt8, Sendable, WireValue {
         case serving
         /// It refuses new clients and keeps the connected ones.
         case refusing
@@ -72,44 +72,33 @@ package struct ClusterView: Equatable, Sendable {
         outside.contains(node) || lagging.contains(node) || stopping.contains(node)
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(service.rawValue)
-        let trouble: UInt8 = (isDiskHung ? 4 : 0) | (isReuniting ? 8 : 0) | (unfit.isEmpty ? 0 : 16)
-        writer.append((isCatchingUp ? 1 : 0) | (isNeeded ? 2 : 0) | trouble)
-        for nodes in [outside, excluded, unreachable, detoured, lagging, stopping, absentAfterStop]
-        {
-            writer.append(nodeList: nodes)
-        }
-        writer.append(nodeList: brokenLinks.map(\.from))
-        writer.append(nodeList: brokenLinks.map(\.to))
-        guard !unfit.isEmpty else { return }
-        let entries = unfit.sorted { $0.key < $1.key }
-        writer.append(nodeList: entries.map(\.key))
-        for entry in entries { writer.append(entry.value.code) }
-    }
+    package static var blank: Self { Self() }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        guard let service = Service(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.service = service
-        let flags = try reader.readUInt8(bytes)
-        isCatchingUp = flags & 1 != 0
-        isNeeded = flags & 2 != 0
-        isDiskHung = flags & 4 != 0
-        isReuniting = flags & 8 != 0
-        outside = try reader.readNodeList(bytes)
-        excluded = try reader.readNodeList(bytes)
-        unreachable = try reader.readNodeList(bytes)
-        detoured = try reader.readNodeList(bytes)
-        lagging = try reader.readNodeList(bytes)
-        stopping = try reader.readNodeList(bytes)
-        absentAfterStop = try reader.readNodeList(bytes)
-        let senders = try reader.readNodeList(bytes)
-        brokenLinks = zip(senders, try reader.readNodeList(bytes)).map(BrokenLink.init)
-        guard flags & 16 != 0 else { return }
-        for node in try reader.readNodeList(bytes) {
-            unfit[node] = Unfitness(code: try reader.readUInt8(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&service)
+        let flags = wire.flags()
+        wire.flag(&isCatchingUp, flags[1])
+        wire.flag(&isNeeded, flags[2])
+        wire.flag(&isDiskHung, flags[4])
+        wire.flag(&isReuniting, flags[8])
+        wire.nodes(&outside)
+        wire.nodes(&excluded)
+        wire.nodes(&unreachable)
+        wire.nodes(&detoured)
+        wire.nodes(&lagging)
+        wire.nodes(&stopping)
+        wire.nodes(&absentAfterStop)
+        var (senders, receivers) = (brokenLinks.map(\.from), brokenLinks.map(\.to))
+        wire.nodes(&senders)
+        wire.nodes(&receivers)
+        brokenLinks = zip(senders, receivers).map(BrokenLink.init)
+        guard wire.has(flags[16], if: !unfit.isEmpty) else { return }
+        var nodes = unfit.keys.sorted()
+        wire.nodes(&nodes)
+        for node in nodes {
+            var number = unfit[node]?.code ?? 0
+            wire.field(&number)
+            unfit[node] = Unfitness(code: number)
         }
     }
 }

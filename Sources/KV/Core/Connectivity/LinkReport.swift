@@ -7,7 +7,7 @@ import Base
 ///   node u64 | epoch u64 | number u64 | flags u8 | count u16, heard node u64 each
 ///   flags: 1 lags, 2 is stopping
 /// ```
-package struct LinkReport: Equatable, Sendable {
+package struct LinkReport: Equatable, Sendable, WireRecord {
     package var node: NodeID
     package var epoch = LivenessEpoch(0)
     /// Rises with each change within an epoch.
@@ -25,39 +25,15 @@ package struct LinkReport: Equatable, Sendable {
 
     func isNewer(than other: LinkReport) -> Bool { (epoch, number) > (other.epoch, other.number) }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: node.rawValue)
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(bigEndian: number)
-        writer.append((isLagging ? 1 : 0) | (isStopping ? 2 : 0))
-        writer.append(nodeList: heard)
-    }
+    package static var blank: Self { Self(node: NodeID(0), heard: []) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        node = NodeID(try reader.readUInt64(bytes))
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
-        let flags = try reader.readUInt8(bytes)
-        isLagging = flags & 1 != 0
-        isStopping = flags & 2 != 0
-        heard = try reader.readNodeList(bytes)
-    }
-}
-
-extension ByteWriter {
-    mutating func append(nodeList nodes: [NodeID]) {
-        append(bigEndian: UInt16(nodes.count))
-        for node in nodes { append(bigEndian: node.rawValue) }
-    }
-}
-
-extension ByteReader {
-    mutating func readNodeList(_ bytes: RawSpan) throws(ByteShortage) -> [NodeID] {
-        let count = Int(try readUInt16(bytes))
-        guard count <= RangeLimits.replicasMax else { throw ByteShortage() }
-        var nodes: [NodeID] = []
-        nodes.reserveCapacity(count)
-        for _ in 0..<count { nodes.append(NodeID(try readUInt64(bytes))) }
-        return nodes
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&node)
+        wire.field(&epoch)
+        wire.field(&number)
+        let flags = wire.flags()
+        wire.flag(&isLagging, flags[1])
+        wire.flag(&isStopping, flags[2])
+        wire.nodes(&heard)
     }
 }

@@ -8,7 +8,7 @@ import Base
 ///   the sender's log, then the receiver's as the sender remembers it: see `LogWitness.Sighting`
 ///   only with a `DowntimeClaim`: the cluster time that it claims u64 | its basis u8
 /// ```
-package struct HealthReport: Equatable {
+package struct HealthReport: Equatable, WireRecord {
     var wallTime = WallTime.zero
     /// A time that the cluster time has certainly reached.
     var certainTime = WallTime.zero
@@ -19,36 +19,35 @@ package struct HealthReport: Equatable {
     package var claim: Claim?
 
     /// A `DowntimeClaim` that does not depend on the sender's steady time.
-    package struct Claim: Equatable {
+    package struct Claim: Equatable, WireRecord {
         /// The sender has rebooted, but has not read its clocks yet. A link can open before that.
         static let pending = Claim(time: .zero, basis: .contradicted)
 
         var time: WallTime
         var basis: DowntimeClaim.Basis
+
+        package static var blank: Self { pending }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&time)
+            var number = basis.rawValue
+            wire.field(&number)
+            basis = DowntimeClaim.Basis(rawValue: number) ?? .contradicted
+        }
     }
 
     package init() {}
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: wallTime.milliseconds)
-        writer.append(bigEndian: certainTime.milliseconds)
-        writer.append(bigEndian: UInt32(clamping: syncTime.nanoseconds / 1_000))
-        ownLog.encode(into: &writer)
-        peerLog.encode(into: &writer)
-        guard let claim else { return }
-        writer.append(bigEndian: claim.time.milliseconds)
-        writer.append(claim.basis.rawValue)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        wallTime = WallTime(milliseconds: try reader.readUInt64(bytes))
-        certainTime = WallTime(milliseconds: try reader.readUInt64(bytes))
-        syncTime = .microseconds(try reader.readUInt32(bytes))
-        ownLog = try LogWitness.Sighting(bytes, reader: &reader)
-        peerLog = try LogWitness.Sighting(bytes, reader: &reader)
-        guard !reader.isAtEnd else { return }
-        claim = Claim(
-            time: WallTime(milliseconds: try reader.readUInt64(bytes)),
-            basis: DowntimeClaim.Basis(rawValue: try reader.readUInt8(bytes)) ?? .contradicted)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&wallTime)
+        wire.field(&certainTime)
+        var microseconds = UInt32(clamping: syncTime.nanoseconds / 1_000)
+        wire.field(&microseconds)
+        syncTime = .microseconds(microseconds)
+        wire.field(&ownLog)
+        wire.field(&peerLog)
+        wire.trailing(&claim)
     }
 }

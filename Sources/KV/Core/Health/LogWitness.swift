@@ -4,13 +4,13 @@ import Base
 /// an old copy.
 ///
 /// Owned by a `CopyCheck`, and saved by `NodeMemory`. One entry for each member that stores data.
-package struct LogWitness: Equatable, Sendable {
+package struct LogWitness: Equatable, Sendable, WireRecord {
     /// The synced length of one node's log.
     ///
     /// ```
     ///   process u64 | `LogMark` of that process | the highest `LogMark` of its earlier processes
     /// ```
-    package struct Sighting: Equatable, Sendable {
+    package struct Sighting: Equatable, Sendable, WireRecord {
         /// A random number, because a copy of a directory repeats its epochs.
         var process: UInt64 = 0
         var synced = LogMark.zero
@@ -21,10 +21,12 @@ package struct LogWitness: Equatable, Sendable {
             process == current ? earlier : max(earlier, synced)
         }
 
-        func encode(into writer: inout ByteWriter) {
-            writer.append(bigEndian: process)
-            synced.encode(into: &writer)
-            earlier.encode(into: &writer)
+        package static var blank: Self { Self() }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&process)
+            wire.field(&synced)
+            wire.field(&earlier)
         }
     }
 
@@ -45,23 +47,11 @@ package struct LogWitness: Equatable, Sendable {
 
     mutating func remove(_ node: NodeID) { sightings[node] = nil }
 
-    func encode(into writer: inout ByteWriter) {
-        let nodes = sightings.keys.sorted()
-        writer.append(nodeList: nodes)
-        for node in nodes { self[node].encode(into: &writer) }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        for node in try reader.readNodeList(bytes) {
-            sightings[node] = try Sighting(bytes, reader: &reader)
-        }
-    }
-}
-
-extension LogWitness.Sighting {
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        process = try reader.readUInt64(bytes)
-        synced = try LogMark(bytes, reader: &reader)
-        earlier = try LogMark(bytes, reader: &reader)
+    package mutating func code(_ wire: inout Wire) {
+        var nodes = sightings.keys.sorted()
+        wire.nodes(&nodes)
+        for node in nodes { wire.field(&sightings[node, default: Sighting()]) }
     }
 }

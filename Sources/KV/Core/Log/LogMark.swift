@@ -5,7 +5,7 @@ import Base
 /// ```
 ///   segment u64 | size u32
 /// ```
-package struct LogMark: Comparable, Sendable {
+package struct LogMark: Comparable, Sendable, WireRecord {
     package static let zero = LogMark(segment: 0, size: 0)
 
     package var segment: UInt64
@@ -20,13 +20,10 @@ package struct LogMark: Comparable, Sendable {
         (left.segment, left.size) < (right.segment, right.size)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: segment)
-        writer.append(bigEndian: UInt32(clamping: size))
-    }
+    package static var blank: Self { zero }
 
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        segment = try reader.readUInt64(bytes)
-        size = Int(try reader.readUInt32(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&segment)
+        wire.number(&size, .u32)
     }
 }
