@@ -9,7 +9,7 @@ import Base
 ///   repaired generation u64, if flag 4 is set
 ///   flags: 1 the balancer is paused, 2 has an active version, 4 has been repaired
 /// ```
-package struct ClusterSettings: Equatable, Sendable {
+package struct ClusterSettings: Equatable, Sendable, WireRecord {
     /// The bounds on the number of voters of a range.
     package static let voterCounts = 1...7
 
@@ -47,33 +47,21 @@ package struct ClusterSettings: Equatable, Sendable {
         changedAt = position
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: changedAt)
-        let fields: UInt8 = (activeVersion == nil ? 0 : 2) | (repairedGeneration == 0 ? 0 : 4)
-        writer.append((isBalancerPaused ? 1 : 0) | fields)
-        writer.append(UInt8(voters.count))
-        for (store, count) in voters.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            writer.append(store.rawValue)
-            writer.append(UInt8(count))
-        }
-        if let activeVersion { writer.append(activeVersion.rawValue) }
-        if repairedGeneration > 0 { writer.append(bigEndian: repairedGeneration) }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        changedAt = try reader.readUInt64(bytes)
-        let flags = try reader.readUInt8(bytes)
-        isBalancerPaused = flags & 1 != 0
-        for _ in 0..<(try reader.readUInt8(bytes)) {
-            let store = StoreKind(rawValue: try reader.readUInt8(bytes))
-            let count = Int(try reader.readUInt8(bytes))
-            guard let store, Self.voterCounts.contains(count), count % 2 == 1 else {
-                throw ByteShortage()
-            }
-            voters[store] = count
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&changedAt)
+        let flags = wire.flags()
+        wire.flag(&isBalancerPaused, flags[1])
+        var entries = voters.sorted { $0.key.rawValue < $1.key.rawValue }
+        wire.list(&entries, .u8, blank: (.system, 1)) { wire, entry in
+            wire.field(&entry.key)
+            wire.number(&entry.value, .u8)
+            wire.require(Self.voterCounts.contains(entry.value) && entry.value % 2 == 1)
         }
-        if flags & 2 != 0 { activeVersion = ClusterVersion(rawValue: try reader.readUInt8(bytes)) }
-        if flags & 4 != 0 { repairedGeneration = try reader.readUInt64(bytes) }
+        for (store, count) in entries { voters[store] = count }
+        wire.field(&activeVersion, flags[2])
+        if wire.has(flags[4], if: repairedGeneration > 0) { wire.field(&repairedGeneration) }
     }
 }
 

@@ -7,7 +7,7 @@ import Base
 ///  node u64 | address: length u16, text
 /// ```
 /// It never leaves the node and has no version.
-package struct MovedNode: Equatable, Sendable {
+package struct MovedNode: Equatable, Sendable, WireRecord {
     package var node: NodeID
     package var address: ListenAddress
 
@@ -16,15 +16,10 @@ package struct MovedNode: Equatable, Sendable {
         self.address = address
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: node.rawValue)
-        writer.append(address: address)
-    }
+    package static var blank: Self { Self(node: NodeID(0), address: .unix(path: "")) }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        node = NodeID(try reader.readUInt64(bytes))
-        guard let address = try reader.readAddress(bytes) else { throw ByteShortage() }
-        self.address = address
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&node)
+        wire.field(&address)
     }
 }

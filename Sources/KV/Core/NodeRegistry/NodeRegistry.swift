@@ -361,85 +361,50 @@ package struct NodeRegistry: Equatable, Sendable {
 ///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name, 16 has versions,
 ///                  32 they were registered in this epoch, 64 has an end time
 /// ```
-extension NodeRegistry {
+extension NodeRegistry: WireRecord {
     package static let formatVersion: UInt8 = 1
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(bigEndian: version)
-        writer.append(UInt8(truncatingIfNeeded: votersMax))
-        writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
-        for (node, known) in nodes.sorted(by: { $0.key < $1.key }) {
-            writer.append(bigEndian: node.rawValue)
-            known.encode(into: &writer)
-        }
-        writer.append(UInt8(clamping: copiesMax))
-        if settings.changedAt > 0 { settings.encode(into: &writer) }
-    }
+    package static var blank: Self { Self() }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        version = try reader.readUInt64(bytes)
-        votersMax = Int(try reader.readUInt8(bytes))
-        for _ in 0..<(try reader.readUInt16(bytes)) {
-            let node = NodeID(try reader.readUInt64(bytes))
-            nodes[node] = try Node(bytes, reader: &reader)
-        }
-        copiesMax = reader.readCopies(bytes)
-        if reader.offset < bytes.byteCount {
-            settings = try ClusterSettings(bytes, reader: &reader)
-        }
+    package mutating func code(_ wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        wire.field(&version)
+        wire.number(&votersMax, .u8)
+        wire.dictionary(&nodes, .u16)
+        // Earlier releases did not write the number of copies.
+        if wire.continues() { wire.number(&copiesMax, .u8) }
+        if wire.continues(if: settings.changedAt > 0) { wire.field(&settings) }
     }
 }
 
-extension NodeRegistry.Node {
-    private var status: UInt8 { standing.rawValue | role.code << 4 | (isRejoining ? 64 : 0) }
+extension NodeRegistry.Node: WireRecord {
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: epoch.rawValue)
-        let texts: UInt8 = (zone.isEmpty ? 0 : 4) | (name.isEmpty ? 0 : 8)
-        let versionFlags: UInt8 = (versions == nil ? 0 : 16) | (areVersionsCurrent ? 32 : 0)
-        let fields = texts | versionFlags | (endedAt == .zero ? 0 : 64)
-        writer.append((isOver ? 1 : 0) | (isDrained ? 2 : 0) | fields)
-        writer.append(status)
-        writer.append(bigEndian: changedAt)
-        writer.append(address: address)
-        if role == .front { writer.append(bigEndian: ticket) }
-        if !zone.isEmpty { writer.append(lengthPrefixed16: Array(zone.utf8)) }
-        if !name.isEmpty { writer.append(lengthPrefixed16: Array(name.utf8)) }
-        versions?.encode(into: &writer)
-        if endedAt != .zero { writer.append(bigEndian: endedAt.milliseconds) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&epoch)
+        let flags = wire.flags()
+        wire.flag(&isOver, flags[1])
+        wire.flag(&isDrained, flags[2])
+        wire.flag(&areVersionsCurrent, flags[32])
+        codeStatus(&wire)
+        wire.field(&changedAt)
+        var text = address?.description ?? ""
+        wire.lenientText(&text)
+        address = ListenAddress(text)
+        wire.require(address != nil || text.isEmpty)
+        if role == .front { wire.field(&ticket) }
+        if wire.has(flags[4], if: !zone.isEmpty) { wire.name(&zone) }
+        if wire.has(flags[8], if: !name.isEmpty) { wire.name(&name) }
+        wire.field(&versions, flags[16])
+        if wire.has(flags[64], if: endedAt != .zero) { wire.field(&endedAt) }
     }
 
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        let flags = try reader.readUInt8(bytes)
-        isOver = flags & 1 != 0
-        isDrained = flags & 2 != 0
-        let status = try reader.readUInt8(bytes)
-        guard let standing = NodeRegistry.Standing(rawValue: status & 0x8F) else {
-            throw ByteShortage()
-        }
-        self.standing = standing
-        role = try NodeRole(code: status >> 4 & 3)
+    private mutating func codeStatus(_ wire: inout Wire) {
+        var status: UInt8 = standing.rawValue | role.code << 4 | (isRejoining ? 64 : 0)
+        wire.field(&status)
+        standing = wire.require(NodeRegistry.Standing(rawValue: status & 0x8F), or: .stays)
+        role = wire.require(try? NodeRole(code: status >> 4 & 3), or: .full)
         isRejoining = status & 64 != 0
-        changedAt = try reader.readUInt64(bytes)
-        address = try reader.readAddress(bytes)
-        if role == .front { ticket = try reader.readUInt64(bytes) }
-        if flags & 4 != 0 { zone = try reader.readName(bytes) }
-        if flags & 8 != 0 { name = try reader.readName(bytes) }
-        if flags & 16 != 0 { versions = try VersionRange(bytes, reader: &reader) }
-        areVersionsCurrent = flags & 32 != 0
-        if flags & 64 != 0 { endedAt = WallTime(milliseconds: try reader.readUInt64(bytes)) }
-    }
-}
-
-extension ByteWriter {
-    /// Appends a u16 length and the address in its configuration syntax. Nil is encoded as an empty
-    /// string.
-    package mutating func append(address: ListenAddress?) {
-        append(lengthPrefixed16: Array((address?.description ?? "").utf8))
     }
 }
 
@@ -448,19 +413,12 @@ extension ByteReader {
     mutating func readCopies(_ bytes: RawSpan) -> Int {
         (try? readUInt8(bytes)).map(Int.init) ?? NodeRegistry.defaultCopies
     }
+}
 
-    mutating func readName(_ bytes: RawSpan) throws(ByteShortage) -> String {
-        let name = String(decoding: bytes.array(try takeLengthPrefixed16(bytes)), as: UTF8.self)
-        guard name.utf8.count <= NodeRegistry.nameBytesMax else { throw ByteShortage() }
-        return name
-    }
-
-    package mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> ListenAddress? {
-        let text = bytes.array(try takeLengthPrefixed16(bytes))
-        if text.isEmpty { return nil }
-        guard let address = ListenAddress(String(decoding: text, as: UTF8.self)) else {
-            throw ByteShortage()
-        }
-        return address
+extension Wire {
+    /// The name of a node or a zone.
+    mutating func name(_ name: inout String) {
+        lenientText(&name)
+        require(name.utf8.count <= NodeRegistry.nameBytesMax)
     }
 }

@@ -15,7 +15,7 @@ import Base
 ///   set role:   ... kind u8 | node u64 | epoch u64 | role u8
 ///   repaired:   ... kind u8 | generation u64
 /// ```
-package enum NodeRegistryCommand: Equatable, Sendable {
+package enum NodeRegistryCommand: Equatable, Sendable, WireMessage {
     /// Bootstraps the cluster with its initial members and the numbers of voters and replicas per
     /// range.
     case found(
@@ -57,7 +57,7 @@ package enum NodeRegistryCommand: Equatable, Sendable {
     /// The routing key. Any key would do, because the range is never split.
     package static let key: [UInt8] = [1]
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case admitFront = 20, setRole, finishRepair
         case found = 1, admit, leave, remove, left, drain, setZone, setVoters, setBalancerPaused
         case setName, setVersions, finalize
@@ -67,139 +67,74 @@ package enum NodeRegistryCommand: Equatable, Sendable {
         left.encoded == right.encoded
     }
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 64)
-        encode(into: &writer)
-        return writer.array
-    }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
+    package func write(to wire: inout Wire) {
+        wire.version(Self.formatVersion)
         switch self {
-        case .found(let nodes, let votersMax, let copiesMax):
-            writer.append(Kind.found.rawValue)
-            writer.append(UInt8(clamping: votersMax))
-            writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
-            for (node, address) in nodes {
-                writer.append(bigEndian: node.rawValue)
-                writer.append(address: address)
-            }
-            writer.append(UInt8(clamping: copiesMax))
-        case .admit(let node, let address):
-            writer.append(Kind.admit.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(address: address)
-        case .admitFront(let request, let address):
-            writer.append(Kind.admitFront.rawValue)
-            request.encode(into: &writer)
-            writer.append(address: address)
-        case .setRole(let node, let epoch, let role):
-            writer.append(Kind.setRole.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(bigEndian: epoch.rawValue)
-            writer.append(role.code)
-        case .leave(let node):
-            writer.append(Kind.leave.rawValue)
-            writer.append(bigEndian: node.rawValue)
-        case .remove(let node):
-            writer.append(Kind.remove.rawValue)
-            writer.append(bigEndian: node.rawValue)
-        case .drain(let node, let isDrained):
-            writer.append(Kind.drain.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(isDrained ? 1 : 0)
-        case .left(let node):
-            writer.append(Kind.left.rawValue)
-            writer.append(bigEndian: node.rawValue)
-        case .setZone(let node, let zone):
-            writer.append(Kind.setZone.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(lengthPrefixed16: Array(zone.utf8))
-        case .setName(let node, let name):
-            writer.append(Kind.setName.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(lengthPrefixed16: Array(name.utf8))
+        case .found(var nodes, var votersMax, var copiesMax):
+            wire.put(Kind.found)
+            Self.codeFounding(&nodes, &votersMax, &copiesMax, &wire)
+        case .admit(let node, let address): wire.put(Kind.admit, node, address)
+        case .admitFront(let request, let address): wire.put(Kind.admitFront, request, address)
+        case .setRole(let node, let epoch, let role): wire.put(Kind.setRole, node, epoch, role)
+        case .leave(let node): wire.put(Kind.leave, node)
+        case .remove(let node): wire.put(Kind.remove, node)
+        case .left(let node): wire.put(Kind.left, node)
+        case .drain(let node, let isDrained): wire.put(Kind.drain, node, isDrained)
+        case .setZone(let node, let zone): wire.put(Kind.setZone, node, zone)
+        case .setName(let node, let name): wire.put(Kind.setName, node, name)
         case .setVoters(let store, let count):
-            writer.append(Kind.setVoters.rawValue)
-            writer.append(store.rawValue)
-            writer.append(UInt8(clamping: count))
-        case .finishRepair(let generation):
-            writer.append(Kind.finishRepair.rawValue)
-            writer.append(bigEndian: generation)
-        case .setBalancerPaused(let isPaused):
-            writer.append(Kind.setBalancerPaused.rawValue)
-            writer.append(isPaused ? 1 : 0)
+            wire.put(Kind.setVoters, store, UInt8(clamping: count))
+        case .setBalancerPaused(let isPaused): wire.put(Kind.setBalancerPaused, isPaused)
         case .setVersions(let node, let epoch, let versions):
-            writer.append(Kind.setVersions.rawValue)
-            writer.append(bigEndian: node.rawValue)
-            writer.append(bigEndian: epoch.rawValue)
-            versions.encode(into: &writer)
-        case .finalize(let version, let node):
-            writer.append(Kind.finalize.rawValue)
-            writer.append(version.rawValue)
-            writer.append(bigEndian: node.rawValue)
+            wire.put(Kind.setVersions, node, epoch, versions)
+        case .finalize(let version, let node): wire.put(Kind.finalize, version, node)
+        case .finishRepair(let generation): wire.put(Kind.finishRepair, generation)
         }
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion,
-            let kind = Kind(rawValue: try reader.readUInt8(bytes))
-        else { throw ByteShortage() }
-        switch kind {
+    package static func read(from wire: inout Wire) -> Self {
+        func name() -> String {
+            var name = ""
+            wire.name(&name)
+            return name
+        }
+        wire.version(formatVersion)
+        switch wire.read() as Kind {
         case .found:
-            let votersMax = Int(try reader.readUInt8(bytes))
-            let count = Int(try reader.readUInt16(bytes))
-            guard count <= RangeLimits.replicasMax else { throw ByteShortage() }
-            var nodes: [(node: NodeID, address: ListenAddress)] = []
-            for _ in 0..<count { nodes.append(try Self.readNode(bytes, &reader)) }
-            self = .found(nodes, votersMax: votersMax, copiesMax: reader.readCopies(bytes))
-        case .admit:
-            let (node, address) = try Self.readNode(bytes, &reader)
-            self = .admit(node, address)
-        case .admitFront:
-            let request = try FrontRequest(bytes, reader: &reader)
-            guard let address = try reader.readAddress(bytes) else { throw ByteShortage() }
-            self = .admitFront(request, address)
-        case .setRole:
-            let node = NodeID(try reader.readUInt64(bytes))
-            let epoch = LivenessEpoch(try reader.readUInt64(bytes))
-            self = .setRole(node, epoch, try NodeRole(code: try reader.readUInt8(bytes)))
-        case .leave: self = .leave(NodeID(try reader.readUInt64(bytes)))
-        case .remove: self = .remove(NodeID(try reader.readUInt64(bytes)))
-        case .drain:
-            let node = NodeID(try reader.readUInt64(bytes))
-            self = .drain(node, isDrained: try reader.readUInt8(bytes) != 0)
-        case .left: self = .left(NodeID(try reader.readUInt64(bytes)))
-        case .setZone:
-            let node = NodeID(try reader.readUInt64(bytes))
-            self = .setZone(node, try reader.readName(bytes))
-        case .setName:
-            let node = NodeID(try reader.readUInt64(bytes))
-            self = .setName(node, try reader.readName(bytes))
-        case .setVoters:
-            guard let store = StoreKind(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
-            self = .setVoters(store, Int(try reader.readUInt8(bytes)))
-        case .finishRepair: self = .finishRepair(generation: try reader.readUInt64(bytes))
-        case .setBalancerPaused: self = .setBalancerPaused(try reader.readUInt8(bytes) != 0)
-        case .setVersions:
-            let node = NodeID(try reader.readUInt64(bytes))
-            let epoch = LivenessEpoch(try reader.readUInt64(bytes))
-            self = .setVersions(node, epoch, try VersionRange(bytes, reader: &reader))
-        case .finalize:
-            let version = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-            self = .finalize(version, by: NodeID(try reader.readUInt64(bytes)))
+            var (nodes, votersMax, copiesMax) = (Founders(), 0, NodeRegistry.defaultCopies)
+            codeFounding(&nodes, &votersMax, &copiesMax, &wire)
+            return .found(nodes, votersMax: votersMax, copiesMax: copiesMax)
+        case .admit: return .admit(wire.read(), wire.read())
+        case .admitFront: return .admitFront(wire.read(), wire.read())
+        case .setRole: return .setRole(wire.read(), wire.read(), wire.read())
+        case .leave: return .leave(wire.read())
+        case .remove: return .remove(wire.read())
+        case .left: return .left(wire.read())
+        case .drain: return .drain(wire.read(), isDrained: wire.lenientFlag())
+        case .setZone: return .setZone(wire.read(), name())
+        case .setName: return .setName(wire.read(), name())
+        case .setVoters: return .setVoters(wire.read(), Int(wire.read() as UInt8))
+        case .setBalancerPaused: return .setBalancerPaused(wire.lenientFlag())
+        case .setVersions: return .setVersions(wire.read(), wire.read(), wire.read())
+        case .finalize: return .finalize(wire.read(), by: wire.read())
+        case .finishRepair: return .finishRepair(generation: wire.read())
         }
     }
 
-    private static func readNode(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> (NodeID, ListenAddress) {
-        let node = NodeID(try reader.readUInt64(bytes))
-        guard let address = try reader.readAddress(bytes) else { throw ByteShortage() }
-        return (node, address)
+    private typealias Founders = [(node: NodeID, address: ListenAddress)]
+
+    private static func codeFounding(
+        _ nodes: inout Founders, _ votersMax: inout Int, _ copiesMax: inout Int, _ wire: inout Wire
+    ) {
+        wire.number(&votersMax, .u8)
+        wire.list(
+            &nodes, .u16, atMost: RangeLimits.replicasMax, blank: (NodeID(0), .unix(path: ""))
+        ) {
+            $0.field(&$1.node)
+            $0.field(&$1.address)
+        }
+        // Earlier releases did not write the number of copies.
+        if wire.continues() { wire.number(&copiesMax, .u8) }
     }
 }
 
