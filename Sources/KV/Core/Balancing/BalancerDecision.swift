@@ -1,9 +1,9 @@
 import Base
 
 /// One decision of the balancer, with the numbers behind it and its outcome.
-package struct BalancerDecision: Equatable, Sendable {
+package struct BalancerDecision: Equatable, Sendable, WireRecord {
     /// What the balancer decided to do.
-    package enum Action: UInt8, Sendable, CaseIterable {
+    package enum Action: UInt8, Sendable, CaseIterable, WireValue {
         case split = 1
         case transferLeader = 2
         case moveHome = 3
@@ -48,5 +48,24 @@ package struct BalancerDecision: Equatable, Sendable {
         self.range = range
         self.source = source
         self.reason = reason
+    }
+
+    package static var blank: Self {
+        Self(time: .zero, action: .split, range: .blank, source: .blank, reason: "")
+    }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&time)
+        wire.field(&action)
+        wire.field(&range)
+        wire.field(&source)
+        wire.lenientOptional(&target)
+        wire.shortText(&reason)
+        wire.shortText(&outcome)
+        wire.amount(&load)
+        wire.amount(&bytes)
+        wire.amount(&keys)
+        wire.amount(&sourceAmount)
+        wire.amount(&targetAmount)
     }
 }

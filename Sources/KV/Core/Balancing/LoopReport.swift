@@ -1,9 +1,9 @@
 import Base
 
 /// The load of one loop and of the replicas homed on it, as that loop last measured it.
-package struct LoopReport: Equatable, Sendable {
+package struct LoopReport: Equatable, Sendable, WireRecord {
     /// One replica. Reports to other nodes list only leaders.
-    package struct Replica: Equatable, Sendable {
+    package struct Replica: Equatable, Sendable, WireRecord {
         package var range: RangeID
         /// The leader's term. If two loops claim to lead a range, the higher term is right.
         package var term: UInt64 = 0
@@ -19,6 +19,21 @@ package struct LoopReport: Equatable, Sendable {
         package var voters: [NodeID] = []
 
         package init(range: RangeID) { self.range = range }
+
+        package static var blank: Self { Self(range: .blank) }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&range)
+            wire.field(&term)
+            let flags = wire.flags()
+            wire.flag(&isLeader, flags[1])
+            wire.flag(&canTransfer, flags[2])
+            wire.flag(&canMoveHome, flags[4])
+            wire.amount(&load)
+            wire.amount(&bytes)
+            wire.amount(&keys)
+            wire.nodes(&voters)
+        }
     }
 
     package var loop: WorkerAddress
@@ -47,4 +62,17 @@ package struct LoopReport: Equatable, Sendable {
 
     /// The load of the ranges that the loop leads.
     package var ledLoad: Int { replicas.reduce(0) { $0 + ($1.isLeader ? $1.load : 0) } }
+
+    package static var blank: Self { Self(loop: .blank, epoch: LivenessEpoch(0)) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&loop)
+        wire.field(&epoch)
+        wire.number(&utilization, .u16)
+        let flags = wire.flags()
+        wire.flag(&isChanging, flags[1])
+        wire.flag(&isMovingHome, flags[2])
+        replicas = Array(replicas.prefix(BalancerLimits.replicasPerReport))
+        wire.list(&replicas, .u16, atMost: BalancerLimits.replicasPerReport)
+    }
 }
