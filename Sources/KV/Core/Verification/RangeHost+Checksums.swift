@@ -8,7 +8,7 @@ extension RangeHost {
         _ bytes: RawSpan, _ reader: inout ByteReader, from leader: WorkerAddress,
         _ replica: RangeReplica
     ) throws(ByteShortage) {
-        let id = try VerificationID(bytes, &reader)
+        let id = try VerificationID(bytes, reader: &reader)
         let range = replica.descriptor.id
         // Nobody waits for an entry of a process that has ended, which a restart may replay.
         let current = leader.node == address.node ? epoch : nodeRegistry[leader.node]?.epoch

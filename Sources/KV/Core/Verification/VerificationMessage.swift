@@ -1,20 +1,15 @@
 import Base
 
 /// Identifies one verification among those of a leader's worker: node epoch u64, number u64.
-package struct VerificationID: Equatable, Sendable {
-    let epoch: LivenessEpoch
-    let number: UInt64
+package struct VerificationID: Equatable, Sendable, WireRecord {
+    private(set) var epoch: LivenessEpoch
+    private(set) var number: UInt64
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(bigEndian: number)
-    }
-}
+    package static var blank: Self { Self(epoch: LivenessEpoch(0), number: 0) }
 
-extension VerificationID {
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&epoch)
+        wire.field(&number)
     }
 }
 
@@ -26,7 +21,7 @@ extension VerificationID {
 ///   2 report:    see `VerificationReport`
 ///   3 retire:    the same
 /// ```
-package enum VerificationMessage: Equatable, Sendable {
+package enum VerificationMessage: Equatable, Sendable, WireMessage {
     static let formatVersion: UInt8 = 1
 
     /// From a replica to the leader.
@@ -40,35 +35,24 @@ package enum VerificationMessage: Equatable, Sendable {
         sendBuffer.send(.verification, to: address) { encode(into: &$0) }
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
+    private enum Kind: UInt8, WireValue { case checksum = 1, report, retire }
+
+    package func write(to wire: inout Wire) {
+        wire.version(Self.formatVersion)
         switch self {
         case .checksum(let range, let id, let replica, let result):
-            writer.append(1)
-            writer.append(rangeID: range)
-            id.encode(into: &writer)
-            writer.append(bigEndian: replica)
-            result.encode(into: &writer)
-        case .report(let report):
-            writer.append(2)
-            report.encode(into: &writer)
-        case .retire(let report):
-            writer.append(3)
-            report.encode(into: &writer)
+            wire.put(Kind.checksum, range, id, replica, result)
+        case .report(let report): wire.put(Kind.report, report)
+        case .retire(let report): wire.put(Kind.retire, report)
         }
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard try reader.readUInt8(bytes) == Self.formatVersion else { throw ByteShortage() }
-        switch try reader.readUInt8(bytes) {
-        case 1:
-            self = .checksum(
-                try reader.readRangeID(bytes), try VerificationID(bytes, &reader),
-                replica: try reader.readUInt64(bytes), try ChecksumResult(bytes, &reader))
-        case 2: self = .report(try VerificationReport(bytes, &reader))
-        case 3: self = .retire(try VerificationReport(bytes, &reader))
-        default: throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        wire.version(formatVersion)
+        return switch wire.read() as Kind {
+        case .checksum: .checksum(wire.read(), wire.read(), replica: wire.read(), wire.read())
+        case .report: .report(wire.read())
+        case .retire: .retire(wire.read())
         }
     }
 }

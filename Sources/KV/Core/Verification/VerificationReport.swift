@@ -4,7 +4,7 @@ import Raft
 /// The result of comparing the replicas of a range at one log index.
 package struct VerificationReport: Equatable, Sendable {
     /// The result for the range as a whole. The raw values are part of the wire format.
-    package enum Outcome: UInt8, Sendable {
+    package enum Outcome: UInt8, Sendable, WireValue {
         /// All replicas have the same checksum.
         case consistent = 0
         /// No fault was found, but some replicas gave no checksum.
@@ -26,10 +26,10 @@ package struct VerificationReport: Equatable, Sendable {
     }
 
     /// A member of the range and its response.
-    package struct Replica: Equatable, Sendable {
-        package let node: NodeID
-        let id: ReplicaID
-        package let isVoter: Bool
+    package struct Replica: Equatable, Sendable, WireRecord {
+        package private(set) var node: NodeID
+        private(set) var id: ReplicaID
+        package private(set) var isVoter: Bool
         package var result: ChecksumResult
 
         package init(node: NodeID, id: UInt64, isVoter: Bool, result: ChecksumResult) {
@@ -38,14 +38,25 @@ package struct VerificationReport: Equatable, Sendable {
             self.isVoter = isVoter
             self.result = result
         }
+
+        package static var blank: Self {
+            Self(node: NodeID(0), id: 0, isVoter: false, result: .unavailable)
+        }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&node)
+            wire.field(&id)
+            wire.lenientFlag(&isVoter)
+            wire.field(&result)
+        }
     }
 
-    package let range: RangeID
+    package private(set) var range: RangeID
     /// When the leader began, by its wall clock.
-    package let startedAt: WallTime
+    package private(set) var startedAt: WallTime
     /// The index at which the replicas were compared; 0 if the entry was not applied in time.
-    package let logIndex: UInt64
-    package let replicas: [Replica]
+    package private(set) var logIndex: UInt64
+    package private(set) var replicas: [Replica]
     package private(set) var outcome = Outcome.incomplete
 
     /// Decides the outcome. `canSpare` says whether the cluster can do without all replicas of a
@@ -106,66 +117,36 @@ package struct VerificationReport: Equatable, Sendable {
 ///   node u64 | replica u64 | is voter u8 | result
 ///   result:  0 | checksum u64 | rows u64,  or 1 (damaged),  or 2 (unavailable)
 /// ```
-extension VerificationReport {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: range)
-        writer.append(bigEndian: startedAt.milliseconds)
-        writer.append(bigEndian: logIndex)
-        writer.append(outcome.rawValue)
-        writer.append(bigEndian: UInt16(truncatingIfNeeded: replicas.count))
-        for replica in replicas {
-            writer.append(bigEndian: replica.node.rawValue)
-            writer.append(bigEndian: replica.id.rawValue)
-            writer.append(replica.isVoter ? 1 : 0)
-            replica.result.encode(into: &writer)
-        }
+extension VerificationReport: WireRecord {
+    package static var blank: Self {
+        Self(range: .blank, startedAt: .zero, logIndex: 0, replicas: []) { _ in false }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let range = try reader.readRangeID(bytes)
-        let startedAt = WallTime(milliseconds: try reader.readUInt64(bytes))
-        let logIndex = try reader.readUInt64(bytes)
-        let outcome = Outcome(rawValue: try reader.readUInt8(bytes))
-        let count = Int(try reader.readUInt16(bytes))
-        guard let outcome, count <= 2 * RangeLimits.replicasMax else { throw ByteShortage() }
-        var replicas: [Replica] = []
-        for _ in 0..<count {
-            replicas.append(
-                Replica(
-                    node: NodeID(try reader.readUInt64(bytes)), id: try reader.readUInt64(bytes),
-                    isVoter: try reader.readUInt8(bytes) != 0,
-                    result: try ChecksumResult(bytes, &reader)))
-        }
-        self.range = range
-        self.startedAt = startedAt
-        self.logIndex = logIndex
-        self.replicas = replicas
-        self.outcome = outcome
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&range)
+        wire.field(&startedAt)
+        wire.field(&logIndex)
+        wire.field(&outcome)
+        wire.list(&replicas, .u16, atMost: 2 * RangeLimits.replicasMax)
     }
 }
 
-extension ChecksumResult {
-    func encode(into writer: inout ByteWriter) {
+extension ChecksumResult: WireValue {
+    private enum Kind: UInt8, WireValue { case checksum, damaged, unavailable }
+
+    package func write(to wire: inout Wire) {
         switch self {
-        case .checksum(let sum, let rows):
-            writer.append(0)
-            writer.append(bigEndian: sum)
-            writer.append(bigEndian: rows)
-        case .damaged: writer.append(1)
-        case .unavailable: writer.append(2)
+        case .checksum(let sum, let rows): wire.put(Kind.checksum, sum, rows)
+        case .damaged: wire.put(Kind.damaged)
+        case .unavailable: wire.put(Kind.unavailable)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind = try reader.readUInt8(bytes)
-        if kind == 0 {
-            self = .checksum(try reader.readUInt64(bytes), rows: try reader.readUInt64(bytes))
-        } else if kind == 1 {
-            self = .damaged
-        } else if kind == 2 {
-            self = .unavailable
-        } else {
-            throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .checksum: .checksum(wire.read(), rows: wire.read())
+        case .damaged: .damaged
+        case .unavailable: .unavailable
         }
     }
 }

@@ -1,7 +1,7 @@
 import Base
 
 /// What a worker knows about the verification of a range.
-package enum VerificationStatus: Equatable, Sendable {
+package enum VerificationStatus: Equatable, Sendable, WireMessage {
     /// Ask the leader, if one is known.
     case notLeader(leader: WorkerAddress?)
     /// The node keeps its data in memory, so there are no stored rows to read.
@@ -11,31 +11,29 @@ package enum VerificationStatus: Equatable, Sendable {
     case running(startedAt: WallTime)
     case finished(VerificationReport)
 
-    package func encode(into writer: inout ByteWriter) {
+    private enum Kind: UInt8, WireValue {
+        case noLeader, otherLeader, unsupported, notVerified, running, finished
+    }
+
+    package func write(to wire: inout Wire) {
         switch self {
-        case .notLeader(let leader):
-            writer.append(leader == nil ? 0 : 1)
-            if let leader { writer.append(address: leader) }
-        case .unsupported: writer.append(2)
-        case .notVerified: writer.append(3)
-        case .running(let startedAt):
-            writer.append(4)
-            writer.append(bigEndian: startedAt.milliseconds)
-        case .finished(let report):
-            writer.append(5)
-            report.encode(into: &writer)
+        case .notLeader(nil): wire.put(Kind.noLeader)
+        case .notLeader(let leader?): wire.put(Kind.otherLeader, leader)
+        case .unsupported: wire.put(Kind.unsupported)
+        case .notVerified: wire.put(Kind.notVerified)
+        case .running(let startedAt): wire.put(Kind.running, startedAt)
+        case .finished(let report): wire.put(Kind.finished, report)
         }
     }
 
-    package init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        switch try reader.readUInt8(bytes) {
-        case 0: self = .notLeader(leader: nil)
-        case 1: self = .notLeader(leader: try reader.readWorkerAddress(bytes))
-        case 2: self = .unsupported
-        case 3: self = .notVerified
-        case 4: self = .running(startedAt: WallTime(milliseconds: try reader.readUInt64(bytes)))
-        case 5: self = .finished(try VerificationReport(bytes, &reader))
-        default: throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .noLeader: .notLeader(leader: nil)
+        case .otherLeader: .notLeader(leader: WorkerAddress.read(from: &wire))
+        case .unsupported: .unsupported
+        case .notVerified: .notVerified
+        case .running: .running(startedAt: wire.read())
+        case .finished: .finished(wire.read())
         }
     }
 }
