@@ -56,9 +56,9 @@ package struct Coverage: Equatable, Sendable {
 }
 
 /// A key interval of which no replica has survived.
-package struct LostSpan: Equatable, Sendable {
-    package let store: StoreKind
-    package let bounds: KeyBounds
+package struct LostSpan: Equatable, Sendable, WireRecord {
+    package private(set) var store: StoreKind
+    package private(set) var bounds: KeyBounds
 
     /// A description for operators.
     package var name: String {
@@ -82,5 +82,14 @@ package struct LostSpan: Equatable, Sendable {
             id: RangeID(store: store, number: SplitLimits.rangeNumber(from: number)),
             bounds: bounds,
             boundaryVersion: leap, leaderTerm: leap, leader: nil, voters: [node])
+    }
+
+    package static var blank: Self { Self(store: .system, bounds: .all) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&store)
+        wire.keys(&bounds, hasEnd: true)
+        // An empty end key means unbounded, since no span can end at the empty key.
+        if bounds.end == [] { bounds.end = nil }
     }
 }

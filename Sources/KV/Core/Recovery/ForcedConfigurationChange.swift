@@ -14,10 +14,8 @@ struct ForcedConfigurationChange {
     let lost: Set<NodeID>
 
     var change: ConfigurationChange {
-        var context = ByteWriter(capacity: 64)
-        context.append(bigEndian: node.rawValue)
-        context.append(nodes: lost)
-        return ConfigurationChange([ReplicaChange(.update, replica)], context: context.array)
+        let context = Wire.encode { $0.put(node, lost) }
+        return ConfigurationChange([ReplicaChange(.update, replica)], context: context)
     }
 
     /// Applies the change. The result is the same on every replica, whatever its previous
@@ -37,11 +35,8 @@ extension ForcedConfigurationChange {
     init?(_ change: ConfigurationChange) {
         guard let first = change.changes.first, first.kind == .update, first.replica != .none
         else { return nil }
-        let found = change.context.withRawSpan { bytes -> ForcedConfigurationChange? in
-            var reader = ByteReader(bytes)
-            guard let node = try? reader.readUInt64(bytes), let lost = try? reader.readNodes(bytes)
-            else { return nil }
-            return ForcedConfigurationChange(replica: first.replica, node: NodeID(node), lost: lost)
+        let found = Wire.decode(change.context) {
+            ForcedConfigurationChange(replica: first.replica, node: $0.read(), lost: $0.read())
         }
         guard let found else { return nil }
         self = found

@@ -40,7 +40,7 @@ package struct RecoveryRequest: Equatable, Sendable {
 /// Whether a recovery is possible, and which ranges it affects.
 package struct RecoveryResponse: Equatable, Sendable {
     /// The result of the survey. It applies to `nodes`.
-    package enum Verdict: UInt8, Sendable {
+    package enum Verdict: UInt8, Sendable, WireValue {
         case possible
         /// The nodes were declared lost but are alive.
         case heard
@@ -69,7 +69,7 @@ package struct RecoveryResponse: Equatable, Sendable {
 /// Asks a survivor to execute the orders and then send its report.
 package struct RecoveryPoll: Equatable, Sendable {
     /// See `ConsensusMachine+Recovery`.
-    enum Stage: UInt8 {
+    enum Stage: UInt8, WireValue {
         case survey, repair, end
     }
 

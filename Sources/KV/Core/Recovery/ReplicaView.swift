@@ -4,7 +4,7 @@ import Raft
 /// The state that a surviving replica reports during a recovery.
 package struct ReplicaView: Equatable, Sendable {
     /// What the replica is doing.
-    package enum Activity: UInt8, Sendable {
+    package enum Activity: UInt8, Sendable, WireValue {
         /// The replica is writing or applying entries, or is about to become leader.
         case busy
         case leads
