@@ -33,7 +33,7 @@ extension ByteWriter {
 }
 
 /// The state of a session when a connection attaches to it.
-package struct AttachResult: Equatable, Sendable {
+package struct AttachResult: Equatable, Sendable, InboxResponse {
     /// The Session Present flag of CONNACK.
     package var isSessionPresent = false
     /// Whether the session is persistent. If false, the range stores only the will and never pushes
@@ -65,44 +65,34 @@ package struct AttachResult: Equatable, Sendable {
 
     package init() {}
 
-    package static func decode(_ bytes: [UInt8]) -> AttachResult? {
-        InboxResult.decode(bytes) { fields in
-            var result = AttachResult()
-            let flags = fields.u8()
-            result.isSessionPresent = flags & 1 != 0
-            result.isStored = flags & 2 != 0
-            result.hasMoreSubscriptions = flags & 4 != 0
-            result.hasEarlierWill = flags & 8 != 0
-            result.hasReplays = flags & 16 != 0
-            result.incarnation = fields.u64()
-            result.nextSequence = fields.u64()
-            result.sentThrough = fields.u64()
-            result.queuedMessages = fields.u32()
-            result.queuedBytes = fields.u64()
-            result.discardedSubscriptions = fields.u32()
-            result.inboundPacketIDs = fields.list16 { $0.u16() }
-            result.subscriptions = fields.list16 { StoredSubscription(&$0) }
-            if fields.remaining > 0 { result.unfinishedReplays = [UnfinishedReplay](&fields) }
-            guard fields.remaining > 0 else { return result }
-            result.fingerprints = result.inboundPacketIDs.map { _ in .init(rawValue: fields.u32()) }
-            return result
-        }
-    }
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        let flags: UInt8 = (isSessionPresent ? 1 : 0) | (isStored ? 2 : 0) | (hasReplays ? 16 : 0)
-        writer.append(flags | (hasMoreSubscriptions ? 4 : 0) | (hasEarlierWill ? 8 : 0))
-        writer.append(bigEndian: incarnation)
-        writer.append(bigEndian: nextSequence)
-        writer.append(bigEndian: sentThrough)
-        writer.append(bigEndian: queuedMessages)
-        writer.append(bigEndian: queuedBytes)
-        writer.append(bigEndian: discardedSubscriptions)
-        writer.append(list16: inboundPacketIDs) { $0.append(bigEndian: $1) }
-        writer.append(list16: subscriptions) { $1.encode(into: &$0) }
-        guard !unfinishedReplays.isEmpty || !fingerprints.isEmpty else { return }
-        unfinishedReplays.encode(into: &writer)
-        for fingerprint in fingerprints { writer.append(bigEndian: fingerprint.rawValue) }
+    package mutating func code(_ wire: inout Wire) {
+        let flags = wire.flags()
+        wire.flag(&isSessionPresent, flags[1])
+        wire.flag(&isStored, flags[2])
+        wire.flag(&hasMoreSubscriptions, flags[4])
+        wire.flag(&hasEarlierWill, flags[8])
+        wire.flag(&hasReplays, flags[16])
+        wire.field(&incarnation)
+        wire.field(&nextSequence)
+        wire.field(&sentThrough)
+        wire.field(&queuedMessages)
+        wire.field(&queuedBytes)
+        wire.field(&discardedSubscriptions)
+        wire.list(&inboundPacketIDs, .u16)
+        wire.list(&subscriptions, .u16)
+        guard wire.continues(if: !unfinishedReplays.isEmpty || !fingerprints.isEmpty) else {
+            return
+        }
+        unfinishedReplays.code(&wire)
+        guard wire.continues(if: !fingerprints.isEmpty) else { return }
+        if wire.isReading { fingerprints = inboundPacketIDs.map { _ in .unknown } }
+        for index in fingerprints.indices {
+            var number = fingerprints[index].rawValue
+            wire.field(&number)
+            fingerprints[index] = MessageFingerprint(rawValue: number)
+        }
     }
 }
 

@@ -214,7 +214,7 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
 }
 
 /// Why a connection detaches from its session.
-package enum DetachReason: UInt8, Sendable, CaseIterable {
+package enum DetachReason: UInt8, Sendable, CaseIterable, WireValue {
     /// DISCONNECT with reason 0x00: the will is deleted.
     case discardWill = 0
     /// The connection was lost, closed because of an error, or sent DISCONNECT 0x04. The will is
@@ -260,7 +260,7 @@ package struct StoredSubscription: Equatable, Sendable {
 }
 
 /// The will of a connection.
-package struct StoredWill: Equatable, Sendable {
+package struct StoredWill: Equatable, Sendable, WireRecord {
     /// Seconds between the end of the connection and the publication.
     package var delaySeconds: UInt32
     /// The message record.
@@ -269,6 +269,13 @@ package struct StoredWill: Equatable, Sendable {
     package init(delaySeconds: UInt32, record: [UInt8]) {
         self.delaySeconds = delaySeconds
         self.record = record
+    }
+
+    package static var blank: Self { Self(delaySeconds: 0, record: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&delaySeconds)
+        wire.bytes32(&record)
     }
 }
 

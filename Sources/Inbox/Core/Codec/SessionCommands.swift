@@ -3,7 +3,7 @@ import KV
 
 /// Attaches a connection to its session. Proposed after a granted claim if the claim's response
 /// reports an existing record, or if the connection requests a persistent session or has a will.
-package struct AttachCommand: Equatable, Sendable {
+package struct AttachCommand: Equatable, Sendable, WireRecord {
     package var session: SessionName
     package var principal: [UInt8]
     package var ownerEpoch: OwnerEpoch
@@ -48,49 +48,34 @@ package struct AttachCommand: Equatable, Sendable {
         self.will = will
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(lengthPrefixed16: principal)
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append(address: address)
-        writer.append(bigEndian: connectionToken)
-        let flags: UInt8 = (cleanStart ? 1 : 0) | (will == nil ? 0 : 2) | (isNewRefused ? 4 : 0)
-        writer.append(flags | (isTracked ? 8 : 0) | (login.isEmpty ? 0 : 16))
-        writer.append(bigEndian: expirySeconds)
-        limits.encode(into: &writer)
-        writer.append(bigEndian: tenantSessionsMax)
-        writer.append(bigEndian: sentThrough)
-        if let will {
-            writer.append(bigEndian: will.delaySeconds)
-            writer.append(bytes32: will.record)
-        }
-        if !login.isEmpty { writer.append(bytes32: login) }
+    package static var blank: Self {
+        Self(
+            session: .blank, principal: [], ownerEpoch: .none, address: .blank, connectionToken: 0,
+            cleanStart: false, expirySeconds: 0, limits: .blank)
     }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        principal = fields.bytes16()
-        ownerEpoch = OwnerEpoch(fields.u64())
-        address = fields.address()
-        connectionToken = fields.u64()
-        let flags = fields.u8()
-        cleanStart = flags & 1 != 0
-        isNewRefused = flags & 4 != 0
-        isTracked = flags & 8 != 0
-        expirySeconds = fields.u32()
-        limits = QueueLimits(&fields)
-        tenantSessionsMax = fields.u32()
-        sentThrough = fields.u64()
-        if flags & 2 != 0 {
-            will = StoredWill(delaySeconds: fields.u32(), record: fields.bytes32())
-        }
-        if flags & 16 != 0 { login = fields.bytes32() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.bytes16(&principal)
+        wire.field(&ownerEpoch)
+        wire.field(&address)
+        wire.field(&connectionToken)
+        let flags = wire.flags()
+        wire.flag(&cleanStart, flags[1])
+        wire.flag(&isNewRefused, flags[4])
+        wire.flag(&isTracked, flags[8])
+        wire.field(&expirySeconds)
+        wire.field(&limits)
+        wire.field(&tenantSessionsMax)
+        wire.field(&sentThrough)
+        wire.field(&will, flags[2])
+        if wire.has(flags[16], if: !login.isEmpty) { wire.bytes32(&login) }
     }
 }
 
 /// Updates the queue limits of an attached session after the tenant's settings have changed.
 /// Messages that are already queued beyond the new limits are kept.
-package struct LimitsCommand: Equatable, Sendable {
+package struct LimitsCommand: Equatable, Sendable, WireRecord {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
     package var limits: QueueLimits
@@ -103,23 +88,18 @@ package struct LimitsCommand: Equatable, Sendable {
         self.limits = limits
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        limits.encode(into: &writer)
-        if !login.isEmpty { writer.append(bytes32: login) }
-    }
+    package static var blank: Self { Self(session: .blank, ownerEpoch: .none, limits: .blank) }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        ownerEpoch = OwnerEpoch(fields.u64())
-        limits = QueueLimits(&fields)
-        if fields.remaining > 0 { login = fields.bytes32() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&ownerEpoch)
+        wire.field(&limits)
+        if wire.continues(if: !login.isEmpty) { wire.bytes32(&login) }
     }
 }
 
 /// Detaches a connection from its session.
-package struct DetachCommand: Equatable, Sendable {
+package struct DetachCommand: Equatable, Sendable, WireRecord {
     package var session: SessionName
     package var ownerEpoch: OwnerEpoch
     package var reason: DetachReason
@@ -145,32 +125,21 @@ package struct DetachCommand: Equatable, Sendable {
         self.sentThrough = sentThrough
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append(reason.rawValue)
-        let stopFlag: UInt8 = isClosedByStop ? 2 : 0
-        writer.append((expirySeconds == nil ? 0 : 1) | stopFlag)
-        writer.append(bigEndian: expirySeconds ?? 0)
-        writer.append(bigEndian: sentThrough)
-        guard postponeWillSeconds != 0 || willCause != .unknown else { return }
-        writer.append(bigEndian: postponeWillSeconds)
-        willCause.encode(into: &writer)
+    package static var blank: Self {
+        Self(session: .blank, ownerEpoch: .none, reason: .willNow)
     }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        ownerEpoch = OwnerEpoch(fields.u64())
-        reason = .connectionLost
-        if let known = DetachReason(rawValue: fields.u8()) { reason = known } else { fields.fail() }
-        let flags = fields.u8()
-        if flags > 3 { fields.fail() }
-        let seconds = fields.u32()
-        expirySeconds = flags & 1 != 0 ? seconds : nil
-        isClosedByStop = flags & 2 != 0
-        sentThrough = fields.u64()
-        if fields.remaining > 0 { postponeWillSeconds = fields.u16() }
-        willCause = .decode(&fields)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&ownerEpoch)
+        wire.field(&reason)
+        let flags = wire.flags(atMost: 3)
+        wire.flag(&isClosedByStop, flags[2])
+        wire.field(&expirySeconds, flags[1], filler: 0)
+        wire.field(&sentThrough)
+        guard wire.continues(if: postponeWillSeconds != 0 || willCause != .unknown) else { return }
+        wire.field(&postponeWillSeconds)
+        wire.field(&willCause)
     }
 }
 
@@ -297,7 +266,7 @@ package struct CompleteIntentsCommand: Equatable, Sendable {
 
 /// Ends a session at an administrator's request. The leader asks the session's owner to close its
 /// connection.
-package struct TerminateCommand: Equatable, Sendable {
+package struct TerminateCommand: Equatable, Sendable, WireRecord {
     package var session: SessionName
     package var publishesWill: Bool
 
@@ -306,20 +275,17 @@ package struct TerminateCommand: Equatable, Sendable {
         self.publishesWill = publishesWill
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(publishesWill ? 1 : 0)
-    }
+    package static var blank: Self { Self(session: .blank, publishesWill: false) }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        publishesWill = fields.flag()
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.lenientFlag(&publishesWill)
     }
 }
 
 /// Ends some of a tenant's sessions that have been offline for at least `idleSeconds`. The result
 /// (`ExpiryResult`) names the `firstBucket` of the next command.
-package struct ExpireTenantCommand: Equatable, Sendable {
+package struct ExpireTenantCommand: Equatable, Sendable, WireRecord {
     package var tenant: [UInt8]
     package var idleSeconds: UInt32
     package var firstBucket: UInt16
@@ -330,15 +296,11 @@ package struct ExpireTenantCommand: Equatable, Sendable {
         self.firstBucket = firstBucket
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: tenant)
-        writer.append(bigEndian: idleSeconds)
-        writer.append(bigEndian: firstBucket)
-    }
+    package static var blank: Self { Self(tenant: [], idleSeconds: 0, firstBucket: 0) }
 
-    init(_ fields: inout FieldReader) {
-        tenant = fields.bytes16()
-        idleSeconds = fields.u32()
-        firstBucket = fields.u16()
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&tenant)
+        wire.field(&idleSeconds)
+        wire.field(&firstBucket)
     }
 }

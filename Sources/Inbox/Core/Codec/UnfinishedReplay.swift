@@ -2,14 +2,14 @@ import Base
 
 /// A replay of retained messages that a persistent session's next connection continues. From
 /// `ClusterVersion.definitions` on.
-package struct UnfinishedReplay: Equatable, Sendable {
+package struct UnfinishedReplay: Equatable, Sendable, WireRecord {
     /// The encoded size of a session's replays. This much fits into the result of an attach.
     package static var bytesMax: Int { 15 << 10 }
 
     /// As the client has subscribed to it.
-    package let filter: [UInt8]
+    package private(set) var filter: [UInt8]
     /// Only the broker reads these bytes.
-    package let progress: [UInt8]
+    package private(set) var progress: [UInt8]
 
     package init(filter: [UInt8], progress: [UInt8]) {
         self.filter = filter
@@ -17,18 +17,28 @@ package struct UnfinishedReplay: Equatable, Sendable {
     }
 
     package var byteCount: Int { filter.count + progress.count + 2 * MemoryLayout<UInt16>.size }
+
+    package static var blank: Self { Self(filter: [], progress: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&filter)
+        wire.bytes16(&progress)
+    }
 }
 
 extension [UnfinishedReplay] {
     init(_ fields: inout FieldReader) {
-        self = fields.list16 { UnfinishedReplay(filter: $0.bytes16(), progress: $0.bytes16()) }
-        if reduce(0, { $0 + $1.byteCount }) > UnfinishedReplay.bytesMax { fields.fail() }
+        self = []
+        fields.read { code(&$0) }
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.append(list16: self) {
-            $0.append(lengthPrefixed16: $1.filter)
-            $0.append(lengthPrefixed16: $1.progress)
-        }
+        var replays = self
+        Wire.write(into: &writer) { replays.code(&$0) }
+    }
+
+    mutating func code(_ wire: inout Wire) {
+        wire.list(&self, .u16)
+        wire.require(reduce(0) { $0 + $1.byteCount } <= UnfinishedReplay.bytesMax)
     }
 }

@@ -53,8 +53,7 @@ extension InboxMachine {
             describe(index, &result)
             result.unfinishedReplays = resumeUnfinishedReplays(of: index, output)
         }
-        output.result.append(status: .ok)
-        result.encode(into: &output.result)
+        result.respond(into: &output.result)
     }
 
     private func isQuotaReached(_ command: AttachCommand) -> Bool {
