@@ -7,7 +7,7 @@ import Base
 ///   buckets:  0 ... all routes hold | settled ... routes are being renewed | visited ... 65,536
 ///   bytes:    mode u8 | settled u32 | visited u32
 /// ```
-package struct AuditCommand: Equatable, Sendable {
+package struct AuditCommand: Equatable, Sendable, WireRecord {
     /// Each mode also does what the earlier ones do.
     package enum Mode: UInt8, Sendable {
         /// Lists the queues that need a definition.
@@ -18,7 +18,7 @@ package struct AuditCommand: Equatable, Sendable {
         case afterRecovery
     }
 
-    let mode: Mode
+    private(set) var mode: Mode
     var settled = 0
     var visited = 0
 
@@ -27,45 +27,39 @@ package struct AuditCommand: Equatable, Sendable {
     package var isAtEnd: Bool { settled >= BucketHeads.bucketCount }
     package var routingKey: [UInt8] { InboxKeys.bucketStart(UInt16(clamping: settled)) }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(mode.rawValue)
-        writer.append(bigEndian: UInt32(settled))
-        writer.append(bigEndian: UInt32(visited))
-    }
+    package static var blank: Self { Self(.routine) }
 
-    init(_ fields: inout FieldReader) {
-        mode = Mode(rawValue: fields.u8()) ?? .routine
-        settled = min(Int(fields.u32()), BucketHeads.bucketCount)
-        visited = min(Int(fields.u32()), BucketHeads.bucketCount)
+    package mutating func code(_ wire: inout Wire) {
+        var number = mode.rawValue
+        wire.field(&number)
+        mode = Mode(rawValue: number) ?? .routine
+        wire.number(&settled, .u32)
+        wire.number(&visited, .u32)
+        wire.clamp(&settled, to: 0...BucketHeads.bucketCount)
+        wire.clamp(&visited, to: 0...BucketHeads.bucketCount)
     }
 }
 
 /// The result of an `AuditCommand`.
-package struct AuditPage: Equatable, Sendable {
+package struct AuditPage: Equatable, Sendable, InboxResponse {
     /// The queue of a sink or a declared group, or the partition of a stream.
     package struct Queue: Equatable, Sendable {
-        package let name: SessionName
+        package fileprivate(set) var name: SessionName
         /// Whether only its tombstone is left.
-        package let isDeleted: Bool
+        package fileprivate(set) var isDeleted: Bool
     }
 
     /// Equal to the command while routes are pending.
     package var next: AuditCommand
     package var queues: [Queue] = []
 
-    package static func decode(_ bytes: [UInt8]) -> AuditPage? {
-        InboxResult.decode(bytes) { fields in
-            let next = AuditCommand(&fields)
-            let queues = fields.list16 { Queue(name: SessionName(&$0), isDeleted: $0.flag()) }
-            return AuditPage(next: next, queues: queues)
-        }
-    }
+    package static var blank: Self { Self(next: .blank) }
 
-    func encode(into writer: inout ByteWriter) {
-        next.encode(into: &writer)
-        writer.append(list16: queues) { writer, queue in
-            queue.name.encode(into: &writer)
-            writer.append(queue.isDeleted ? 1 : 0)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&next)
+        wire.list(&queues, .u16, blank: Queue(name: .blank, isDeleted: false)) { wire, queue in
+            wire.field(&queue.name)
+            wire.lenientFlag(&queue.isDeleted)
         }
     }
 }

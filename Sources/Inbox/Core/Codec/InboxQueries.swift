@@ -236,7 +236,7 @@ package struct ClaimQuery: Equatable, Sendable {
 }
 
 /// A query for one page of a tenant's sessions.
-package struct ListQuery: Equatable, Sendable {
+package struct ListQuery: Equatable, Sendable, WireRecord {
     package var tenant: [UInt8]
     /// The cursor from the previous response, or empty for the first page.
     package var cursor: [UInt8]
@@ -248,14 +248,12 @@ package struct ListQuery: Equatable, Sendable {
         self.limit = limit
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: tenant)
-        writer.append(lengthPrefixed16: cursor)
-        writer.append(bigEndian: limit)
-    }
+    package static var blank: Self { Self(tenant: [], cursor: [], limit: 0) }
 
-    init(_ fields: inout FieldReader) {
-        self.init(tenant: fields.bytes16(), cursor: fields.bytes16(), limit: fields.u32())
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&tenant)
+        wire.bytes16(&cursor)
+        wire.field(&limit)
     }
 }
 
@@ -305,32 +303,25 @@ package struct ClaimResponse: Equatable, Sendable {
     }
 }
 
-/// The response to an `owner` query.
-package struct OwnerResponse: Equatable, Sendable {
+/// The response to an `owner` query, if the client ID has an owner and the replica is the leader.
+package struct OwnerResponse: Equatable, Sendable, InboxResponse {
     package var ownerEpoch = OwnerEpoch.none
     package var address: WorkerAddress
     package var connectionToken: UInt64
     package var principal: [UInt8] = []
 
-    /// Returns nil if the client ID has no owner, or if the queried replica is not the leader.
-    package static func decode(_ bytes: [UInt8]) -> OwnerResponse? {
-        InboxResult.decode(bytes) {
-            OwnerResponse(
-                ownerEpoch: OwnerEpoch($0.u64()), address: $0.address(), connectionToken: $0.u64(),
-                principal: $0.bytes16())
-        }
-    }
+    package static var blank: Self { Self(address: .blank, connectionToken: 0) }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append(address: address)
-        writer.append(bigEndian: connectionToken)
-        writer.append(lengthPrefixed16: principal)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&ownerEpoch)
+        wire.field(&address)
+        wire.field(&connectionToken)
+        wire.bytes16(&principal)
     }
 }
 
 /// Describes a session in the responses to `search` and `show`.
-package struct SessionSummary: Equatable, Sendable {
+package struct SessionSummary: Equatable, Sendable, InboxResponse {
     package var clientID: [UInt8] = []
     package var principal: [UInt8] = []
     package var incarnation: UInt64 = 0
@@ -361,73 +352,42 @@ package struct SessionSummary: Equatable, Sendable {
 
     package init() {}
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: clientID)
-        writer.append(lengthPrefixed16: principal)
-        writer.append(bigEndian: incarnation)
-        writer.append(
-            (isStored ? 1 : 0) | (isAttached ? 2 : 0) | (hasWill ? 4 : 0) | (owner == nil ? 0 : 8))
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        if let owner { writer.append(address: owner) }
-        writer.append(bigEndian: expirySeconds)
-        writer.append(bigEndian: expiresAt.milliseconds)
-        writer.append(bigEndian: willDueAt.milliseconds)
-        writer.append(bigEndian: subscriptionCount)
-        limits.encode(into: &writer)
-        writer.append(bigEndian: queuedMessages)
-        writer.append(bigEndian: queuedBytes)
-        writer.append(bigEndian: pubrelsOwed)
-        writer.append(bigEndian: outboxEntries)
-        writer.append(bigEndian: inboundPacketIDs)
-        writer.append(bigEndian: openIntents)
-        writer.append(bigEndian: offlineSince.milliseconds)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ fields: inout FieldReader) {
-        clientID = fields.bytes16()
-        principal = fields.bytes16()
-        incarnation = fields.u64()
-        let flags = fields.u8()
-        isStored = flags & 1 != 0
-        isAttached = flags & 2 != 0
-        hasWill = flags & 4 != 0
-        ownerEpoch = OwnerEpoch(fields.u64())
-        if flags & 8 != 0 { owner = fields.address() }
-        expirySeconds = fields.u32()
-        expiresAt = fields.time()
-        willDueAt = fields.time()
-        subscriptionCount = fields.u32()
-        limits = QueueLimits(&fields)
-        queuedMessages = fields.u32()
-        queuedBytes = fields.u64()
-        pubrelsOwed = fields.u32()
-        outboxEntries = fields.u32()
-        inboundPacketIDs = fields.u32()
-        openIntents = fields.u32()
-        offlineSince = fields.time()
-    }
-
-    /// Decodes the response to `show`. Returns nil if the session does not exist.
-    package static func decode(_ bytes: [UInt8]) -> SessionSummary? {
-        InboxResult.decode(bytes) { SessionSummary(&$0) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&clientID)
+        wire.bytes16(&principal)
+        wire.field(&incarnation)
+        let flags = wire.flags()
+        wire.flag(&isStored, flags[1])
+        wire.flag(&isAttached, flags[2])
+        wire.flag(&hasWill, flags[4])
+        wire.field(&ownerEpoch)
+        wire.field(&owner, flags[8])
+        wire.field(&expirySeconds)
+        wire.field(&expiresAt)
+        wire.field(&willDueAt)
+        wire.field(&subscriptionCount)
+        wire.field(&limits)
+        wire.field(&queuedMessages)
+        wire.field(&queuedBytes)
+        wire.field(&pubrelsOwed)
+        wire.field(&outboxEntries)
+        wire.field(&inboundPacketIDs)
+        wire.field(&openIntents)
+        wire.field(&offlineSince)
     }
 }
 
 /// The response to a `subscriptions` query.
-package struct SubscriptionsResponse: Equatable, Sendable {
+package struct SubscriptionsResponse: Equatable, Sendable, InboxResponse {
     package var subscriptions: [StoredSubscription]
     package var hasMore: Bool
 
-    package static func decode(_ bytes: [UInt8]) -> SubscriptionsResponse? {
-        InboxResult.decode(bytes) {
-            let hasMore = $0.flag()
-            return SubscriptionsResponse(
-                subscriptions: $0.list16 { StoredSubscription(&$0) }, hasMore: hasMore)
-        }
-    }
+    package static var blank: Self { Self(subscriptions: [], hasMore: false) }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(hasMore ? 1 : 0)
-        writer.append(list16: subscriptions) { $1.encode(into: &$0) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.lenientFlag(&hasMore)
+        wire.list(&subscriptions, .u16)
     }
 }

@@ -5,7 +5,7 @@ import Base
 /// ```
 ///   tenant s16 | of groups u8 | first bucket u16 | limit u16
 /// ```
-package struct BacklogQuery: Equatable, Sendable {
+package struct BacklogQuery: Equatable, Sendable, WireRecord {
     /// Empty for all tenants.
     package var tenant: [UInt8]
     /// Selects all shared groups, instead of the persistent sessions that have a backlog.
@@ -19,18 +19,13 @@ package struct BacklogQuery: Equatable, Sendable {
         self.limit = limit
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: tenant)
-        writer.append(isOfGroups ? 1 : 0)
-        writer.append(bigEndian: firstBucket)
-        writer.append(bigEndian: limit)
-    }
+    package static var blank: Self { Self(tenant: [], isOfGroups: false, limit: 0) }
 
-    init(_ fields: inout FieldReader) {
-        tenant = fields.bytes16()
-        isOfGroups = fields.flag()
-        firstBucket = fields.u16()
-        limit = fields.u16()
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&tenant)
+        wire.lenientFlag(&isOfGroups)
+        wire.field(&firstBucket)
+        wire.field(&limit)
     }
 }
 
@@ -39,7 +34,7 @@ package struct BacklogQuery: Equatable, Sendable {
 /// ```
 ///   list16 of (tenant s16 | client ID s16 | messages u32) | is truncated u8 | next bucket u32
 /// ```
-package struct BacklogPage: Equatable, Sendable {
+package struct BacklogPage: Equatable, Sendable, InboxResponse {
     /// One queue.
     package struct Entry: Equatable, Sendable {
         package var name: SessionName
@@ -53,20 +48,14 @@ package struct BacklogPage: Equatable, Sendable {
     /// The bucket at which to continue, which may be in the next range. Nil after the last bucket.
     package var nextBucket: UInt16?
 
-    package static func decode(_ bytes: [UInt8]) -> BacklogPage? {
-        InboxResult.decode(bytes) { fields in
-            BacklogPage(
-                entries: fields.list16 { Entry(name: SessionName(&$0), messages: $0.u32()) },
-                isTruncated: fields.flag(), nextBucket: UInt16(exactly: fields.u32()))
-        }
-    }
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: entries) { writer, entry in
-            entry.name.encode(into: &writer)
-            writer.append(bigEndian: entry.messages)
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&entries, .u16, blank: Entry(name: .blank, messages: 0)) { wire, entry in
+            wire.field(&entry.name)
+            wire.field(&entry.messages)
         }
-        writer.append(isTruncated ? 1 : 0)
-        writer.append(bigEndian: nextBucket.map { UInt32($0) } ?? UInt32.max)
+        wire.lenientFlag(&isTruncated)
+        wire.nextBucket(&nextBucket)
     }
 }

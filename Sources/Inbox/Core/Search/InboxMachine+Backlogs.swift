@@ -32,10 +32,7 @@ extension InboxMachine {
             bytes += name.clientID.count
         }
         page.isTruncated = page.entries.count < found.count
-        output.respond(ticket) { writer in
-            writer.append(status: .ok)
-            page.encode(into: &writer)
-        }
+        output.respond(ticket, page.respond)
     }
 
     /// Ties go by client ID, so that repeated queries list the same queues.

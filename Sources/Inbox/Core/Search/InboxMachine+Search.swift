@@ -30,10 +30,7 @@ extension InboxMachine {
             }
             response.cursor = cursor
         }
-        output.respond(ticket) { writer in
-            writer.append(status: .ok)
-            response.encode(into: &writer)
-        }
+        output.respond(ticket, response.respond)
     }
 
     /// Whether a record meets the criteria. Adds the subscriptions that it examines to `cost`.
@@ -81,10 +78,7 @@ extension InboxMachine {
             found.append(groupSummary(index))
             return 0
         }
-        output.respond(ticket) { writer in
-            writer.append(status: .ok)
-            GroupsResponse(groups: found, cursor: cursor).encode(into: &writer)
-        }
+        output.respond(ticket, GroupsResponse(groups: found, cursor: cursor).respond)
     }
 
     private func groupSummary(_ index: Int32) -> GroupSummary {

@@ -2,7 +2,7 @@ import Base
 import MQTT
 
 /// A queued message as an operator sees it, with only the start of its payload.
-package struct MessagePreview: Equatable, Sendable {
+package struct MessagePreview: Equatable, Sendable, WireRecord {
     /// The QoS and the retain flag with which the subscriber will get the message.
     package var qos: UInt8 = 0
     package var retain = false
@@ -16,6 +16,8 @@ package struct MessagePreview: Equatable, Sendable {
     /// The size of the whole payload, and its first `InboxLimits.previewPayloadBytes` bytes.
     package var payloadBytes: UInt32 = 0
     package var payload: [UInt8] = []
+
+    private init() {}
 
     /// Returns nil if the bytes are not a valid record.
     package init?(record: RawSpan, qos: UInt8, retain: Bool) {
@@ -32,66 +34,50 @@ package struct MessagePreview: Equatable, Sendable {
         payload = record.array(ByteRange(offset: Int(view.payload.offset), count: count))
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(qos & 3 | (retain ? 4 : 0) | (expirySeconds == nil ? 0 : 8))
-        writer.append(lengthPrefixed16: topic)
-        writer.append(lengthPrefixed16: publisher)
-        writer.append(bigEndian: publishedAt)
-        writer.append(bigEndian: expirySeconds ?? 0)
-        writer.append(bytes32: properties)
-        writer.append(bigEndian: payloadBytes)
-        writer.append(lengthPrefixed16: payload)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ fields: inout FieldReader) {
-        let flags = fields.u8()
-        qos = flags & 3
-        retain = flags & 4 != 0
-        topic = fields.bytes16()
-        publisher = fields.bytes16()
-        publishedAt = fields.u64()
-        let seconds = fields.u32()
-        expirySeconds = flags & 8 != 0 ? seconds : nil
-        properties = fields.bytes32()
-        payloadBytes = fields.u32()
-        payload = fields.bytes16()
+    package mutating func code(_ wire: inout Wire) {
+        // The QoS is in the two lowest bits.
+        let flags = wire.flags()
+        let low: UInt8 = wire.has(flags[1], if: qos & 1 != 0) ? 1 : 0
+        qos = low | (wire.has(flags[2], if: qos & 2 != 0) ? 2 : 0)
+        wire.flag(&retain, flags[4])
+        wire.bytes16(&topic)
+        wire.bytes16(&publisher)
+        wire.field(&publishedAt)
+        wire.field(&expirySeconds, flags[8], filler: 0)
+        wire.bytes32(&properties)
+        wire.field(&payloadBytes)
+        wire.bytes16(&payload)
     }
 }
 
 /// The response to a `peek` query: one page of a queue, oldest message first.
-package struct PeekResponse: Equatable, Sendable {
+package struct PeekResponse: Equatable, Sendable, InboxResponse {
     package var messages: [MessagePreview] = []
     /// The sequence number at which the next page starts; 0 after the last page.
     package var next: UInt64 = 0
 
-    package static func decode(_ bytes: [UInt8]) -> PeekResponse? {
-        InboxResult.decode(bytes) {
-            PeekResponse(messages: $0.list16 { MessagePreview(&$0) }, next: $0.u64())
-        }
-    }
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: messages) { $1.encode(into: &$0) }
-        writer.append(bigEndian: next)
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&messages, .u16)
+        wire.field(&next)
     }
 }
 
 /// The response to a `records` query, in the pages of a `PeekResponse`.
-package struct RecordsResponse: Sendable {
+package struct RecordsResponse: Sendable, InboxResponse {
     package var entries: [(sequence: UInt64, record: [UInt8])] = []
     package var next: UInt64 = 0
 
-    package static func decode(_ bytes: [UInt8]) -> RecordsResponse? {
-        InboxResult.decode(bytes) {
-            RecordsResponse(entries: $0.list16 { ($0.u64(), $0.bytes32()) }, next: $0.u64())
-        }
-    }
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: entries) { writer, entry in
-            writer.append(bigEndian: entry.sequence)
-            writer.append(bytes32: entry.record)
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&entries, .u16, blank: (0, [])) { wire, entry in
+            wire.field(&entry.sequence)
+            wire.bytes32(&entry.record)
         }
-        writer.append(bigEndian: next)
+        wire.field(&next)
     }
 }

@@ -1,7 +1,7 @@
 import Base
 
 /// The response to a `search` query.
-package struct SearchResponse: Equatable, Sendable {
+package struct SearchResponse: Equatable, Sendable, InboxResponse {
     /// A session that meets the criteria, with its selected subscriptions if they were requested.
     package struct Match: Equatable, Sendable {
         package var summary: SessionSummary
@@ -13,28 +13,19 @@ package struct SearchResponse: Equatable, Sendable {
     /// range.
     package var cursor: [UInt8]
 
-    package static func decode(_ bytes: [UInt8]) -> SearchResponse? {
-        InboxResult.decode(bytes) { fields in
-            let matches = fields.list16 { fields in
-                Match(
-                    summary: SessionSummary(&fields),
-                    subscriptions: fields.list16 { StoredSubscription(&$0) })
-            }
-            return SearchResponse(matches: matches, cursor: fields.bytes16())
-        }
-    }
+    package static var blank: Self { Self(matches: [], cursor: []) }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: matches) { writer, match in
-            match.summary.encode(into: &writer)
-            writer.append(list16: match.subscriptions) { $1.encode(into: &$0) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&matches, .u16, blank: Match(summary: .blank, subscriptions: [])) { wire, match in
+            wire.field(&match.summary)
+            wire.list(&match.subscriptions, .u16)
         }
-        writer.append(lengthPrefixed16: cursor)
+        wire.bytes16(&cursor)
     }
 }
 
 /// The members and the backlog of a shared group.
-package struct GroupSummary: Equatable, Sendable {
+package struct GroupSummary: Equatable, Sendable, WireRecord {
     /// The filter as its members subscribed to it, such as `$share/group/a/#`.
     package var name: [UInt8] = []
     package var members: UInt32 = 0
@@ -47,40 +38,29 @@ package struct GroupSummary: Equatable, Sendable {
 
     package init() {}
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: name)
-        writer.append(bigEndian: members)
-        writer.append(bigEndian: onlineMembers)
-        writer.append(bigEndian: queuedMessages)
-        writer.append(bigEndian: queuedBytes)
-        writer.append(bigEndian: leasedMessages)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ fields: inout FieldReader) {
-        name = fields.bytes16()
-        members = fields.u32()
-        onlineMembers = fields.u32()
-        queuedMessages = fields.u32()
-        queuedBytes = fields.u64()
-        leasedMessages = fields.u32()
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&name)
+        wire.field(&members)
+        wire.field(&onlineMembers)
+        wire.field(&queuedMessages)
+        wire.field(&queuedBytes)
+        wire.field(&leasedMessages)
     }
 }
 
 /// The response to a `groups` query.
-package struct GroupsResponse: Equatable, Sendable {
+package struct GroupsResponse: Equatable, Sendable, InboxResponse {
     package var groups: [GroupSummary]
     /// As in `SearchResponse`.
     package var cursor: [UInt8]
 
-    package static func decode(_ bytes: [UInt8]) -> GroupsResponse? {
-        InboxResult.decode(bytes) {
-            GroupsResponse(groups: $0.list16 { GroupSummary(&$0) }, cursor: $0.bytes16())
-        }
-    }
+    package static var blank: Self { Self(groups: [], cursor: []) }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: groups) { $1.encode(into: &$0) }
-        writer.append(lengthPrefixed16: cursor)
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&groups, .u16)
+        wire.bytes16(&cursor)
     }
 }
 

@@ -6,7 +6,7 @@ import Base
 ///   flags u8 (1 exact ID, 2 user, 4 online, 8 offline, 16 node, 32 lists subscriptions)
 ///   | client ID s16 | user s16 | node u64 | selector (kind 0: none)
 /// ```
-package struct SessionCriteria: Equatable, Sendable {
+package struct SessionCriteria: Equatable, Sendable, WireRecord {
     /// A prefix of the client ID, or the whole ID if `isExactID`.
     package var clientID: [UInt8] = []
     package var isExactID = false
@@ -21,28 +21,23 @@ package struct SessionCriteria: Equatable, Sendable {
 
     package init() {}
 
-    func encode(into writer: inout ByteWriter) {
-        let flags = [
-            isExactID, user != nil, isOnline == true, isOnline == false, node != nil,
-            listsSubscriptions,
-        ]
-        writer.append(flags.reversed().reduce(UInt8(0)) { $0 << 1 | ($1 ? 1 : 0) })
-        writer.append(lengthPrefixed16: clientID)
-        writer.append(lengthPrefixed16: user ?? [])
-        writer.append(bigEndian: node?.rawValue ?? 0)
-        writer.append(selector?.fields.kind ?? 0)
-        writer.append(lengthPrefixed16: selector?.fields.text ?? [])
-    }
+    package static var blank: Self { Self() }
 
-    init(_ fields: inout FieldReader) {
-        let flags = fields.u8()
-        clientID = fields.bytes16()
-        let (name, number) = (fields.bytes16(), fields.u64())
-        isExactID = flags & 1 != 0
-        if flags & 2 != 0 { user = name }
-        if flags & 12 != 0 { isOnline = flags & 4 != 0 }
-        if flags & 16 != 0 { node = NodeID(number) }
-        listsSubscriptions = flags & 32 != 0
-        selector = SubscriptionSelector(kind: fields.u8(), text: fields.bytes16())
+    package mutating func code(_ wire: inout Wire) {
+        let flags = wire.flags()
+        wire.flag(&isExactID, flags[1])
+        wire.flag(&listsSubscriptions, flags[32])
+        let wantsOnline = wire.has(flags[4], if: isOnline == true)
+        let wantsOffline = wire.has(flags[8], if: isOnline == false)
+        isOnline = wantsOnline || wantsOffline ? wantsOnline : nil
+        wire.bytes16(&clientID)
+        var name = user ?? []
+        wire.bytes16(&name)
+        user = wire.has(flags[2], if: user != nil) ? name : nil
+        wire.field(&node, flags[16], filler: NodeID(0))
+        var (kind, text) = selector?.fields ?? (0, [])
+        wire.field(&kind)
+        wire.bytes16(&text)
+        selector = SubscriptionSelector(kind: kind, text: text)
     }
 }
