@@ -178,6 +178,13 @@ package struct Wire {
         value = sent == none ? nil : sent
     }
 
+    /// Unlike a plain `Optional`, this has a value after any byte but 0.
+    package mutating func lenientOptional<Value: WireValue>(_ value: inout Value?) {
+        var isPresent = value != nil
+        lenientFlag(&isPresent)
+        field(&value, if: isPresent)
+    }
+
     /// A last value, which is nil if the message ends before it.
     package mutating func trailing<Value: WireValue>(_ value: inout Value?) {
         field(&value, if: continues(if: value != nil))

@@ -30,7 +30,7 @@ package enum GroupMemberName {
 }
 
 /// Adds a session to a shared group. The first member creates the group's inbox.
-package struct GroupJoinCommand: Equatable, Sendable {
+package struct GroupJoinCommand: Equatable, Sendable, WireRecord {
     /// The tenant and `InboxKeys.groupID`.
     package var group: SessionName
     /// Identifies one incarnation of the member; see `GroupMemberName`.
@@ -45,25 +45,19 @@ package struct GroupJoinCommand: Equatable, Sendable {
         self.limits = limits
     }
 
-    func encode(into writer: inout ByteWriter) {
-        group.encode(into: &writer)
-        writer.append(lengthPrefixed16: member)
-        limits.encode(into: &writer)
-        if isSole { writer.append(1) }
-    }
+    package static var blank: Self { Self(group: .blank, member: [], limits: .blank) }
 
-    init(_ fields: inout FieldReader) {
-        group = SessionName(&fields)
-        member = fields.bytes16()
-        limits = QueueLimits(&fields)
-        isSole = fields.remaining > 0
-        if isSole, !fields.flag() { fields.fail() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&group)
+        wire.bytes16(&member)
+        wire.field(&limits)
+        wire.trailingMark(&isSole)
     }
 }
 
 /// Removes a member whose subscription or session has ended. Removing the last member deletes the
 /// group's inbox.
-package struct GroupLeaveCommand: Equatable, Sendable {
+package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
     package var group: SessionName
     package var member: [UInt8]
     /// Apus has closed the member's connection. From `ClusterVersion.retention` on.
@@ -75,17 +69,12 @@ package struct GroupLeaveCommand: Equatable, Sendable {
         self.isForced = isForced
     }
 
-    func encode(into writer: inout ByteWriter) {
-        group.encode(into: &writer)
-        writer.append(lengthPrefixed16: member)
-        if isForced { writer.append(1) }
-    }
+    package static var blank: Self { Self(group: .blank, member: []) }
 
-    init(_ fields: inout FieldReader) {
-        group = SessionName(&fields)
-        member = fields.bytes16()
-        isForced = fields.remaining > 0
-        if isForced, !fields.flag() { fields.fail() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&group)
+        wire.bytes16(&member)
+        wire.trailingMark(&isForced)
     }
 }
 
@@ -117,7 +106,7 @@ package struct GroupTakeCommand: Equatable, Sendable {
 
 /// Proposed by the leader to record whether any member of a group is connected. Every replica needs
 /// this state, because a queue with a connected subscriber accepts messages beyond its limits.
-package struct GroupPresenceCommand: Equatable, Sendable {
+package struct GroupPresenceCommand: Equatable, Sendable, WireRecord {
     package var group: SessionName
     package var hasConnectedMember: Bool
 
@@ -126,13 +115,10 @@ package struct GroupPresenceCommand: Equatable, Sendable {
         self.hasConnectedMember = hasConnectedMember
     }
 
-    func encode(into writer: inout ByteWriter) {
-        group.encode(into: &writer)
-        writer.append(hasConnectedMember ? 1 : 0)
-    }
+    package static var blank: Self { Self(group: .blank, hasConnectedMember: false) }
 
-    init(_ fields: inout FieldReader) {
-        group = SessionName(&fields)
-        hasConnectedMember = fields.flag()
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&group)
+        wire.lenientFlag(&hasConnectedMember)
     }
 }

@@ -2,7 +2,7 @@ import Base
 
 /// Deletes the marks of a queue whose messages can no longer be sent again. From
 /// `ClusterVersion.budgets` on.
-package struct ForgetSourcesCommand: Equatable, Sendable {
+package struct ForgetSourcesCommand: Equatable, Sendable, WireRecord {
     package var session: SessionName
     /// The range time at which the leader asked. `pending` does not cover later messages.
     package var usedBefore: UInt64
@@ -11,23 +11,17 @@ package struct ForgetSourcesCommand: Equatable, Sendable {
     /// Nil in the leader's request. The home worker fills it in before it proposes the command.
     package var pending: PendingSources?
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: usedBefore)
-        writer.append(bigEndian: first)
-        pending?.encode(into: &writer)
+    package static var blank: Self { Self(session: .blank, usedBefore: 0) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&usedBefore)
+        wire.field(&first)
+        wire.trailing(&pending)
     }
 }
 
 extension ForgetSourcesCommand {
-    init(_ fields: inout FieldReader) {
-        self.init(
-            session: SessionName(&fields),
-            usedBefore: fields.u64(),
-            first: fields.u64())
-        if fields.remaining > 0 { pending = PendingSources(&fields) }
-    }
-
     /// The leader's request that a message holds, if it holds one.
     package init?(requestIn message: LeaderCommandMessage) {
         guard message.command.dropFirst().first == InboxCommand.Kind.forgetSources.rawValue,

@@ -4,7 +4,7 @@ import Base
 /// that group members have taken.
 ///
 /// It is a set of 14-bit hashes, which bounds it. A collision only keeps a mark for longer.
-package struct PendingSources: Equatable, Sendable {
+package struct PendingSources: Equatable, Sendable, WireRecord {
     private var hashes: Set<UInt16> = []
 
     package init() {}
@@ -27,15 +27,17 @@ package struct PendingSources: Equatable, Sendable {
         UInt16((value &* 0xD6E8_FEB8_6659_FD93) >> 50)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: hashes.sorted()) { $0.append(bigEndian: $1) }
-    }
-
-    init(_ fields: inout FieldReader) { hashes = Set(fields.list16 { $0.u16() }) }
-
     /// Decodes the response to `InboxQuery.pendingSources`. `endBucket` is the first bucket of the
     /// next range, or 0 after the last.
     package static func decode(response: [UInt8]) -> (sources: Self, endBucket: UInt16)? {
         InboxResult.decode(response) { (PendingSources(&$0), $0.u16()) }
+    }
+
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        var sorted = hashes.sorted()
+        wire.list(&sorted, .u16)
+        if wire.isReading { hashes = Set(sorted) }
     }
 }

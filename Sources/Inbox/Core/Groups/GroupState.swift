@@ -1,9 +1,10 @@
 import Base
 
 /// The response to `InboxQuery.groupState`: a group's backlog, and the messages that hold it up.
-package struct GroupState: Equatable, Sendable {
+/// A group that does not exist has the empty state.
+package struct GroupState: Equatable, Sendable, InboxResponse {
     /// Why a message has not left the queue. The raw values are part of the wire format.
-    package enum Trouble: UInt8, Sendable {
+    package enum Trouble: UInt8, Sendable, WireValue {
         /// Connections have ended without acknowledging it.
         case returned = 0
         /// A member has acknowledged it with a failure code.
@@ -13,12 +14,12 @@ package struct GroupState: Equatable, Sendable {
     }
 
     /// One queued message, and its trouble.
-    package struct Message: Equatable, Sendable {
-        package let sequence: UInt64
-        package let trouble: Trouble
-        package let deliveries: Int
+    package struct Message: Equatable, Sendable, WireRecord {
+        package private(set) var sequence: UInt64
+        package private(set) var trouble: Trouble
+        package private(set) var deliveries: Int
         /// For `unacknowledged`, the least time for which it has been its member's oldest message.
-        package let seconds: Int
+        package private(set) var seconds: Int
 
         package init(_ sequence: UInt64, _ trouble: Trouble, deliveries: Int, seconds: Int = 0) {
             self.sequence = sequence
@@ -27,20 +28,13 @@ package struct GroupState: Equatable, Sendable {
             self.seconds = seconds
         }
 
-        func encode(into writer: inout ByteWriter) {
-            writer.append(bigEndian: sequence)
-            writer.append(trouble.rawValue)
-            writer.append(bigEndian: UInt32(clamping: deliveries))
-            writer.append(bigEndian: UInt32(clamping: seconds))
-        }
+        package static var blank: Self { Self(0, .returned, deliveries: 0) }
 
-        init(_ fields: inout FieldReader) {
-            sequence = fields.u64()
-            let known = Trouble(rawValue: fields.u8())
-            if known == nil { fields.fail() }
-            trouble = known ?? .returned
-            deliveries = Int(fields.u32())
-            seconds = Int(fields.u32())
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&sequence)
+            wire.field(&trouble)
+            wire.number(&deliveries, .u32)
+            wire.number(&seconds, .u32)
         }
     }
 
@@ -65,33 +59,18 @@ package struct GroupState: Equatable, Sendable {
 
     package init() {}
 
-    /// A group that does not exist has the empty state.
-    package static func decode(_ bytes: [UInt8]) -> GroupState? {
-        InboxResult.decode(bytes) { fields in
-            var state = GroupState()
-            state.incarnation = fields.u64()
-            state.messages = fields.u32()
-            state.bytes = fields.u64()
-            state.consumed = fields.u64()
-            state.members = fields.u32()
-            state.onlineMembers = fields.u32()
-            state.leased = fields.u32()
-            if fields.flag() { state.blocker = Message(&fields) }
-            state.failed = fields.list16 { Message(&$0) }
-            if fields.remaining > 0 { state.hungMember = fields.bytes16() }
-            return state
-        }
-    }
+    package static var blank: Self { Self() }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: incarnation)
-        writer.append(bigEndian: messages)
-        writer.append(bigEndian: bytes)
-        writer.append(bigEndian: consumed)
-        for count in [members, onlineMembers, leased] { writer.append(bigEndian: count) }
-        writer.append(blocker == nil ? 0 : 1)
-        blocker?.encode(into: &writer)
-        writer.append(list16: failed) { $1.encode(into: &$0) }
-        if !hungMember.isEmpty { writer.append(lengthPrefixed16: hungMember) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&incarnation)
+        wire.field(&messages)
+        wire.field(&bytes)
+        wire.field(&consumed)
+        wire.field(&members)
+        wire.field(&onlineMembers)
+        wire.field(&leased)
+        wire.lenientOptional(&blocker)
+        wire.list(&failed, .u16)
+        if wire.continues(if: !hungMember.isEmpty) { wire.bytes16(&hungMember) }
     }
 }

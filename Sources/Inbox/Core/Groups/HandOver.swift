@@ -4,7 +4,7 @@ import Base
 /// go back to them, and the others are dropped. From `ClusterVersion.fingerprints` on.
 ///
 /// The entries are no longer in memory. Their rows are `DiscardedRows`, whose deletion waits.
-struct HandOver: Equatable {
+struct HandOver: Equatable, WireRecord {
     /// The entries that have been neither returned nor counted as dropped.
     var sequences: Range<UInt64>
     /// The client may have received the entries up to this one.
@@ -23,19 +23,14 @@ struct HandOver: Equatable {
         return groups.firstIndex { OrderedGroupMark.of($0) == mark }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: sequences.lowerBound)
-        writer.append(bigEndian: sequences.upperBound)
-        writer.append(bigEndian: sentThrough)
-        writer.append(list16: groups) { $0.append(lengthPrefixed16: $1) }
-    }
-}
+    static var blank: Self { Self(sequences: 0..<0, sentThrough: 0, groups: []) }
 
-extension HandOver {
-    init(_ fields: inout FieldReader) {
-        let (first, end) = (fields.u64(), fields.u64())
-        self.init(
-            sequences: first..<max(first, end), sentThrough: fields.u64(),
-            groups: fields.list16 { $0.bytes16() })
+    mutating func code(_ wire: inout Wire) {
+        var (first, end) = (sequences.lowerBound, sequences.upperBound)
+        wire.field(&first)
+        wire.field(&end)
+        sequences = first..<max(first, end)
+        wire.field(&sentThrough)
+        wire.list(&groups, .u16, blank: []) { $0.bytes16(&$1) }
     }
 }

@@ -4,7 +4,7 @@ import Base
 ///
 /// The leader sends the command to its home worker with the step's messages. The worker stores them
 /// in their groups' inboxes, and then proposes the command without them.
-package struct HandOverCommand: Equatable, Sendable {
+package struct HandOverCommand: Equatable, Sendable, WireRecord {
     /// A message that goes back to a group.
     package struct Message: Equatable, Sendable {
         /// The ID of the group's inbox.
@@ -21,29 +21,24 @@ package struct HandOverCommand: Equatable, Sendable {
     var dropped: UInt32
     package var messages: [Message]
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: first)
-        writer.append(bigEndian: end)
-        writer.append(bigEndian: dropped)
-        writer.append(list16: messages) {
-            $0.append(lengthPrefixed16: $1.group)
-            $0.append(bigEndian: $1.identity)
-            $0.append(bytes32: $1.record)
+    package static var blank: Self {
+        Self(session: .blank, first: 0, end: 0, dropped: 0, messages: [])
+    }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&first)
+        wire.field(&end)
+        wire.field(&dropped)
+        wire.list(&messages, .u16, blank: Message(group: [], identity: 0, record: [])) {
+            $0.bytes16(&$1.group)
+            $0.field(&$1.identity)
+            $0.bytes32(&$1.record)
         }
     }
 }
 
 extension HandOverCommand {
-    init(_ fields: inout FieldReader) {
-        self.init(
-            session: SessionName(&fields), first: fields.u64(), end: fields.u64(),
-            dropped: fields.u32(),
-            messages: fields.list16 {
-                Message(group: $0.bytes16(), identity: $0.u64(), record: [UInt8]($0.slice32()))
-            })
-    }
-
     /// The step that a message holds, if it holds one that has messages to return.
     package init?(requestIn message: LeaderCommandMessage) {
         guard message.command.dropFirst().first == InboxCommand.Kind.handOver.rawValue,

@@ -21,13 +21,6 @@ extension Wire {
         field(&bits)
         number = Int64(bitPattern: bits)
     }
-
-    /// A flag, which is true unless it is 0, and the value if it is true.
-    mutating func lenientOptional<Value: WireValue>(_ value: inout Value?) {
-        var isPresent = value != nil
-        lenientFlag(&isPresent)
-        field(&value, if: isPresent)
-    }
 }
 
 extension ReplicaID: WireID {}
