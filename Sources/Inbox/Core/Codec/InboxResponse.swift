@@ -9,6 +9,11 @@ extension InboxResponse {
         InboxResult.decode(bytes) { Self(&$0) }
     }
 
+    /// The status and the body.
+    package var response: [UInt8] {
+        Wire.encode { $0.put(InboxLimits.formatVersion, InboxStatus.ok.rawValue, self) }
+    }
+
     /// Appends the status and the body.
     func respond(into writer: inout ByteWriter) {
         writer.append(status: .ok)

@@ -3,13 +3,13 @@ import MQTT
 
 /// Identifies a delayed message within its shard. The IDs of delays come before those of dates,
 /// and each kind is in the order of publishing.
-package struct DelayedID: Comparable, Sendable {
+package struct DelayedID: Comparable, Sendable, WireRecord {
     /// Marks a wall time in `dueAt`, from `ClusterVersion.definitions` on.
     package static var dateBase: UInt64 { 1 << 56 }
 
     /// Milliseconds of range time, or `dateBase` plus milliseconds of wall time.
-    package let dueAt: UInt64
-    package let number: UInt64
+    package private(set) var dueAt: UInt64
+    package private(set) var number: UInt64
 
     package init(dueAt: UInt64, number: UInt64) {
         self.dueAt = dueAt
@@ -29,14 +29,11 @@ package struct DelayedID: Comparable, Sendable {
         (left.dueAt, left.number) < (right.dueAt, right.number)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: dueAt)
-        writer.append(bigEndian: number)
-    }
+    package static var blank: Self { Self(dueAt: 0, number: 0) }
 
-    init(_ fields: inout FieldReader) {
-        dueAt = fields.u64()
-        number = fields.u64()
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&dueAt)
+        wire.field(&number)
     }
 }
 

@@ -2,11 +2,11 @@ import Base
 
 /// Overwrites single messages of a partition. Its `NumberResult` counts those that still existed.
 /// From `ClusterVersion.definitions` on.
-package struct EraseStreamCommand: Equatable, Sendable {
+package struct EraseStreamCommand: Equatable, Sendable, WireRecord {
     /// One message to erase.
     package struct Item: Equatable, Sendable {
-        let offset: UInt64
-        let topic: ErasedTopic
+        fileprivate(set) var offset: UInt64
+        fileprivate(set) var topic: ErasedTopic
 
         package init(offset: UInt64, topic: ErasedTopic) {
             self.offset = offset
@@ -14,26 +14,22 @@ package struct EraseStreamCommand: Equatable, Sendable {
         }
     }
 
-    let partition: SessionName
-    let items: [Item]
+    private(set) var partition: SessionName
+    private(set) var items: [Item]
 
     package init(_ partition: SessionName, _ items: [Item]) {
         self.partition = partition
         self.items = items
     }
 
-    func encode(into writer: inout ByteWriter) {
-        partition.encode(into: &writer)
-        writer.append(list16: items) { writer, item in
-            writer.append(bigEndian: item.offset)
-            item.topic.encode(into: &writer)
-        }
-    }
+    package static var blank: Self { Self(.blank, []) }
 
-    init(_ fields: inout FieldReader) {
-        partition = SessionName(&fields)
-        items = fields.list16(countMax: StreamLimits.pageMessages) {
-            Item(offset: $0.u64(), topic: ErasedTopic(&$0))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&partition)
+        let blank = Item(offset: 0, topic: .blank)
+        wire.list(&items, .u16, atMost: StreamLimits.pageMessages, blank: blank) { wire, item in
+            wire.field(&item.offset)
+            wire.field(&item.topic)
         }
     }
 }

@@ -8,13 +8,13 @@ import MQTT
 /// ```
 ///   version u8 | appended at u64 | FF | erased at u64 | list of level hash u16
 /// ```
-package struct ErasedTopic: Equatable, Sendable {
+package struct ErasedTopic: Equatable, Sendable, WireRecord {
     /// No message record begins with this byte.
     private static var marker: UInt8 { 0xFF }
     /// Bounds a row. Any filter matches the levels after these.
     private static var levelsMax: Int { 32 }
 
-    private let levels: [UInt16]
+    private var levels: [UInt16]
 
     package init(_ topic: [UInt8]) { levels = Self.split(topic).map(Self.hash) }
 
@@ -41,14 +41,6 @@ package struct ErasedTopic: Equatable, Sendable {
         return wanted.count == levels.count
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list16: levels) { $0.append(bigEndian: $1) }
-    }
-
-    init(_ fields: inout FieldReader) {
-        levels = fields.list16(countMax: Self.levelsMax) { $0.u16() }
-    }
-
     /// Writes what takes the place of the record in its row.
     func encodeRow(erasedAt time: WallTime, into writer: inout ByteWriter) {
         writer.append(Self.marker)
@@ -62,5 +54,11 @@ package struct ErasedTopic: Equatable, Sendable {
         guard fields.u8() == marker else { return nil }
         let time = fields.time()
         return (ErasedTopic(&fields), time)
+    }
+
+    package static var blank: Self { Self([]) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&levels, .u16, atMost: Self.levelsMax)
     }
 }

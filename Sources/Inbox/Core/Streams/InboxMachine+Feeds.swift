@@ -32,9 +32,8 @@ extension InboxMachine {
             new = StoredReplay(old.subscription, isQueued ? new.cursor : old.cursor)
             if isQueued { setReplay(new, of: index, filter, output) }
         }
-        output.result.append(status: .ok)
-        new.cursor.encode(into: &output.result)
-        output.result.append(bigEndian: sessions[index].pointee.nextSequence - 1)
+        FeedResult(cursor: new.cursor, lastSequence: sessions[index].pointee.nextSequence - 1)
+            .respond(into: &output.result)
     }
 
     /// At least half of the queue is left to the session's other subscriptions.

@@ -46,7 +46,7 @@ extension InboxMachine {
             return readers.reduce(0) { $0 + $1.byteCount }
         }
         found.cursor = cursor
-        output.respond(ticket) { $0.append(found.encoded) }
+        output.respond(ticket) { $0.append(found.response) }
     }
 
     /// Also a deleted partition responds, for `StreamLimits.tombstoneMilliseconds`.

@@ -2,7 +2,7 @@ import Base
 import KV
 
 /// Creates, changes or deletes a partition. It has no effect unless its generation is newer.
-package struct DefineStreamCommand: Equatable, Sendable {
+package struct DefineStreamCommand: Equatable, Sendable, WireRecord {
     package var partition: SessionName
     /// An even generation only adds filters, and the odd one after it removes the others. A topic
     /// that matches before and after a change therefore always has a route.
@@ -19,26 +19,23 @@ package struct DefineStreamCommand: Equatable, Sendable {
 
     var isDeletion: Bool { generation == .max }
 
-    func encode(into writer: inout ByteWriter) {
-        partition.encode(into: &writer)
-        for field in [generation, ageMilliseconds, bytes] { writer.append(bigEndian: field) }
-        writer.append(list16: filters) { $0.append(lengthPrefixed16: $1) }
-    }
+    package static var blank: Self { Self(.blank, generation: 0) }
 
-    init(_ fields: inout FieldReader) {
-        partition = SessionName(&fields)
-        generation = fields.u64()
-        ageMilliseconds = min(fields.u64(), InboxLimits.durationMax)
-        bytes = fields.u64()
-        filters = fields.list16 { $0.bytes16() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&partition)
+        wire.field(&generation)
+        wire.field(&ageMilliseconds)
+        wire.clamp(&ageMilliseconds, to: 0...InboxLimits.durationMax)
+        wire.field(&bytes)
+        wire.list(&filters, .u16, blank: []) { $0.bytes16(&$1) }
     }
 }
 
 /// Trims the messages before an offset. None of them was published after `wall`.
-package struct PurgeStreamCommand: Equatable, Sendable {
-    let partition: SessionName
-    let offset: UInt64
-    let wall: UInt64
+package struct PurgeStreamCommand: Equatable, Sendable, WireRecord {
+    private(set) var partition: SessionName
+    private(set) var offset: UInt64
+    private(set) var wall: UInt64
 
     package init(_ partition: SessionName, before offset: UInt64, wall: UInt64) {
         self.partition = partition
@@ -46,21 +43,17 @@ package struct PurgeStreamCommand: Equatable, Sendable {
         self.wall = wall
     }
 
-    func encode(into writer: inout ByteWriter) {
-        partition.encode(into: &writer)
-        for field in [offset, wall] { writer.append(bigEndian: field) }
-    }
+    package static var blank: Self { Self(.blank, before: 0, wall: 0) }
 
-    init(_ fields: inout FieldReader) {
-        self.init(
-            SessionName(&fields),
-            before: fields.u64(),
-            wall: fields.u64())
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&partition)
+        wire.field(&offset)
+        wire.field(&wall)
     }
 }
 
 /// A persistent session's subscription to a stream. It has no route.
-package struct StoredReplay: Equatable, Sendable {
+package struct StoredReplay: Equatable, Sendable, WireRecord {
     package var subscription: StoredSubscription
     package var cursor: StreamCursor
 
@@ -74,22 +67,18 @@ package struct StoredReplay: Equatable, Sendable {
         InboxResult.decode(bytes) { $0.list16 { StoredReplay(&$0) } }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        subscription.encode(into: &writer)
-        cursor.encode(into: &writer)
-    }
+    package static var blank: Self { Self(StoredSubscription(filter: [], options: 0), .blank) }
 
-    init(_ fields: inout FieldReader) {
-        self.init(
-            StoredSubscription(&fields),
-            StreamCursor(&fields))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&subscription)
+        wire.field(&cursor)
     }
 }
 
 /// Changes a `StoredReplay`. Its result is a `FeedResult`.
-package struct FeedCommand: Equatable, Sendable {
+package struct FeedCommand: Equatable, Sendable, WireRecord {
     /// What happens to the replay.
-    package enum Action: Equatable, Sendable {
+    package enum Action: Equatable, Sendable, WireValue {
         /// Stores the replay. One with the same filter and stream keeps its cursor.
         case open
         /// Queues the messages of an encoded `InboxCommand.insert` and moves the cursor, or does
@@ -97,12 +86,26 @@ package struct FeedCommand: Equatable, Sendable {
         /// `ClusterVersion.retention`, an `insert` without bytes needs no room.
         case advance(from: StreamCursor, insert: [UInt8])
         case close
+
+        package func write(to wire: inout Wire) {
+            switch self {
+            case .open: wire.put(UInt8(0))
+            case .close: wire.put(UInt8(1))
+            case .advance(let old, let insert): wire.put(UInt8(2), old, Bytes32(insert))
+            }
+        }
+
+        package static func read(from wire: inout Wire) -> Self {
+            let kind: UInt8 = wire.read()
+            if kind < 2 { return kind == 0 ? .open : .close }
+            return .advance(from: wire.read(), insert: wire.bytes32())
+        }
     }
 
-    let session: SessionName
-    let ownerEpoch: OwnerEpoch
-    let replay: StoredReplay
-    let action: Action
+    private(set) var session: SessionName
+    private(set) var ownerEpoch: OwnerEpoch
+    private(set) var replay: StoredReplay
+    private(set) var action: Action
 
     package init(
         _ session: SessionName, _ ownerEpoch: OwnerEpoch, _ replay: StoredReplay, _ action: Action
@@ -113,48 +116,26 @@ package struct FeedCommand: Equatable, Sendable {
         self.action = action
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        replay.encode(into: &writer)
-        switch action {
-        case .open: writer.append(0)
-        case .close: writer.append(1)
-        case .advance(let old, let insert):
-            writer.append(2)
-            old.encode(into: &writer)
-            writer.append(bytes32: insert)
-        }
-    }
+    package static var blank: Self { Self(.blank, .none, .blank, .open) }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        ownerEpoch = OwnerEpoch(fields.u64())
-        replay = StoredReplay(&fields)
-        let kind = fields.u8()
-        action =
-            switch kind {
-            case 0: .open
-            case 1: .close
-            default:
-                .advance(
-                    from: StreamCursor(&fields),
-                    insert: fields.bytes32())
-            }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&ownerEpoch)
+        wire.field(&replay)
+        wire.field(&action)
     }
 }
 
 /// The state of a replay after a `FeedCommand`.
-package struct FeedResult: Equatable, Sendable {
-    package let cursor: StreamCursor
+package struct FeedResult: Equatable, Sendable, InboxResponse {
+    package private(set) var cursor: StreamCursor
     /// The sequence of the newest entry of the session's queue.
-    package let lastSequence: UInt64
+    package private(set) var lastSequence: UInt64
 
-    package static func decode(_ bytes: [UInt8]) -> FeedResult? {
-        InboxResult.decode(bytes) {
-            FeedResult(
-                cursor: StreamCursor(&$0),
-                lastSequence: $0.u64())
-        }
+    package static var blank: Self { Self(cursor: .blank, lastSequence: 0) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&cursor)
+        wire.field(&lastSequence)
     }
 }

@@ -1,7 +1,7 @@
 import Base
 
 /// A reader's position in every partition of a stream.
-package struct StreamCursor: Equatable, Sendable {
+package struct StreamCursor: Equatable, Sendable, WireRecord {
     /// A start that has yet to be found. Meanwhile, the offsets are the ends of the partitions at
     /// the time of the subscription.
     package enum Search: Equatable, Sendable {
@@ -9,7 +9,7 @@ package struct StreamCursor: Equatable, Sendable {
         case last(Int)
     }
 
-    package let layout: StreamLayout
+    package private(set) var layout: StreamLayout
     /// The next offset of each partition.
     package internal(set) var offsets: [UInt64]
     /// The partitions whose next message follows a gap.
@@ -73,30 +73,28 @@ package struct StreamCursor: Equatable, Sendable {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        layout.encode(into: &writer)
-        let (kind, value): (UInt8, UInt64) =
+    package static var blank: Self { Self(.blank, offsets: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&layout)
+        var (kind, value): (UInt8, UInt64) =
             switch search {
             case nil: (0, 0)
             case .since(let time): (1, time.milliseconds)
             case .last(let count): (2, UInt64(count))
             }
-        writer.append(begunAt == nil ? kind : kind | Self.begunFlag)
-        for field in [value, gaps.bits, atOldest] + offsets { writer.append(bigEndian: field) }
-        if let begunAt { writer.append(bigEndian: begunAt.milliseconds) }
-    }
-
-    init(_ fields: inout FieldReader) {
-        layout = StreamLayout(&fields)
-        let head = fields.u8()
-        let kind = head & ~Self.begunFlag
-        let value = fields.u64()
+        var (head, gapBits) = (begunAt == nil ? kind : kind | Self.begunFlag, gaps.bits)
+        wire.field(&head)
+        wire.field(&value)
+        kind = head & ~Self.begunFlag
         search =
             kind == 1
             ? .since(WallTime(milliseconds: value)) : kind == 2 ? .last(Int(clamping: value)) : nil
-        gaps = PartitionSet(bits: fields.u64())
-        atOldest = fields.u64()
-        offsets = (0..<layout.partitions).map { _ in fields.u64() }
-        if head & Self.begunFlag != 0 { begunAt = fields.time() }
+        wire.field(&gapBits)
+        gaps = PartitionSet(bits: gapBits)
+        wire.field(&atOldest)
+        if wire.isReading { offsets = Array(repeating: 0, count: layout.partitions) }
+        for index in offsets.indices { wire.field(&offsets[index]) }
+        wire.field(&begunAt, if: head & Self.begunFlag != 0)
     }
 }

@@ -9,15 +9,15 @@ import MQTT
 /// ```
 /// KK is the key's topic level, or 99 for the whole topic. The rest is as in `SinkQueueID`, because
 /// publishers treat a partition as a sink's queue that is never full.
-package struct StreamLayout: Hashable, Sendable {
+package struct StreamLayout: Hashable, Sendable, WireRecord {
     private static var wholeTopic: Int { 99 }
 
-    package let name: String
+    package private(set) var name: String
     /// Distinguishes the stream from earlier ones with its name.
-    package let number: UInt64
+    package private(set) var number: UInt64
     /// Nil if the key is the whole topic.
-    package let keyLevel: Int?
-    package let partitions: Int
+    package private(set) var keyLevel: Int?
+    package private(set) var partitions: Int
 
     package init(name: String, number: UInt64, keyLevel: Int?, partitions: Int) {
         self.name = name
@@ -64,17 +64,14 @@ package struct StreamLayout: Hashable, Sendable {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: Array(name.utf8))
-        writer.append(bigEndian: number)
-        writer.append([UInt8(keyLevel ?? Self.wholeTopic), UInt8(partitions)])
-    }
+    package static var blank: Self { Self(name: "", number: 0, keyLevel: nil, partitions: 0) }
 
-    init(_ fields: inout FieldReader) {
-        name = String(decoding: fields.slice16(), as: UTF8.self)
-        number = fields.u64()
-        let level = Int(fields.u8())
+    package mutating func code(_ wire: inout Wire) {
+        wire.lenientText(&name)
+        wire.field(&number)
+        var level = keyLevel ?? Self.wholeTopic
+        wire.number(&level, .u8)
         keyLevel = level == Self.wholeTopic ? nil : level
-        partitions = Int(fields.u8())
+        wire.number(&partitions, .u8)
     }
 }

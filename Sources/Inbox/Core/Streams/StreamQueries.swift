@@ -2,7 +2,7 @@ import Base
 import MQTT
 
 /// A query for one page of a partition's messages. Its response is a `StreamPage`.
-package struct StreamRead: Hashable, Sendable {
+package struct StreamRead: Hashable, Sendable, WireRecord {
     package var partition: SessionName
     /// The first offset to read, or 0 for the oldest. A backward read begins just before it.
     package var offset: UInt64
@@ -23,32 +23,26 @@ package struct StreamRead: Hashable, Sendable {
         self.offset = offset
     }
 
-    func encode(into writer: inout ByteWriter) {
-        partition.encode(into: &writer)
-        for field in [offset, times.lowerBound, times.upperBound, now.milliseconds] {
-            writer.append(bigEndian: field)
-        }
-        writer.append([isBackward ? 1 : 0, tag == nil ? 0 : 1])
-        for field in [tag ?? 0, UInt32(messagesMax), UInt32(bytesMax)] {
-            writer.append(bigEndian: field)
-        }
-        writer.append(lengthPrefixed16: filter)
-    }
+    package static var blank: Self { Self(.blank, offset: 0) }
 
-    init(_ fields: inout FieldReader) {
-        self.init(
-            SessionName(&fields),
-            offset: fields.u64())
-        let since = fields.u64()
-        times = since...max(since, fields.u64())
-        now = fields.time()
-        isBackward = fields.flag()
-        let hasTag = fields.flag()
-        let tag = fields.u32()
-        self.tag = hasTag ? tag : nil
-        messagesMax = min(max(Int(fields.u32()), 1), messagesMax)
-        bytesMax = min(Int(fields.u32()), bytesMax)
-        filter = fields.bytes16()
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&partition)
+        wire.field(&offset)
+        var (since, until) = (times.lowerBound, times.upperBound)
+        wire.field(&since)
+        wire.field(&until)
+        times = since...max(since, until)
+        wire.field(&now)
+        wire.lenientFlag(&isBackward)
+        var (hasTag, number) = (tag != nil, tag ?? 0)
+        wire.lenientFlag(&hasTag)
+        wire.field(&number)
+        tag = hasTag ? number : nil
+        wire.number(&messagesMax, .u32)
+        wire.clamp(&messagesMax, to: 1...StreamLimits.pageMessages)
+        wire.number(&bytesMax, .u32)
+        wire.clamp(&bytesMax, to: 0...StreamLimits.pageBytes)
+        wire.bytes16(&filter)
     }
 }
 
@@ -132,12 +126,12 @@ package struct StreamPage: Sendable {
 }
 
 /// A query that waits until a partition has a message at `offset`. Its response is `StreamUpdate`.
-package struct StreamTail: Equatable, Sendable {
-    let partition: SessionName
-    let offset: UInt64
-    let worker: WorkerAddress
+package struct StreamTail: Equatable, Sendable, WireRecord {
+    private(set) var partition: SessionName
+    private(set) var offset: UInt64
+    private(set) var worker: WorkerAddress
     /// Distinguishes the worker's next query from a repetition.
-    let serial: UInt32
+    private(set) var serial: UInt32
 
     package init(_ partition: SessionName, offset: UInt64, worker: WorkerAddress, serial: UInt32) {
         self.partition = partition
@@ -146,19 +140,13 @@ package struct StreamTail: Equatable, Sendable {
         self.serial = serial
     }
 
-    func encode(into writer: inout ByteWriter) {
-        partition.encode(into: &writer)
-        writer.append(bigEndian: offset)
-        writer.append(address: worker)
-        writer.append(bigEndian: serial)
-    }
+    package static var blank: Self { Self(.blank, offset: 0, worker: .blank, serial: 0) }
 
-    init(_ fields: inout FieldReader) {
-        self.init(
-            SessionName(&fields),
-            offset: fields.u64(),
-            worker: fields.address(),
-            serial: fields.u32())
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&partition)
+        wire.field(&offset)
+        wire.field(&worker)
+        wire.field(&serial)
     }
 }
 

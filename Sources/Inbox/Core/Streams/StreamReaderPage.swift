@@ -7,15 +7,15 @@ import Base
 ///   status | workers u16 | cursor s16 | count u16 | readers
 ///   reader:  client ID s16 | is connected u8 | is stored u8 | queued u32 | replay
 /// ```
-package struct StreamReaderPage: Sendable {
+package struct StreamReaderPage: Sendable, InboxResponse {
     /// One position.
-    package struct Reader: Sendable {
-        package let clientID: [UInt8]
-        package let isConnected: Bool
-        package let isStored: Bool
+    package struct Reader: Sendable, WireRecord {
+        package private(set) var clientID: [UInt8]
+        package private(set) var isConnected: Bool
+        package private(set) var isStored: Bool
         /// The messages in the session's queue, if they can only be from this replay. For a clean
         /// session, the replay's unacknowledged messages.
-        package let queued: UInt32
+        package private(set) var queued: UInt32
         package var replay: StoredReplay
 
         package init(
@@ -33,6 +33,18 @@ package struct StreamReaderPage: Sendable {
         package var byteCount: Int {
             clientID.count + replay.subscription.filter.count + 8 * replay.cursor.offsets.count
         }
+
+        package static var blank: Self {
+            Self(clientID: [], isConnected: false, isStored: false, queued: 0, replay: .blank)
+        }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.bytes16(&clientID)
+            wire.lenientFlag(&isConnected)
+            wire.lenientFlag(&isStored)
+            wire.field(&queued)
+            wire.field(&replay)
+        }
     }
 
     package var readers: [Reader] = []
@@ -43,32 +55,11 @@ package struct StreamReaderPage: Sendable {
 
     package init() {}
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter()
-        writer.append(status: .ok)
-        writer.append(bigEndian: workers)
-        writer.append(lengthPrefixed16: cursor)
-        writer.append(list16: readers) {
-            $0.append(lengthPrefixed16: $1.clientID)
-            $0.append(UInt8($1.isConnected ? 1 : 0))
-            $0.append(UInt8($1.isStored ? 1 : 0))
-            $0.append(bigEndian: $1.queued)
-            $1.replay.encode(into: &$0)
-        }
-        return writer.array
-    }
+    package static var blank: Self { Self() }
 
-    package static func decode(_ bytes: [UInt8]) -> StreamReaderPage? {
-        InboxResult.decode(bytes) { fields in
-            var page = StreamReaderPage()
-            page.workers = fields.u16()
-            page.cursor = fields.bytes16()
-            page.readers = fields.list16 {
-                Reader(
-                    clientID: $0.bytes16(), isConnected: $0.flag(), isStored: $0.flag(),
-                    queued: $0.u32(), replay: StoredReplay(&$0))
-            }
-            return page
-        }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&workers)
+        wire.bytes16(&cursor)
+        wire.list(&readers, .u16)
     }
 }

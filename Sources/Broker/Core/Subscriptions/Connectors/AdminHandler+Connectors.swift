@@ -89,7 +89,7 @@ extension AdminHandler {
             page = streams.readers(of: tenant, after: serial)
         }
         page.workers = UInt16(clamping: worker.host.workers)
-        respond(ticket, .bytes(page.encoded))
+        respond(ticket, .bytes(page.response))
         return true
     }
 
