@@ -45,7 +45,7 @@ final class SystemReplica {
         defer { flush() }
         return output.result.withSpan { result in
             var reader = ByteReader(result)
-            return try? StoredOutcome(result, &reader)
+            return try? StoredOutcome(result, reader: &reader)
         }
     }
 

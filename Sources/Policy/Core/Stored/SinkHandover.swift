@@ -17,9 +17,9 @@ import Base
 ///   filters | four lists | [ interim filters ] | [ two lists of the undone handover ]
 ///   filters: count u32, filter s16 ...        list: count u8, u64 ...
 /// ```
-package struct SinkHandover: Equatable, Sendable {
+package struct SinkHandover: Equatable, Sendable, WireRecord {
     /// What the partitions do.
-    package enum Phase: UInt8, Sendable {
+    package enum Phase: UInt8, Sendable, WireValue {
         /// They stop sending and reading the stream.
         case stopping
         /// They add or remove their subscriptions.
@@ -30,9 +30,9 @@ package struct SinkHandover: Equatable, Sendable {
 
     package var phase = Phase.stopping
     /// Whether the stream is the old source.
-    package let leavesStream: Bool
-    package let streamName: String
-    package let streamNumber: UInt64
+    package private(set) var leavesStream: Bool
+    package private(set) var streamName: String
+    package private(set) var streamNumber: UInt64
     /// The filters with which the sink read the stream that it leaves. Empty for all topics.
     package private(set) var filters: [[UInt8]] = []
     /// The next offset of each partition of the stream. Empty until it is noted.
@@ -61,6 +61,8 @@ package struct SinkHandover: Equatable, Sendable {
         self.filters = filters ?? []
     }
 
+    private init() { (leavesStream, streamName, streamNumber) = (false, "", 0) }
+
     /// Nil if the stream was deleted.
     package func stream(of tenant: TenantName, in all: StoredConfiguration) -> StoredStream? {
         guard let record = all.stream(streamName, in: tenant)?.record, !record.isDeleted,
@@ -75,66 +77,26 @@ package struct SinkHandover: Equatable, Sendable {
             && ends.count == (phase == .finishing ? count : 0)
     }
 
-    var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 128)
-        let flags: UInt8 = (leavesStream ? 1 : 0) | (interimFilters == nil ? 0 : 2)
-        writer.append([phase.rawValue, flags | (undoneStarts.isEmpty ? 0 : 4)])
-        writer.append(lengthPrefixed16: Array(streamName.utf8))
-        writer.append(bigEndian: streamNumber)
-        Self.append(filters, to: &writer)
-        Self.append(lists: [streamStarts, streamEnds, queueStarts, queueEnds], to: &writer)
-        if let interimFilters { Self.append(interimFilters, to: &writer) }
-        if !undoneStarts.isEmpty { Self.append(lists: [undoneStarts, undoneEnds], to: &writer) }
-        return writer.array
-    }
+    package static var blank: Self { Self() }
 
-    private static func append(lists: [[UInt64]], to writer: inout ByteWriter) {
-        for list in lists {
-            writer.append(UInt8(list.count))
-            for number in list { writer.append(bigEndian: number) }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&phase)
+        let flags = wire.flags()
+        wire.flag(&leavesStream, flags[1])
+        wire.lenientText(&streamName)
+        wire.field(&streamNumber)
+        wire.list(&filters, .u32, blank: []) { $0.bytes16(&$1) }
+        wire.list(&streamStarts, .u8)
+        wire.list(&streamEnds, .u8)
+        wire.list(&queueStarts, .u8)
+        wire.list(&queueEnds, .u8)
+        if wire.has(flags[2], if: interimFilters != nil) {
+            var interim = interimFilters ?? []
+            wire.list(&interim, .u32, blank: []) { $0.bytes16(&$1) }
+            interimFilters = interim
         }
-    }
-
-    private static func append(_ filters: [[UInt8]], to writer: inout ByteWriter) {
-        writer.append(bigEndian: UInt32(filters.count))
-        for filter in filters { writer.append(lengthPrefixed16: filter) }
-    }
-
-    /// Ignores the bytes after its own.
-    init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        guard let phase = Phase(rawValue: try reader.readUInt8(bytes)) else { throw ByteShortage() }
-        self.phase = phase
-        let flags = try reader.readUInt8(bytes)
-        leavesStream = flags & 1 != 0
-        streamName = bytes.string(try reader.takeLengthPrefixed16(bytes))
-        streamNumber = try reader.readUInt64(bytes)
-        filters = try Self.filters(bytes, &reader)
-        streamStarts = try Self.list(bytes, &reader)
-        streamEnds = try Self.list(bytes, &reader)
-        queueStarts = try Self.list(bytes, &reader)
-        queueEnds = try Self.list(bytes, &reader)
-        if flags & 2 != 0 { interimFilters = try Self.filters(bytes, &reader) }
-        guard flags & 4 != 0 else { return }
-        undoneStarts = try Self.list(bytes, &reader)
-        undoneEnds = try Self.list(bytes, &reader)
-    }
-
-    private static func filters(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
-        -> [[UInt8]]
-    {
-        var filters: [[UInt8]] = []
-        for _ in 0..<(try reader.readUInt32(bytes)) {
-            filters.append(bytes.array(try reader.takeLengthPrefixed16(bytes)))
-        }
-        return filters
-    }
-
-    private static func list(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
-        -> [UInt64]
-    {
-        var list: [UInt64] = []
-        for _ in 0..<(try reader.readUInt8(bytes)) { list.append(try reader.readUInt64(bytes)) }
-        return list
+        guard wire.has(flags[4], if: !undoneStarts.isEmpty) else { return }
+        wire.list(&undoneStarts, .u8)
+        wire.list(&undoneEnds, .u8)
     }
 }

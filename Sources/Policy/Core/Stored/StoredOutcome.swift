@@ -7,7 +7,7 @@ import Base
 ///   2 | index u16 | revision u64 (0 for none)
 ///   3 | index u16
 /// ```
-package enum StoredOutcome: Equatable, Sendable {
+package enum StoredOutcome: Equatable, Sendable, WireMessage {
     /// Every record that the batch put now has `revision`. `existed` says for each change whether
     /// its record existed before.
     case applied(revision: UInt64, existed: [Bool])
@@ -17,34 +17,26 @@ package enum StoredOutcome: Equatable, Sendable {
     /// The change at `index` would exceed `StoredLimits.countMax` or `StoredLimits.bytesMax`.
     case full(index: Int)
 
-    package func encode(into writer: inout ByteWriter) {
+    private enum Kind: UInt8, WireValue { case applied = 1, conflict, full }
+
+    package func write(to wire: inout Wire) {
         switch self {
         case .applied(let revision, let existed):
-            writer.append(1)
-            writer.append(bigEndian: revision)
-            writer.append(lengthPrefixed16: existed.map { $0 ? 1 : 0 })
+            wire.put(Kind.applied, revision, Bytes16(existed.map { $0 ? 1 : 0 }))
         case .conflict(let index, let revision):
-            writer.append(2)
-            writer.append(bigEndian: UInt16(clamping: index))
-            writer.append(bigEndian: revision ?? 0)
-        case .full(let index):
-            writer.append(3)
-            writer.append(bigEndian: UInt16(clamping: index))
+            wire.put(Kind.conflict, UInt16(clamping: index), revision ?? UInt64(0))
+        case .full(let index): wire.put(Kind.full, UInt16(clamping: index))
         }
     }
 
-    package init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        switch try reader.readUInt8(bytes) {
-        case 1:
-            let revision = try reader.readUInt64(bytes)
-            let flags = bytes.array(try reader.takeLengthPrefixed16(bytes))
-            self = .applied(revision: revision, existed: flags.map { $0 != 0 })
-        case 2:
-            let index = Int(try reader.readUInt16(bytes))
-            let revision = try reader.readUInt64(bytes)
-            self = .conflict(index: index, revision: revision == 0 ? nil : revision)
-        case 3: self = .full(index: Int(try reader.readUInt16(bytes)))
-        default: throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .applied:
+            return .applied(revision: wire.read(), existed: wire.bytes16().map { $0 != 0 })
+        case .conflict:
+            let (index, revision): (UInt16, UInt64) = (wire.read(), wire.read())
+            return .conflict(index: Int(index), revision: revision == 0 ? nil : revision)
+        case .full: return .full(index: Int(wire.read() as UInt16))
         }
     }
 }

@@ -76,7 +76,7 @@ final class FlapDetector {
     /// A ban that has failed is not retried: a client that keeps flapping causes the next one.
     func banProposed(_ report: FlapReport, _ result: RawSpan) {
         var reader = ByteReader(result)
-        guard case .applied? = try? StoredOutcome(result, &reader),
+        guard case .applied? = try? StoredOutcome(result, reader: &reader),
             worker.tenants.hasRoom(for: report.tenant),
             let tenant = worker.tenants.register(report.tenant)
         else { return }

@@ -14,7 +14,7 @@ extension AdminHandler {
 
     func configurationChanged(_ ticket: UInt64, _ result: RawSpan) {
         var reader = ByteReader(result)
-        guard let outcome = try? StoredOutcome(result, &reader) else {
+        guard let outcome = try? StoredOutcome(result, reader: &reader) else {
             return respond(ticket, .refused(.malformed))
         }
         respond(ticket, .configurationChanged(outcome))
