@@ -1,9 +1,9 @@
 import Base
 
 /// A node of the cluster, as known to the node that handled the request.
-package struct AdminNode: Equatable, Sendable {
+package struct AdminNode: Equatable, Sendable, WireRecord {
     /// The node's membership state.
-    package enum State: UInt8, Sendable, CaseIterable {
+    package enum State: UInt8, Sendable, CaseIterable, WireValue {
         case up = 0
         case down = 1
         /// The node is handing its replicas over to other nodes.
@@ -56,46 +56,31 @@ package struct AdminNode: Equatable, Sendable {
 
     /// Whether this is a front node that is starting. One that has stopped is no longer listed.
     package var isJoining: Bool { role == .front && state == .down }
-}
 
-extension AdminNode {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: node.rawValue)
-        writer.append(text: name)
-        writer.append(text: address)
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(state.rawValue)
-        writer.append(role.code)
-        writer.append(flag: isAnswering)
-        writer.append(flag: isDrained)
-        writer.append(flag: isReachable)
-        writer.append(bigEndian: rangesLed)
-        writer.append(bigEndian: rangesVoted)
-        writer.append(bigEndian: rangesFollowed)
-        writer.append(text: itself.version)
-        writer.append(text: itself.clientAddress)
-        writer.append(bigEndian: itself.clients)
-        writer.append(flag: itself.isAlive)
-        writer.append(flag: itself.isDiskFull)
+    package static var blank: Self {
+        Self(
+            node: NodeID(0), name: "", address: "", epoch: LivenessEpoch(0), state: .up,
+            isAnswering: false, isDrained: false, isReachable: false, rangesLed: 0, rangesVoted: 0,
+            rangesFollowed: 0, itself: PeerDirectory.Node(version: "", clientAddress: ""))
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        node = NodeID(try reader.readUInt64(bytes))
-        name = try reader.text(bytes)
-        address = try reader.text(bytes)
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        state = try reader.code(bytes)
-        role = try NodeRole(code: try reader.readUInt8(bytes))
-        isAnswering = try reader.flag(bytes)
-        isDrained = try reader.flag(bytes)
-        isReachable = try reader.flag(bytes)
-        rangesLed = try reader.readUInt32(bytes)
-        rangesVoted = try reader.readUInt32(bytes)
-        rangesFollowed = try reader.readUInt32(bytes)
-        itself = PeerDirectory.Node(
-            version: try reader.text(bytes), clientAddress: try reader.text(bytes))
-        itself.clients = try reader.readUInt32(bytes)
-        itself.isAlive = try reader.flag(bytes)
-        itself.isDiskFull = try reader.flag(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&node)
+        wire.field(&name)
+        wire.field(&address)
+        wire.field(&epoch)
+        wire.field(&state)
+        wire.field(&role)
+        wire.field(&isAnswering)
+        wire.field(&isDrained)
+        wire.field(&isReachable)
+        wire.field(&rangesLed)
+        wire.field(&rangesVoted)
+        wire.field(&rangesFollowed)
+        wire.field(&itself.version)
+        wire.field(&itself.clientAddress)
+        wire.field(&itself.clients)
+        wire.field(&itself.isAlive)
+        wire.field(&itself.isDiskFull)
     }
 }

@@ -2,7 +2,7 @@ import Base
 import KV
 
 /// A range, as known to the node that handled the request.
-package struct AdminRange: Equatable, Sendable {
+package struct AdminRange: Equatable, Sendable, WireRecord {
     /// The size and load of a range, as its leader last reported them.
     package struct Usage: Equatable, Sendable {
         package var bytes: Int
@@ -63,48 +63,28 @@ package struct AdminRange: Equatable, Sendable {
     package static func toleratedFailures(alive: Int, of voters: Int) -> Int {
         max(alive - (voters / 2 + 1), 0)
     }
-}
 
-extension AdminRange {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: id)
-        writer.append(bytes32: bounds.start)
-        writer.append(optional: bounds.end) { $0.append(bytes32: $1) }
-        writer.append(bigEndian: boundaryVersion)
-        writer.append(optional: leader) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(list: voters) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(list: learners) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(UInt8(clamping: liveVoters))
-        writer.append(UInt8(clamping: dependableVoters))
-        writer.append(optional: homeLoop) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(optional: usage) { writer, usage in
-            for amount in [usage.bytes, usage.keys, usage.load] { writer.append(amount: amount) }
-        }
+    package static var blank: Self {
+        Self(
+            id: .blank, bounds: .all, boundaryVersion: 0, voters: [], learners: [], liveVoters: 0,
+            dependableVoters: 0)
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        id = try reader.readRangeID(bytes)
-        bounds = KeyBounds(
-            start: try reader.bytes32(bytes),
-            end: try reader.flag(bytes) ? try reader.bytes32(bytes) : nil)
-        boundaryVersion = try reader.readUInt64(bytes)
-        leader = try reader.flag(bytes) ? NodeID(try reader.readUInt64(bytes)) : nil
-        voters = try Self.nodes(bytes, &reader)
-        learners = try Self.nodes(bytes, &reader)
-        liveVoters = Int(try reader.readUInt8(bytes))
-        dependableVoters = Int(try reader.readUInt8(bytes))
-        homeLoop = try reader.flag(bytes) ? WorkerIndex(try reader.readUInt16(bytes)) : nil
-        usage = try reader.optional(bytes) { reader throws(ByteShortage) in
-            Usage(
-                bytes: try reader.amount(bytes), keys: try reader.amount(bytes),
-                load: try reader.amount(bytes))
-        }
-    }
-
-    private static func nodes(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage)
-        -> [NodeID]
-    {
-        try reader.list(bytes) { reader throws(ByteShortage) in NodeID(try reader.readUInt64(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&id)
+        wire.bytes32(&bounds.start)
+        wire.bytes32(&bounds.end)
+        wire.field(&boundaryVersion)
+        wire.field(&leader)
+        wire.field(&voters)
+        wire.field(&learners)
+        wire.number(&liveVoters, .u8)
+        wire.number(&dependableVoters, .u8)
+        wire.field(&homeLoop)
+        wire.optional(&usage, blank: Usage(bytes: 0, keys: 0, load: 0)) { wire, usage in
+            wire.field(&usage.bytes)
+            wire.field(&usage.keys)
+            wire.field(&usage.load)
         }
     }
 }

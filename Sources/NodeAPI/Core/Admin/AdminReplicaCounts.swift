@@ -1,7 +1,7 @@
 import Base
 
 /// The desired number of voters of each store, and how many ranges have reached it.
-package struct AdminReplicaCounts: Equatable, Sendable {
+package struct AdminReplicaCounts: Equatable, Sendable, WireRecord {
     /// The counts of one store.
     package struct Store: Equatable, Sendable {
         package var kind: StoreKind
@@ -27,25 +27,17 @@ package struct AdminReplicaCounts: Equatable, Sendable {
         self.stores = stores
         self.availableNodes = availableNodes
     }
-}
 
-extension AdminReplicaCounts {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list: stores) { writer, store in
-            writer.append(store.kind.rawValue)
-            writer.append(amount: store.voters)
-            writer.append(amount: store.ranges)
-            writer.append(amount: store.rangesComplete)
-        }
-        writer.append(amount: availableNodes)
-    }
+    package static var blank: Self { Self(stores: [], availableNodes: 0) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        stores = try reader.list(bytes) { reader throws(ByteShortage) in
-            Store(
-                kind: try reader.store(bytes), voters: try reader.amount(bytes),
-                ranges: try reader.amount(bytes), rangesComplete: try reader.amount(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&stores, .u32, blank: Store(kind: .dist, voters: 0, ranges: 0, rangesComplete: 0))
+        {
+            $0.field(&$1.kind)
+            $0.field(&$1.voters)
+            $0.field(&$1.ranges)
+            $0.field(&$1.rangesComplete)
         }
-        availableNodes = try reader.amount(bytes)
+        wire.field(&availableNodes)
     }
 }

@@ -2,7 +2,7 @@ import Base
 import KV
 
 /// The cluster's active version, and the versions that each member works with.
-package struct AdminVersions: Equatable, Sendable {
+package struct AdminVersions: Equatable, Sendable, WireRecord {
     /// One member of the cluster.
     package struct Node: Equatable, Sendable {
         package var node: NodeID
@@ -43,29 +43,18 @@ package struct AdminVersions: Equatable, Sendable {
         guard target > active else { return [] }
         return nodes.filter { !$0.isCurrent || $0.versions?.contains(target) != true }
     }
-}
 
-extension AdminVersions {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(active.rawValue)
-        writer.append(list: nodes) { writer, node in
-            writer.append(bigEndian: node.node.rawValue)
-            writer.append(text: node.name)
-            writer.append(text: node.release)
-            writer.append(flag: node.versions != nil)
-            node.versions?.encode(into: &writer)
-            writer.append(flag: node.isCurrent)
-        }
-    }
+    package static var blank: Self { Self(active: .legacy, nodes: []) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        active = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-        nodes = try reader.list(bytes) { reader throws(ByteShortage) in
-            Node(
-                node: NodeID(try reader.readUInt64(bytes)), name: try reader.text(bytes),
-                release: try reader.text(bytes),
-                versions: try reader.flag(bytes) ? try VersionRange(bytes, reader: &reader) : nil,
-                isCurrent: try reader.flag(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&active)
+        let blank = Node(node: NodeID(0), name: "", release: "", isCurrent: false)
+        wire.list(&nodes, .u32, blank: blank) { wire, node in
+            wire.field(&node.node)
+            wire.field(&node.name)
+            wire.field(&node.release)
+            wire.field(&node.versions)
+            wire.field(&node.isCurrent)
         }
     }
 }

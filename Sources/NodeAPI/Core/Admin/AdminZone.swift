@@ -1,7 +1,7 @@
 import Base
 
 /// A zone (`cluster.zone`), as known to the node that handled the request.
-package struct AdminZone: Equatable, Sendable {
+package struct AdminZone: Equatable, Sendable, WireRecord {
     /// What decides whether a zone may fail, about one node.
     package struct Member: Sendable {
         let node: NodeID
@@ -19,11 +19,11 @@ package struct AdminZone: Equatable, Sendable {
         }
     }
 
-    package let name: String
-    package let nodes: [NodeID]
+    package private(set) var name: String
+    package private(set) var nodes: [NodeID]
     /// Whether every range would keep its majority, and clients would find a node, if all nodes of
     /// this zone failed now.
-    package let mayFail: Bool
+    package private(set) var mayFail: Bool
 
     /// The zones of `members`, by name. `voters` has the voters of each range, and is nil while the
     /// state of the cluster is not known. No zone may fail then.
@@ -39,20 +39,12 @@ package struct AdminZone: Equatable, Sendable {
                 mayFail: keepsMajorities == true && survivors.contains(where: \.servesClients))
         }
     }
-}
 
-extension AdminZone {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: name)
-        writer.append(list: nodes) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(flag: mayFail)
-    }
+    package static var blank: Self { Self(name: "", nodes: [], mayFail: false) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        name = try reader.text(bytes)
-        nodes = try reader.list(bytes) { reader throws(ByteShortage) in
-            NodeID(try reader.readUInt64(bytes))
-        }
-        mayFail = try reader.flag(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&name)
+        wire.field(&nodes)
+        wire.field(&mayFail)
     }
 }
