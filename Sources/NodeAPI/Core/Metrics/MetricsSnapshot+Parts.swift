@@ -26,7 +26,7 @@ extension MetricsSnapshot {
     }
 
     /// A worker's share of one listener's traffic.
-    package struct Listener: Equatable, Sendable {
+    package struct Listener: Equatable, Sendable, WireRecord {
         package var name: String
         package var connections: UInt64
         package var bytesIn: UInt64
@@ -38,10 +38,19 @@ extension MetricsSnapshot {
             self.bytesIn = bytesIn
             self.bytesOut = bytesOut
         }
+
+        package static var blank: Self { Self(name: "", connections: 0, bytesIn: 0, bytesOut: 0) }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&name)
+            wire.field(&connections)
+            wire.field(&bytesIn)
+            wire.field(&bytesOut)
+        }
     }
 
     /// A replica that is homed on the worker.
-    package struct Replica: Equatable, Sendable {
+    package struct Replica: Equatable, Sendable, WireRecord {
         package var range: RangeID
         package var isLeader: Bool
         /// The last applied entry of the log; 0 without a log.
@@ -68,10 +77,24 @@ extension MetricsSnapshot {
             get { stored[metric.rawValue] ?? 0 }
             set { stored[metric.rawValue] = newValue }
         }
+
+        package static var blank: Self {
+            Self(range: .blank, isLeader: false, logIndex: 0, size: RangeSize())
+        }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&range)
+            wire.field(&isLeader)
+            wire.field(&logIndex)
+            wire.field(&size.bytes)
+            wire.field(&size.keys)
+            wire.field(&lag)
+            wire.dictionary(&stored, .u32)
+        }
     }
 }
 
-extension MetricsSnapshot.Tenant {
+extension MetricsSnapshot.Tenant: WireRecord {
     /// The gauges of the whole node. A quota with the limit 0 is unlimited.
     package init(_ name: TenantName, _ account: TenantAccount, _ settings: TenantSettings) {
         self.init(name: name.text)
@@ -85,90 +108,40 @@ extension MetricsSnapshot.Tenant {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: name)
-        writer.append(bigEndian: connections)
-        MetricsSnapshot.append(counts: events, to: &writer)
-        MetricsSnapshot.append(counts: drops, to: &writer)
-        writer.append(bigEndian: bytesIn)
-        writer.append(bigEndian: bytesOut)
-        var rows = quotas.map { ($0.resource.rawValue, $0.used, $0.limit) }
+    package static var blank: Self { Self(name: "") }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&name)
+        wire.field(&connections)
+        wire.dictionary(&events, .u32)
+        wire.dictionary(&drops, .u32)
+        wire.field(&bytesIn)
+        wire.field(&bytesOut)
+        var rows = quotas.map { (number: $0.resource.rawValue, used: $0.used, limit: $0.limit) }
         for (position, gauge) in Self.gauges.enumerated() where self[keyPath: gauge] > 0 {
             rows.append((.max - UInt8(position), self[keyPath: gauge], 0))
         }
-        writer.append(list: rows) {
-            $0.append($1.0)
-            $0.append(bigEndian: $1.1)
-            $0.append(bigEndian: $1.2)
+        wire.list(&rows, .u32, blank: (0, 0, 0)) { wire, row in
+            wire.field(&row.number)
+            wire.field(&row.used)
+            wire.field(&row.limit)
         }
-    }
-
-    /// Skips a resource that only a later release knows.
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        self.init(name: try reader.text(bytes))
-        connections = try reader.readUInt64(bytes)
-        events = try MetricsSnapshot.counts(bytes, &reader)
-        drops = try MetricsSnapshot.counts(bytes, &reader)
-        bytesIn = try reader.readUInt64(bytes)
-        bytesOut = try reader.readUInt64(bytes)
-        let rows = try reader.list(bytes) { reader throws(ByteShortage) in
-            try (reader.readUInt8(bytes), reader.readUInt64(bytes), reader.readUInt64(bytes))
-        }
-        for (number, used, limit) in rows {
+        for (number, used, limit) in rows where wire.isReading {
             if let gauge = Self.gauges.dropFirst(Int(UInt8.max - number)).first {
                 self[keyPath: gauge] = used
             }
+            // Skips a resource that only a later release knows.
             guard let resource = ResourceType(rawValue: number) else { continue }
             quotas.append(.init(resource: resource, used: used, limit: limit))
         }
     }
 }
 
-extension MetricsSnapshot.Listener {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: name)
-        for value in [connections, bytesIn, bytesOut] { writer.append(bigEndian: value) }
+extension LatencyHistogram: WireValue {
+    package static func read(from wire: inout Wire) -> Self {
+        wire.require(
+            Self(buckets: wire.read(), seconds: Double(bitPattern: wire.read())), or: Self())
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        name = try reader.text(bytes)
-        connections = try reader.readUInt64(bytes)
-        bytesIn = try reader.readUInt64(bytes)
-        bytesOut = try reader.readUInt64(bytes)
-    }
-}
-
-extension MetricsSnapshot.Replica {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(rangeID: range)
-        writer.append(flag: isLeader)
-        for value in [logIndex, size.bytes, size.keys] { writer.append(bigEndian: value) }
-        writer.append(optional: lag) { $0.append(bigEndian: $1) }
-        MetricsSnapshot.append(counts: stored, to: &writer)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        range = try reader.readRangeID(bytes)
-        isLeader = try reader.flag(bytes)
-        logIndex = try reader.readUInt64(bytes)
-        size = RangeSize(bytes: try reader.readUInt64(bytes), keys: try reader.readUInt64(bytes))
-        lag = try reader.flag(bytes) ? try reader.readUInt64(bytes) : nil
-        stored = try MetricsSnapshot.counts(bytes, &reader)
-    }
-}
-
-extension LatencyHistogram {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list: buckets) { $0.append(bigEndian: $1) }
-        writer.append(bigEndian: seconds.bitPattern)
-    }
-
-    static func decode(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) -> Self {
-        let buckets = try reader.list(bytes) { reader throws(ByteShortage) in
-            try reader.readUInt64(bytes)
-        }
-        let seconds = Double(bitPattern: try reader.readUInt64(bytes))
-        guard let histogram = Self(buckets: buckets, seconds: seconds) else { throw ByteShortage() }
-        return histogram
-    }
+    package func write(to wire: inout Wire) { wire.put(buckets, seconds.bitPattern) }
 }

@@ -10,7 +10,7 @@ import Policy
 ///       | bytes in u64 | bytes out u64 | list of quota)
 ///   | aggregated tenants u32 | list of listener | list of replica | list of histogram
 /// ```
-package struct MetricsSnapshot: Equatable, Sendable {
+package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
     /// A worker's counters for one tenant. Event kinds and drop reasons with a count of zero are
     /// omitted.
     package struct Tenant: Equatable, Sendable {
@@ -73,51 +73,31 @@ package struct MetricsSnapshot: Equatable, Sendable {
         set { latency[Int(id.rawValue)] = newValue }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: worker.rawValue)
-        writer.append(list: values) { $0.append(bigEndian: $1) }
-        writer.append(list: tenants) { $1.encode(into: &$0) }
-        writer.append(bigEndian: aggregatedTenants)
-        writer.append(list: listeners) { $1.encode(into: &$0) }
-        writer.append(list: replicas) { $1.encode(into: &$0) }
-        writer.append(list: latency) { $1.encode(into: &$0) }
+    package static var blank: Self { Self(worker: WorkerIndex(0)) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&worker)
+        Self.code(known: &values, &wire)
+        wire.field(&tenants)
+        wire.field(&aggregatedTenants)
+        wire.field(&listeners)
+        wire.field(&replicas)
+        Self.code(known: &latency, &wire)
     }
 
-    static func append(counts: [UInt8: UInt64], to writer: inout ByteWriter) {
-        writer.append(list: counts.sorted { $0.key < $1.key }) {
-            $0.append($1.key)
-            $0.append(bigEndian: $1.value)
+    /// Another release may have fewer or more metrics. The list keeps its length.
+    private static func code<Value: WireValue>(known values: inout [Value], _ wire: inout Wire) {
+        var sent = values
+        wire.field(&sent)
+        for (index, value) in zip(values.indices, sent) where wire.isReading {
+            values[index] = value
         }
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        self.init(worker: WorkerIndex(try reader.readUInt16(bytes)))
-        let received = try reader.list(bytes) { reader throws(ByteShortage) in
-            try reader.readUInt64(bytes)
-        }
-        // Another release may have fewer or more metrics.
-        for index in values.indices where index < received.count { values[index] = received[index] }
-        tenants = try reader.list(bytes, of: Tenant.init)
-        aggregatedTenants = try reader.readUInt32(bytes)
-        listeners = try reader.list(bytes, of: Listener.init)
-        replicas = try reader.list(bytes, of: Replica.init)
-        let histograms = try reader.list(bytes, of: LatencyHistogram.decode)
-        for (index, histogram) in zip(latency.indices, histograms) { latency[index] = histogram }
-    }
-
-    static func counts(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> [UInt8: UInt64] {
-        let pairs = try reader.list(bytes) { reader throws(ByteShortage) in
-            (key: try reader.readUInt8(bytes), value: try reader.readUInt64(bytes))
-        }
-        return Dictionary(pairs.map { ($0.key, $0.value) }) { $1 }
     }
 }
 
 /// A worker's report of its own health. That the worker responds at all is the most important
 /// signal. It never leaves the node.
-package struct WorkerHealth: Equatable, Sendable {
+package struct WorkerHealth: Equatable, Sendable, WireRecord {
     package var worker: WorkerIndex
     package var isDraining = false
     /// An operator has drained the node.
@@ -141,36 +121,20 @@ package struct WorkerHealth: Equatable, Sendable {
 
     package init(worker: WorkerIndex) { self.worker = worker }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: worker.rawValue)
-        writer.append(flag: isDraining)
-        writer.append(flag: isOutOfService)
-        writer.append(UInt8(clamping: toleratedFailures))
-        writer.append(flag: isLate)
-        writer.append(flag: isShortOfMemory)
-        writer.append(list: leaderless) { $0.append(text: $1) }
-        writer.append(list: obstacles) { $0.append(text: $1) }
-        writer.append(flag: isDiskFull)
-        writer.append(flag: isShedding)
-        view.encode(into: &writer)
-    }
+    package static var blank: Self { Self(worker: WorkerIndex(0)) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        worker = WorkerIndex(try reader.readUInt16(bytes))
-        isDraining = try reader.flag(bytes)
-        isOutOfService = try reader.flag(bytes)
-        toleratedFailures = Int(try reader.readUInt8(bytes))
-        isLate = try reader.flag(bytes)
-        isShortOfMemory = try reader.flag(bytes)
-        leaderless = try reader.list(bytes) { reader throws(ByteShortage) in
-            try reader.text(bytes)
-        }
-        obstacles = try reader.list(bytes) { reader throws(ByteShortage) in
-            try reader.text(bytes)
-        }
-        isDiskFull = try reader.flag(bytes)
-        isShedding = try reader.flag(bytes)
-        view = try ClusterView(bytes, reader: &reader)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&worker)
+        wire.field(&isDraining)
+        wire.field(&isOutOfService)
+        wire.number(&toleratedFailures, .u8)
+        wire.field(&isLate)
+        wire.field(&isShortOfMemory)
+        wire.field(&leaderless)
+        wire.field(&obstacles)
+        wire.field(&isDiskFull)
+        wire.field(&isShedding)
+        wire.field(&view)
     }
 }
 

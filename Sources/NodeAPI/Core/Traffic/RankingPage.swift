@@ -6,7 +6,7 @@ import Base
 ///   worker u16 | optional next cell u32
 ///   | list of (tenant s16 | client ID s16 | user s16 | connected at u64 | traffic)
 /// ```
-package struct RankingPage: Equatable, Sendable {
+package struct RankingPage: Equatable, Sendable, WireRecord {
     /// One connection. Its names are cut to `DiagnosticLimits.nameBytes`.
     package struct Client: Equatable, Sendable {
         package var tenant = "", clientID = "", user = ""
@@ -17,34 +17,24 @@ package struct RankingPage: Equatable, Sendable {
         package init() {}
     }
 
-    package let worker: WorkerIndex
+    package private(set) var worker: WorkerIndex
     /// Nil after the last part.
     package var nextCell: UInt32?
     package var clients: [Client] = []
 
     package init(worker: WorkerIndex) { self.worker = worker }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: worker.rawValue)
-        writer.append(optional: nextCell) { $0.append(bigEndian: $1) }
-        writer.append(list: clients) { writer, client in
-            for name in [client.tenant, client.clientID, client.user] { writer.append(text: name) }
-            writer.append(bigEndian: client.connectedAt)
-            client.traffic.encode(into: &writer)
-        }
-    }
+    package static var blank: Self { Self(worker: WorkerIndex(0)) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        worker = WorkerIndex(try reader.readUInt16(bytes))
-        nextCell = try reader.flag(bytes) ? try reader.readUInt32(bytes) : nil
-        clients = try reader.list(bytes) { reader throws(ByteShortage) in
-            var client = Client()
-            client.tenant = try reader.text(bytes)
-            client.clientID = try reader.text(bytes)
-            client.user = try reader.text(bytes)
-            client.connectedAt = try reader.readUInt64(bytes)
-            client.traffic = try Traffic(bytes, &reader)
-            return client
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&worker)
+        wire.field(&nextCell)
+        wire.list(&clients, .u32, blank: Client()) { wire, client in
+            wire.field(&client.tenant)
+            wire.field(&client.clientID)
+            wire.field(&client.user)
+            wire.field(&client.connectedAt)
+            wire.field(&client.traffic)
         }
     }
 }

@@ -6,11 +6,11 @@ import Policy
 /// ```
 ///   optional tenant | counter u8 | limit u64 | minimum u64 | cell u32
 /// ```
-package struct RankingQuery: Equatable, Sendable {
+package struct RankingQuery: Equatable, Sendable, WireRecord {
     /// Nil for all tenants.
-    package let tenant: TenantName?
-    package let counter: Traffic.Counter
-    package let limit: Int
+    package private(set) var tenant: TenantName?
+    package private(set) var counter: Traffic.Counter
+    package private(set) var limit: Int
     /// Connections with a lower count are left out.
     package var minimum: UInt64 = 0
     /// Where the part begins. It has up to `NodeRequestLimits.scanMax` cells.
@@ -22,19 +22,13 @@ package struct RankingQuery: Equatable, Sendable {
         self.limit = min(limit, NodeRequestLimits.pageMax)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(optional: tenant) { $0.append(text: $1.text) }
-        writer.append(counter.rawValue)
-        writer.append(amount: limit)
-        writer.append(bigEndian: minimum)
-        writer.append(bigEndian: cell)
-    }
+    package static var blank: Self { Self(tenant: nil, counter: .messagesIn, limit: 0) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let tenant = try reader.flag(bytes) ? try reader.tenant(bytes) : nil
-        let counter: Traffic.Counter = try reader.code(bytes)
-        self.init(tenant: tenant, counter: counter, limit: try reader.amount(bytes))
-        minimum = try reader.readUInt64(bytes)
-        cell = try reader.readUInt32(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.field(&counter)
+        wire.pageSize(&limit)
+        wire.field(&minimum)
+        wire.field(&cell)
     }
 }

@@ -5,9 +5,9 @@ import Policy
 ///
 /// Bytes are those of all MQTT packets, without TLS and WebSocket framing. Every connection holds
 /// one, so it must not grow. It is encoded as one u64 for each `Counter`.
-package struct Traffic: Equatable, Sendable, BitwiseCopyable {
+package struct Traffic: Equatable, Sendable, BitwiseCopyable, WireRecord {
     /// One of the counters. Its name is that in the HTTP API, and its number travels between nodes.
-    package enum Counter: UInt8, CaseIterable, Sendable {
+    package enum Counter: UInt8, CaseIterable, Sendable, WireValue {
         case messagesIn, messagesOut, bytesIn, bytesOut
     }
 
@@ -37,12 +37,10 @@ package struct Traffic: Equatable, Sendable, BitwiseCopyable {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        for counter in Counter.allCases { writer.append(bigEndian: self[counter]) }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        for counter in Counter.allCases { self[counter] = try reader.readUInt64(bytes) }
+    package mutating func code(_ wire: inout Wire) {
+        for counter in Counter.allCases { wire.field(&self[counter]) }
     }
 }
 

@@ -9,13 +9,13 @@ import Base
 ///   worker u16 | cell u32 | optional next cell u32 | taken at u64 | list of entries, u64 each
 ///   entry:  offset from the first cell u16 | low bits of the generation u16 | of the count u32
 /// ```
-package struct TrafficBaseline: Equatable, Sendable {
-    package let worker: WorkerIndex
-    package let cell: UInt32
+package struct TrafficBaseline: Equatable, Sendable, WireRecord {
+    package private(set) var worker: WorkerIndex
+    package private(set) var cell: UInt32
     /// Nil after the last part.
     package var nextCell: UInt32?
     /// On the worker's clock.
-    package let takenAt: Instant
+    package private(set) var takenAt: Instant
     /// In the order of the cells. A connection whose count is 0 has no entry.
     private var entries: [UInt64] = []
 
@@ -46,21 +46,15 @@ package struct TrafficBaseline: Equatable, Sendable {
             | UInt64(generation & 0xFFFF)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: worker.rawValue)
-        writer.append(bigEndian: cell)
-        writer.append(optional: nextCell) { $0.append(bigEndian: $1) }
-        writer.append(bigEndian: takenAt.nanoseconds)
-        writer.append(list: entries) { $0.append(bigEndian: $1) }
+    package static var blank: Self {
+        Self(worker: WorkerIndex(0), cell: 0, takenAt: Instant(nanoseconds: 0))
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        worker = WorkerIndex(try reader.readUInt16(bytes))
-        cell = try reader.readUInt32(bytes)
-        nextCell = try reader.flag(bytes) ? try reader.readUInt32(bytes) : nil
-        takenAt = Instant(nanoseconds: try reader.readUInt64(bytes))
-        entries = try reader.list(bytes) { reader throws(ByteShortage) in
-            try reader.readUInt64(bytes)
-        }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&worker)
+        wire.field(&cell)
+        wire.field(&nextCell)
+        wire.field(&takenAt)
+        wire.field(&entries)
     }
 }
