@@ -2,19 +2,19 @@ import Base
 import KV
 
 /// The response to a `BackupRequest`.
-package enum BackupResponse: Equatable, Sendable {
+package enum BackupResponse: Equatable, Sendable, WireMessage {
     /// An open export, and the range as it was at the exported log index.
-    package struct Export: Equatable, Sendable {
+    package struct Export: Equatable, Sendable, WireRecord {
         /// The node that has the export, and its number there. Any worker of that node serves it.
-        package let node: NodeID
-        package let number: UInt64
-        package let cluster: String
+        package private(set) var node: NodeID
+        package private(set) var number: UInt64
+        package private(set) var cluster: String
         /// The cluster version whose formats the rows have.
-        package let clusterVersion: ClusterVersion
+        package private(set) var clusterVersion: ClusterVersion
         /// The first key of the next range, or nil for the last range of a store.
-        package let end: [UInt8]?
-        package let time: WallTime
-        package let term: UInt64
+        package private(set) var end: [UInt8]?
+        package private(set) var time: WallTime
+        package private(set) var term: UInt64
 
         package init(
             node: NodeID, number: UInt64, cluster: String, clusterVersion: ClusterVersion,
@@ -28,10 +28,26 @@ package enum BackupResponse: Equatable, Sendable {
             self.time = time
             self.term = term
         }
+
+        package static var blank: Self {
+            Self(
+                node: NodeID(0), number: 0, cluster: "", clusterVersion: .legacy, time: .zero,
+                term: 0)
+        }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&node)
+            wire.field(&number)
+            wire.field(&cluster)
+            wire.field(&clusterVersion)
+            wire.bytes32(&end)
+            wire.field(&time)
+            wire.field(&term)
+        }
     }
 
     /// Why a request was not carried out. The raw values are part of the wire format.
-    package enum Refusal: UInt8, Sendable {
+    package enum Refusal: UInt8, Sendable, WireValue {
         /// The node has `storage: memory`.
         case noStore = 1
         case notBoundary
@@ -50,69 +66,31 @@ package enum BackupResponse: Equatable, Sendable {
     /// The state store could not be read.
     case failed(String)
 
-    private enum Kind: UInt8 { case notLeader = 1, waiting, opened, part, closed, refused, failed }
+    private enum Kind: UInt8, WireValue {
+        case notLeader = 1, waiting, opened, part, closed, refused, failed
+    }
 
-    func encode(into writer: inout ByteWriter) {
+    package func write(to wire: inout Wire) {
         switch self {
-        case .notLeader(let leader):
-            writer.append(Kind.notLeader.rawValue)
-            writer.append(optional: leader) { $0.append(address: $1) }
-        case .waiting(let address, let barrier):
-            writer.append(Kind.waiting.rawValue)
-            writer.append(address: address)
-            barrier.encode(into: &writer)
-        case .opened(let export):
-            writer.append(Kind.opened.rawValue)
-            export.encode(into: &writer)
-        case .part(let part):
-            writer.append(Kind.part.rawValue)
-            writer.append(bytes32: part.bytes)
-            writer.append(flag: part.isLast)
-        case .closed: writer.append(Kind.closed.rawValue)
-        case .refused(let refusal): writer.append([Kind.refused.rawValue, refusal.rawValue])
-        case .failed(let problem):
-            writer.append(Kind.failed.rawValue)
-            writer.append(text: problem)
+        case .notLeader(let leader): wire.put(Kind.notLeader, leader)
+        case .waiting(let address, let barrier): wire.put(Kind.waiting, address, barrier)
+        case .opened(let export): wire.put(Kind.opened, export)
+        case .part(let part): wire.put(Kind.part, Bytes32(part.bytes), part.isLast)
+        case .closed: wire.put(Kind.closed)
+        case .refused(let refusal): wire.put(Kind.refused, refusal)
+        case .failed(let problem): wire.put(Kind.failed, problem)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind: Kind = try reader.code(bytes)
-        switch kind {
-        case .notLeader:
-            self = .notLeader(try reader.flag(bytes) ? try reader.readWorkerAddress(bytes) : nil)
-        case .waiting:
-            self = .waiting(try reader.readWorkerAddress(bytes), try ReadBarrier(bytes, &reader))
-        case .opened: self = .opened(try Export(bytes, &reader))
-        case .part:
-            self = .part(.init(bytes: try reader.bytes32(bytes), isLast: try reader.flag(bytes)))
-        case .closed: self = .closed
-        case .refused:
-            let refusal: Refusal = try reader.code(bytes)
-            self = .refused(refusal)
-        case .failed: self = .failed(try reader.text(bytes))
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .notLeader: .notLeader(wire.read())
+        case .waiting: .waiting(wire.read(), wire.read())
+        case .opened: .opened(wire.read())
+        case .part: .part(StateExports.Part(bytes: wire.bytes32(), isLast: wire.read()))
+        case .closed: .closed
+        case .refused: .refused(wire.read())
+        case .failed: .failed(wire.read())
         }
-    }
-}
-
-extension BackupResponse.Export {
-    fileprivate func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: node.rawValue)
-        writer.append(bigEndian: number)
-        writer.append(text: cluster)
-        writer.append(clusterVersion.rawValue)
-        writer.append(optional: end) { $0.append(bytes32: $1) }
-        writer.append(bigEndian: time.milliseconds)
-        writer.append(bigEndian: term)
-    }
-
-    fileprivate init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        node = NodeID(try reader.readUInt64(bytes))
-        number = try reader.readUInt64(bytes)
-        cluster = try reader.text(bytes)
-        clusterVersion = ClusterVersion(rawValue: try reader.readUInt8(bytes))
-        end = try reader.flag(bytes) ? try reader.bytes32(bytes) : nil
-        time = WallTime(milliseconds: try reader.readUInt64(bytes))
-        term = try reader.readUInt64(bytes)
     }
 }

@@ -7,43 +7,35 @@ import Base
 ///   coordinator --run--> first worker of each node --order--> each worker of that node
 ///   coordinator <--nodeReport-- first worker <--workerReport--
 /// ```
-package enum RebalanceMessage {
+package enum RebalanceMessage: WireMessage {
     case run(RebalanceRun)
     case nodeReport(ShedReport)
     case order(ShedOrder)
     case workerReport(ShedReport)
 
-    package func encode(into writer: inout ByteWriter) {
+    private enum Kind: UInt8, WireValue { case run = 1, nodeReport, order, workerReport }
+
+    package func write(to wire: inout Wire) {
         switch self {
-        case .run(let run):
-            writer.append(1)
-            run.encode(into: &writer)
-        case .nodeReport(let report):
-            writer.append(2)
-            report.encode(into: &writer)
-        case .order(let order):
-            writer.append(3)
-            order.encode(into: &writer)
-        case .workerReport(let report):
-            writer.append(4)
-            report.encode(into: &writer)
+        case .run(let run): wire.put(Kind.run, run)
+        case .nodeReport(let report): wire.put(Kind.nodeReport, report)
+        case .order(let order): wire.put(Kind.order, order)
+        case .workerReport(let report): wire.put(Kind.workerReport, report)
         }
     }
 
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        switch try reader.readUInt8(bytes) {
-        case 1: self = .run(try RebalanceRun(bytes, &reader))
-        case 2: self = .nodeReport(try ShedReport(bytes, &reader))
-        case 3: self = .order(try ShedOrder(bytes, &reader))
-        case 4: self = .workerReport(try ShedReport(bytes, &reader))
-        default: throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .run: .run(wire.read())
+        case .nodeReport: .nodeReport(wire.read())
+        case .order: .order(wire.read())
+        case .workerReport: .workerReport(wire.read())
         }
     }
 }
 
 /// Tells a worker how many clients it may have disconnected in a round so far.
-package struct ShedOrder {
+package struct ShedOrder: WireRecord {
     package var round = RebalanceRound()
     /// By `MoveRank`.
     package var granted = MoveRank.zeros
@@ -57,10 +49,24 @@ package struct ShedOrder {
         self.granted = granted
         self.targets = targets
     }
+
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&round.run)
+        wire.number(&round.number, .u32)
+        for rank in granted.indices { wire.number(&granted[rank], .u32) }
+        var pairs = zip(targets.addresses, targets.rooms).map { (address: $0, room: $1) }
+        wire.list(&pairs, .u32, blank: ("", 0)) { wire, pair in
+            wire.field(&pair.address)
+            wire.number(&pair.room, .u32)
+        }
+        for (address, room) in pairs where wire.isReading { targets.add(address, room: room) }
+    }
 }
 
 /// The clients of a worker, or of a whole node, in one round.
-package struct ShedReport {
+package struct ShedReport: WireRecord {
     package var round = RebalanceRound()
     package var clients = 0
     /// By `MoveRank`, at the start of the round. Valid once `isCounted`.
@@ -106,62 +112,21 @@ package struct ShedReport {
         isServing = isServing && other.isServing
         isOverloaded = isOverloaded || other.isOverloaded
     }
-}
 
-extension ShedOrder {
-    fileprivate func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: round.run)
-        writer.append(counts: [round.number] + granted + [targets.addresses.count])
-        for (address, room) in zip(targets.addresses, targets.rooms) {
-            writer.append(text: address)
-            writer.append(counts: [room])
-        }
-    }
+    package static var blank: Self { Self() }
 
-    fileprivate init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        round.run = try reader.readUInt64(bytes)
-        round.number = try reader.count32(bytes)
-        for rank in granted.indices { granted[rank] = try reader.count32(bytes) }
-        for _ in 0..<(try reader.count32(bytes)) {
-            targets.add(try reader.text(bytes), room: try reader.count32(bytes))
-        }
-    }
-}
-
-extension ShedReport {
-    fileprivate func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: round.run)
-        writer.append(
-            counts: [round.number, clients, handled, skipped, atRisk, capacity] + movable)
-        writer.append(text: address)
-        for flag in [isCounted, isServing, isOverloaded] { writer.append(flag: flag) }
-    }
-
-    fileprivate init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        round.run = try reader.readUInt64(bytes)
-        round.number = try reader.count32(bytes)
-        clients = try reader.count32(bytes)
-        handled = try reader.count32(bytes)
-        skipped = try reader.count32(bytes)
-        atRisk = try reader.count32(bytes)
-        capacity = try reader.count32(bytes)
-        for rank in movable.indices { movable[rank] = try reader.count32(bytes) }
-        address = try reader.text(bytes)
-        isCounted = try reader.flag(bytes)
-        isServing = try reader.flag(bytes)
-        isOverloaded = try reader.flag(bytes)
-    }
-}
-
-extension ByteWriter {
-    /// Appends a u32 for each number. Sums of such numbers cannot overflow.
-    mutating func append(counts: [Int]) {
-        for count in counts { append(bigEndian: UInt32(clamping: count)) }
-    }
-}
-
-extension ByteReader {
-    mutating func count32(_ bytes: RawSpan) throws(ByteShortage) -> Int {
-        Int(try readUInt32(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&round.run)
+        wire.number(&round.number, .u32)
+        wire.number(&clients, .u32)
+        wire.number(&handled, .u32)
+        wire.number(&skipped, .u32)
+        wire.number(&atRisk, .u32)
+        wire.number(&capacity, .u32)
+        for rank in movable.indices { wire.number(&movable[rank], .u32) }
+        wire.field(&address)
+        wire.field(&isCounted)
+        wire.field(&isServing)
+        wire.field(&isOverloaded)
     }
 }

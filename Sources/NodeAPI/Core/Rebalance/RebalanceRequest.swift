@@ -2,31 +2,28 @@ import Base
 
 /// An admin request to the first worker of a node. The response holds the node's `RebalanceRun`,
 /// or is `done` if it has none. Before cluster version 3 it is refused with `nodeNeeded`.
-package enum RebalanceRequest: Equatable, Sendable {
+package enum RebalanceRequest: Equatable, Sendable, WireMessage {
     case show
     /// Refused with `moved` while a run is in progress.
     case start(RebalanceOptions)
     /// Offers a copy from another node, or one that has been stopped.
     case merge(RebalanceRun)
 
-    func encode(into writer: inout ByteWriter) {
+    private enum Kind: UInt8, WireValue { case show = 1, start, merge }
+
+    package func write(to wire: inout Wire) {
         switch self {
-        case .show: writer.append(1)
-        case .start(let options):
-            writer.append(2)
-            options.encode(into: &writer)
-        case .merge(let run):
-            writer.append(3)
-            run.encode(into: &writer)
+        case .show: wire.put(Kind.show)
+        case .start(let options): wire.put(Kind.start, options)
+        case .merge(let run): wire.put(Kind.merge, run)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        switch try reader.readUInt8(bytes) {
-        case 1: self = .show
-        case 2: self = .start(try RebalanceOptions(bytes, &reader))
-        case 3: self = .merge(try RebalanceRun(bytes, &reader))
-        default: throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .show: .show
+        case .start: .start(wire.read())
+        case .merge: .merge(wire.read())
         }
     }
 }

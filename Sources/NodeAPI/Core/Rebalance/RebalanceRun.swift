@@ -1,7 +1,7 @@
 import Base
 
 /// What an operator chooses for a rebalance.
-package struct RebalanceOptions: Equatable, Sendable {
+package struct RebalanceOptions: Equatable, Sendable, WireRecord {
     /// Disconnects per second in the whole cluster.
     package var rate = 500
     /// How far from the mean a node may stay.
@@ -12,15 +12,27 @@ package struct RebalanceOptions: Equatable, Sendable {
     package var isLossless = false
 
     package init() {}
+
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.number(&rate, .u32)
+        wire.number(&tolerancePercent, .u32)
+        wire.number(&delaySeconds, .u32)
+        wire.field(&isLossless)
+        wire.require(RebalanceLimits.rates.contains(rate))
+        wire.require(RebalanceLimits.delays.contains(delaySeconds))
+        wire.require(RebalanceLimits.tolerances.contains(tolerancePercent))
+    }
 }
 
 /// The state of one rebalance. Every node keeps the newest copy that it has seen, in memory.
 ///
 /// Only the coordinator advances a run, but any node may end it or take it over. `isNewer` orders
 /// all copies, so the nodes agree once they have heard each other. Has one entry per node.
-package struct RebalanceRun: Equatable, Sendable {
+package struct RebalanceRun: Equatable, Sendable, WireRecord {
     /// A round goes from `measuring` to `settling`. The last three end the run.
-    package enum Phase: UInt8, Sendable {
+    package enum Phase: UInt8, Sendable, WireValue {
         case measuring, announcing, moving, settling, waiting
         case completed, incomplete, stopped
     }
@@ -60,8 +72,8 @@ package struct RebalanceRun: Equatable, Sendable {
     }
 
     /// Milliseconds since 1970. Identifies the run, and is higher than that of the run before.
-    package let startedAt: UInt64
-    package let options: RebalanceOptions
+    package private(set) var startedAt: UInt64
+    package private(set) var options: RebalanceOptions
     package var coordinator: NodeID
     package var epoch: LivenessEpoch
     /// Rises with each measurement and each takeover.
@@ -122,6 +134,36 @@ package struct RebalanceRun: Equatable, Sendable {
         enter(outcome)
         (self.obstacle, remaining, endedAt) = (obstacle, undone, max(time.milliseconds, startedAt))
     }
+
+    package static var blank: Self { Self(.blank, at: 0, by: NodeID(0), LivenessEpoch(0)) }
+
+    /// All counts are u32, so that their sums cannot overflow.
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&startedAt)
+        wire.field(&endedAt)
+        wire.field(&coordinator)
+        wire.field(&epoch)
+        wire.field(&options)
+        wire.field(&phase)
+        wire.field(&obstacle)
+        wire.number(&round, .u32)
+        wire.number(&tick, .u32)
+        wire.number(&plans, .u32)
+        wire.number(&disconnected, .u32)
+        wire.number(&remaining, .u32)
+        wire.number(&atRisk, .u32)
+        wire.list(&nodes, .u32, blank: Node(id: NodeID(0))) { wire, node in
+            wire.field(&node.id)
+            wire.field(&node.name)
+            wire.field(&node.address)
+            wire.optional(&node.clientsBefore, blank: 0) { $0.number(&$1, .u32) }
+            wire.number(&node.clients, .u32)
+            wire.number(&node.clientsAtPlan, .u32)
+            wire.number(&node.target, .u32)
+            wire.number(&node.granted, .u32)
+            wire.field(&node.isShedding)
+        }
+    }
 }
 
 /// Identifies one round of one run.
@@ -136,83 +178,11 @@ package struct RebalanceRound: Equatable {
 }
 
 extension RebalanceRun {
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 256)
-        encode(into: &writer)
-        return writer.array
-    }
-
     /// Reads the response to a `RebalanceRequest`. Returns nil if it holds no run.
     package init?(_ response: AdminResponse?) {
-        guard case .bytes(let encoded) = response else { return nil }
-        let run = encoded.withRawSpan { bytes in
-            var reader = ByteReader(bytes)
-            return try? RebalanceRun(bytes, &reader)
+        guard case .bytes(let encoded) = response, let run = Wire.decode(encoded, Self.read) else {
+            return nil
         }
-        guard let run else { return nil }
         self = run
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        for field in [startedAt, endedAt, coordinator.rawValue, epoch.rawValue] {
-            writer.append(bigEndian: field)
-        }
-        options.encode(into: &writer)
-        writer.append(phase.rawValue)
-        writer.append(text: obstacle)
-        writer.append(counts: [round, tick, plans, disconnected, remaining, atRisk])
-        writer.append(list: nodes) { writer, node in
-            writer.append(bigEndian: node.id.rawValue)
-            writer.append(text: node.name)
-            writer.append(text: node.address)
-            writer.append(optional: node.clientsBefore) { $0.append(counts: [$1]) }
-            writer.append(counts: [node.clients, node.clientsAtPlan, node.target, node.granted])
-            writer.append(flag: node.isShedding)
-        }
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        startedAt = try reader.readUInt64(bytes)
-        endedAt = try reader.readUInt64(bytes)
-        coordinator = NodeID(try reader.readUInt64(bytes))
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        options = try RebalanceOptions(bytes, &reader)
-        phase = try reader.code(bytes)
-        obstacle = try reader.text(bytes)
-        round = try reader.count32(bytes)
-        tick = try reader.count32(bytes)
-        plans = try reader.count32(bytes)
-        disconnected = try reader.count32(bytes)
-        remaining = try reader.count32(bytes)
-        atRisk = try reader.count32(bytes)
-        nodes = try reader.list(bytes) { reader throws(ByteShortage) in
-            var node = Node(id: NodeID(try reader.readUInt64(bytes)))
-            node.name = try reader.text(bytes)
-            node.address = try reader.text(bytes)
-            if try reader.flag(bytes) { node.clientsBefore = try reader.count32(bytes) }
-            node.clients = try reader.count32(bytes)
-            node.clientsAtPlan = try reader.count32(bytes)
-            node.target = try reader.count32(bytes)
-            node.granted = try reader.count32(bytes)
-            node.isShedding = try reader.flag(bytes)
-            return node
-        }
-    }
-}
-
-extension RebalanceOptions {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(counts: [rate, tolerancePercent, delaySeconds])
-        writer.append(flag: isLossless)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        rate = try reader.count32(bytes)
-        tolerancePercent = try reader.count32(bytes)
-        delaySeconds = try reader.count32(bytes)
-        isLossless = try reader.flag(bytes)
-        guard RebalanceLimits.rates.contains(rate), RebalanceLimits.delays.contains(delaySeconds),
-            RebalanceLimits.tolerances.contains(tolerancePercent)
-        else { throw ByteShortage() }
     }
 }
