@@ -8,7 +8,7 @@ import Policy
 ///  topic s16 | qos u8 | flags u8 (1 retain, 2 expires) | expiry seconds u32 | published u64 (ms)
 ///  | publisher s16 | properties s32 | payload s32
 /// ```
-package struct AdminMessage: Equatable, Sendable {
+package struct AdminMessage: Equatable, Sendable, WireRecord {
     package var topic: [UInt8]
     package var qos = QoS.atMostOnce
     package var retain = false
@@ -21,33 +21,6 @@ package struct AdminMessage: Equatable, Sendable {
     package var payload: [UInt8] = []
 
     package init(topic: [UInt8]) { self.topic = topic }
-
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: topic)
-        writer.append(qos.rawValue)
-        writer.append((retain ? 1 : 0) | (expirySeconds == nil ? 0 : 2))
-        writer.append(bigEndian: expirySeconds ?? 0)
-        writer.append(bigEndian: publishedAt)
-        writer.append(lengthPrefixed16: publisher)
-        writer.append(bytes32: properties.encoded)
-        writer.append(bytes32: payload)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        topic = try reader.bytes16(bytes)
-        qos = try reader.qos(bytes)
-        let flags = try reader.readUInt8(bytes)
-        retain = flags & 1 != 0
-        let expiry = try reader.readUInt32(bytes)
-        expirySeconds = flags & 2 != 0 ? expiry : nil
-        publishedAt = try reader.readUInt64(bytes)
-        publisher = try reader.bytes16(bytes)
-        guard let properties = AdminProperties(encoded: try reader.bytes32(bytes)) else {
-            throw ByteShortage()
-        }
-        self.properties = properties
-        payload = try reader.bytes32(bytes)
-    }
 
     /// Decodes a record from the retain store. Returns nil if the bytes are not a valid record.
     package init?(record: RawSpan) {
@@ -62,6 +35,24 @@ package struct AdminMessage: Equatable, Sendable {
         publisher = record.array(view.clientID)
         self.properties = properties
         payload = record.array(view.payload)
+    }
+
+    package static var blank: Self { Self(topic: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&topic)
+        wire.field(&qos)
+        let flags = wire.flags()
+        wire.flag(&retain, flags[1])
+        wire.field(&expirySeconds, flags[2], filler: 0)
+        wire.field(&publishedAt)
+        wire.bytes16(&publisher)
+        var block = properties.encoded
+        wire.bytes32(&block)
+        if wire.isReading {
+            properties = wire.require(AdminProperties(encoded: block), or: properties)
+        }
+        wire.bytes32(&payload)
     }
 }
 
@@ -88,61 +79,42 @@ package struct AdminProperties: Equatable, Sendable {
     package init() {}
 
     package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 64)
-        if let payloadFormat {
-            writer.append(PropertyID.payloadFormatIndicator.rawValue)
-            writer.append(payloadFormat)
+        Wire.encode { wire in
+            if let payloadFormat { wire.put(PropertyID.payloadFormatIndicator, payloadFormat) }
+            if let contentType { wire.put(PropertyID.contentType, Bytes16(contentType)) }
+            if let responseTopic { wire.put(PropertyID.responseTopic, Bytes16(responseTopic)) }
+            if let correlationData {
+                wire.put(PropertyID.correlationData, Bytes16(correlationData))
+            }
+            for pair in userProperties {
+                wire.put(PropertyID.userProperty, Bytes16(pair.name), Bytes16(pair.value))
+            }
         }
-        func append(_ id: PropertyID, _ value: [UInt8]?, to writer: inout ByteWriter) {
-            guard let value else { return }
-            writer.append(id.rawValue)
-            writer.append(lengthPrefixed16: value)
-        }
-        append(.contentType, contentType, to: &writer)
-        append(.responseTopic, responseTopic, to: &writer)
-        append(.correlationData, correlationData, to: &writer)
-        for pair in userProperties {
-            writer.append(PropertyID.userProperty.rawValue)
-            writer.append(lengthPrefixed16: pair.name)
-            writer.append(lengthPrefixed16: pair.value)
-        }
-        return writer.array
     }
 
     /// Returns nil if the bytes are not a valid block of forwarded properties.
     package init?(encoded: [UInt8]) {
         self.init()
-        let isWhole = encoded.withRawSpan { bytes -> Bool in
-            var reader = ByteReader(bytes)
-            do throws(ByteShortage) {
-                while !reader.isAtEnd { try read(bytes, &reader) }
-                return true
-            } catch {
-                return false
-            }
+        let isWhole = Wire.decode(encoded) { wire in
+            while wire.continues() { readProperty(&wire) }
+            return true
         }
-        if !isWhole { return nil }
+        if isWhole == nil { return nil }
     }
 
-    private mutating func read(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) {
-        guard let id = PropertyID(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
+    private mutating func readProperty(_ wire: inout Wire) {
+        let id: PropertyID = wire.read()
         if id == .payloadFormatIndicator {
-            payloadFormat = try reader.readUInt8(bytes)
+            payloadFormat = UInt8.read(from: &wire)
         } else if id == .contentType {
-            contentType = try reader.bytes16(bytes)
+            contentType = wire.bytes16()
         } else if id == .responseTopic {
-            responseTopic = try reader.bytes16(bytes)
+            responseTopic = wire.bytes16()
         } else if id == .correlationData {
-            correlationData = try reader.bytes16(bytes)
-        } else if id == .userProperty {
-            let name = try reader.bytes16(bytes)
-            userProperties.append(Pair(name: name, value: try reader.bytes16(bytes)))
+            correlationData = wire.bytes16()
         } else {
-            throw ByteShortage()
+            wire.require(id == .userProperty)
+            userProperties.append(Pair(name: wire.bytes16(), value: wire.bytes16()))
         }
     }
 }
@@ -192,9 +164,5 @@ extension AdminProperties {
 
 extension AdminMessage {
     /// A hash of the topic, the payload and all options, which is the same on every node.
-    package var fingerprint: UInt64 {
-        var writer = ByteWriter(capacity: 128 + payload.count)
-        encode(into: &writer)
-        return BucketHash.hash(writer.bytes)
-    }
+    package var fingerprint: UInt64 { BucketHash.hash(encoded) }
 }

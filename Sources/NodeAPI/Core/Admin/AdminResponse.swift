@@ -90,15 +90,33 @@ package enum AdminFailure: UInt8, CaseIterable, Sendable, Error {
 }
 
 /// The outcome of a publish made through the admin API.
-package enum AdminPublishOutcome: Equatable, Sendable {
+package enum AdminPublishOutcome: Equatable, Sendable, WireValue {
     /// The message has at least one receiver. With QoS 1 and 2, it is stored for every receiver.
     case delivered
     case noMatchingSubscribers
     case refused(ReasonCode)
+
+    private enum Kind: UInt8, WireValue { case delivered, noMatchingSubscribers, refused }
+
+    package func write(to wire: inout Wire) {
+        switch self {
+        case .delivered: wire.put(Kind.delivered)
+        case .noMatchingSubscribers: wire.put(Kind.noMatchingSubscribers)
+        case .refused(let code): wire.put(Kind.refused, code)
+        }
+    }
+
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .delivered: .delivered
+        case .noMatchingSubscribers: .noMatchingSubscribers
+        case .refused: .refused(wire.read())
+        }
+    }
 }
 
 /// A page of retained topics.
-package struct AdminRetainedPage: Equatable, Sendable {
+package struct AdminRetainedPage: Equatable, Sendable, WireRecord {
     /// One retained message, without its payload.
     package struct Item: Equatable, Sendable {
         package var topic: [UInt8]
@@ -122,6 +140,17 @@ package struct AdminRetainedPage: Equatable, Sendable {
         self.items = items
         self.cursor = cursor
     }
+
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.list(&items, .u32, blank: Item(topic: [], byteCount: 0, expiresAt: 0)) { wire, item in
+            wire.bytes16(&item.topic)
+            wire.field(&item.byteCount)
+            wire.field(&item.expiresAt)
+        }
+        wire.bytes32(&cursor)
+    }
 }
 
 /// A page of sessions.
@@ -138,7 +167,7 @@ package struct AdminSessionPage: Equatable, Sendable {
 }
 
 /// A session as recorded in the inbox ranges.
-package struct AdminSession: Equatable, Sendable {
+package struct AdminSession: Equatable, Sendable, WireRecord {
     /// The worker that has the session's connection, and the connection's token.
     package struct Owner: Equatable, Sendable {
         package var address: WorkerAddress
@@ -171,10 +200,33 @@ package struct AdminSession: Equatable, Sendable {
     package var subscriptions: [AdminSubscription] = []
 
     package init(clientID: [UInt8]) { self.clientID = clientID }
+
+    package static var blank: Self { Self(clientID: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&clientID)
+        wire.bytes16(&user)
+        let flags = wire.flags()
+        wire.flag(&isStored, flags[1])
+        wire.flag(&isOnline, flags[2])
+        wire.flag(&hasWill, flags[4])
+        wire.optional(&owner, blank: Owner(address: .blank, token: 0)) { wire, owner in
+            wire.field(&owner.address)
+            wire.field(&owner.token)
+        }
+        wire.field(&expirySeconds)
+        wire.field(&expiresAt)
+        wire.field(&subscriptionCount)
+        wire.field(&queuedMessages)
+        wire.field(&queuedBytes)
+        wire.field(&node)
+        wire.field(&offlineSince)
+        wire.field(&subscriptions)
+    }
 }
 
 /// A connection as seen by its worker.
-package struct AdminConnection: Equatable, Sendable {
+package struct AdminConnection: Equatable, Sendable, WireRecord {
     package var peer = ""
     /// Name of the listener.
     package var listener = ""
@@ -192,6 +244,21 @@ package struct AdminConnection: Equatable, Sendable {
     package var receiveMaximum: UInt16 = 0
 
     package init() {}
+
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&peer)
+        wire.field(&listener)
+        wire.field(&version)
+        wire.field(&isWebSocket)
+        wire.field(&keepAlive)
+        wire.field(&connectedAt)
+        wire.field(&inFlight)
+        wire.field(&queuedMessages)
+        wire.field(&subscriptionCount)
+        wire.field(&receiveMaximum)
+    }
 }
 
 extension AdminResponse {
@@ -342,123 +409,5 @@ extension AdminResponse {
         case .nodes:
             return .nodes(try reader.list(bytes, of: AdminNode.init))
         }
-    }
-}
-
-extension AdminPublishOutcome {
-    func encode(into writer: inout ByteWriter) {
-        switch self {
-        case .delivered: writer.append(0)
-        case .noMatchingSubscribers: writer.append(1)
-        case .refused(let code):
-            writer.append(2)
-            writer.append(code.rawValue)
-        }
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind = try reader.readUInt8(bytes)
-        if kind == 0 {
-            self = .delivered
-        } else if kind == 1 {
-            self = .noMatchingSubscribers
-        } else if kind == 2, let code = ReasonCode(rawValue: try reader.readUInt8(bytes)) {
-            self = .refused(code)
-        } else {
-            throw ByteShortage()
-        }
-    }
-}
-
-extension AdminRetainedPage {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list: items) { writer, item in
-            writer.append(lengthPrefixed16: item.topic)
-            writer.append(bigEndian: item.byteCount)
-            writer.append(bigEndian: item.expiresAt)
-        }
-        writer.append(bytes32: cursor)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        items = try reader.list(bytes) { reader throws(ByteShortage) in
-            Item(
-                topic: try reader.bytes16(bytes), byteCount: try reader.readUInt32(bytes),
-                expiresAt: try reader.readUInt64(bytes))
-        }
-        cursor = try reader.bytes32(bytes)
-    }
-}
-
-extension AdminSession {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: clientID)
-        writer.append(lengthPrefixed16: user)
-        writer.append((isStored ? 1 : 0) | (isOnline ? 2 : 0) | (hasWill ? 4 : 0))
-        writer.append(optional: owner) {
-            $0.append(bigEndian: $1.address.node.rawValue)
-            $0.append(bigEndian: $1.address.worker.rawValue)
-            $0.append(bigEndian: $1.token)
-        }
-        writer.append(bigEndian: expirySeconds)
-        writer.append(bigEndian: expiresAt)
-        writer.append(bigEndian: subscriptionCount)
-        writer.append(bigEndian: queuedMessages)
-        writer.append(bigEndian: queuedBytes)
-        writer.append(optional: node) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(bigEndian: offlineSince)
-        writer.append(list: subscriptions) { $1.encode(into: &$0) }
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        clientID = try reader.bytes16(bytes)
-        user = try reader.bytes16(bytes)
-        let flags = try reader.readUInt8(bytes)
-        isStored = flags & 1 != 0
-        isOnline = flags & 2 != 0
-        hasWill = flags & 4 != 0
-        owner = try reader.optional(bytes) { reader throws(ByteShortage) in
-            let node = NodeID(try reader.readUInt64(bytes))
-            let worker = WorkerIndex(try reader.readUInt16(bytes))
-            return Owner(
-                address: WorkerAddress(node: node, worker: worker),
-                token: try reader.readUInt64(bytes))
-        }
-        expirySeconds = try reader.readUInt32(bytes)
-        expiresAt = try reader.readUInt64(bytes)
-        subscriptionCount = try reader.readUInt32(bytes)
-        queuedMessages = try reader.readUInt32(bytes)
-        queuedBytes = try reader.readUInt64(bytes)
-        if try reader.flag(bytes) { node = NodeID(try reader.readUInt64(bytes)) }
-        offlineSince = try reader.readUInt64(bytes)
-        subscriptions = try reader.list(bytes, of: AdminSubscription.init)
-    }
-}
-
-extension AdminConnection {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: peer)
-        writer.append(text: listener)
-        writer.append(version.rawValue)
-        writer.append(flag: isWebSocket)
-        writer.append(bigEndian: keepAlive)
-        writer.append(bigEndian: connectedAt)
-        writer.append(bigEndian: inFlight)
-        writer.append(bigEndian: queuedMessages)
-        writer.append(bigEndian: subscriptionCount)
-        writer.append(bigEndian: receiveMaximum)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        peer = try reader.text(bytes)
-        listener = try reader.text(bytes)
-        version = try reader.code(bytes)
-        isWebSocket = try reader.flag(bytes)
-        keepAlive = try reader.readUInt16(bytes)
-        connectedAt = try reader.readUInt64(bytes)
-        inFlight = try reader.readUInt32(bytes)
-        queuedMessages = try reader.readUInt32(bytes)
-        subscriptionCount = try reader.readUInt32(bytes)
-        receiveMaximum = try reader.readUInt16(bytes)
     }
 }

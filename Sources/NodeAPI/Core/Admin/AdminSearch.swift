@@ -4,7 +4,7 @@ import MQTT
 
 /// The conditions of a search for sessions, in addition to the client ID prefix and the presence in
 /// `AdminList`. All of them apply.
-package struct AdminSearch: Equatable, Sendable {
+package struct AdminSearch: Equatable, Sendable, WireRecord {
     /// Whether `AdminList.pattern` is a whole client ID instead of a prefix.
     package var isExactID = false
     package var user: [UInt8]?
@@ -41,31 +41,19 @@ package struct AdminSearch: Equatable, Sendable {
         return isValid
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(flag: isExactID)
-        writer.append(optional: user) { $0.append(lengthPrefixed16: $1) }
-        writer.append(optional: network) { $0.append(text: $1.description) }
-        writer.append(optional: node) { $0.append(bigEndian: $1.rawValue) }
-        writer.append(flag: listsSubscriptions)
-        writer.append(optional: selector) {
-            $0.append($1.fields.kind)
-            $0.append(lengthPrefixed16: $1.fields.text)
-        }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        isExactID = try reader.flag(bytes)
-        if try reader.flag(bytes) { user = try reader.bytes16(bytes) }
-        if try reader.flag(bytes) {
-            network = IPNetwork(try reader.text(bytes))
-            if network == nil { throw ByteShortage() }
-        }
-        if try reader.flag(bytes) { node = NodeID(try reader.readUInt64(bytes)) }
-        listsSubscriptions = try reader.flag(bytes)
-        if try reader.flag(bytes) {
-            selector = SubscriptionSelector(
-                kind: try reader.readUInt8(bytes), text: try reader.bytes16(bytes))
-            if selector == nil { throw ByteShortage() }
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&isExactID)
+        wire.bytes16(&user)
+        wire.network(&network)
+        wire.field(&node)
+        wire.field(&listsSubscriptions)
+        wire.optional(&selector, blank: .all) { wire, selector in
+            var (kind, text) = selector.fields
+            wire.field(&kind)
+            wire.bytes16(&text)
+            selector = wire.require(SubscriptionSelector(kind: kind, text: text), or: .all)
         }
     }
 }

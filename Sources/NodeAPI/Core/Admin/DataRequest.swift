@@ -7,7 +7,7 @@ import Policy
 /// ```
 ///   kind u8 | fields
 /// ```
-package enum DataRequest: Equatable, Sendable {
+package enum DataRequest: Equatable, Sendable, WireMessage {
     /// A page of the shared groups, read from the ranges.
     case groups(AdminList)
     /// A page of the queue of the persistent session whose client ID is the list's pattern.
@@ -37,7 +37,7 @@ package enum DataRequest: Equatable, Sendable {
     /// sent to another node.
     case inboxQuery(key: [UInt8], query: [UInt8])
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case groups = 1, storedQueue, groupQueue, connectionQueue, disconnectMatching, disconnect
         case expireSessions, expireRetained, publishOnce, publishState
         case retained = 32
@@ -45,98 +45,59 @@ package enum DataRequest: Equatable, Sendable {
         case inboxQuery = 48
     }
 
-    private var kind: Kind {
+    package func write(to wire: inout Wire) {
         switch self {
-        case .groups: .groups
-        case .retained: .retained
-        case .prepare: .prepare
-        case .inboxQuery: .inboxQuery
-        case .storedQueue: .storedQueue
-        case .groupQueue: .groupQueue
-        case .connectionQueue: .connectionQueue
-        case .disconnectMatching: .disconnectMatching
-        case .disconnect: .disconnect
-        case .expireSessions: .expireSessions
-        case .expireRetained: .expireRetained
-        case .publishOnce: .publishOnce
-        case .publishState: .publishState
-        }
-    }
-
-    func encode(into writer: inout ByteWriter) {
-        writer.append(kind.rawValue)
-        switch self {
-        case .groups(let list), .storedQueue(let list), .groupQueue(let list), .retained(let list):
-            list.encode(into: &writer)
-        case .prepare(let session): session.encode(into: &writer)
+        case .groups(let list): wire.put(Kind.groups, list)
+        case .storedQueue(let list): wire.put(Kind.storedQueue, list)
+        case .groupQueue(let list): wire.put(Kind.groupQueue, list)
+        case .connectionQueue(let list, let token): wire.put(Kind.connectionQueue, list, token)
+        case .disconnectMatching(let list, let to): wire.put(Kind.disconnectMatching, list, to)
+        case .disconnect(let name, let redirect): wire.put(Kind.disconnect, name, redirect)
+        case .expireSessions(let list, let idle): wire.put(Kind.expireSessions, list, idle)
+        case .expireRetained(let list, let age): wire.put(Kind.expireRetained, list, age)
+        case .publishOnce(var publish, let key, let fingerprint):
+            publish.keepsStamps = false
+            wire.put(Kind.publishOnce, publish, Bytes16(key), fingerprint)
+        case .publishState(let tenant, let key): wire.put(Kind.publishState, tenant, Bytes16(key))
+        case .retained(let list): wire.put(Kind.retained, list)
+        case .prepare(let session): wire.put(Kind.prepare, session)
         case .inboxQuery(let key, let query):
-            writer.append(lengthPrefixed16: key)
-            writer.append(bytes32: query)
-        case .connectionQueue(let list, let token):
-            list.encode(into: &writer)
-            writer.append(bigEndian: token)
-        case .disconnectMatching(let list, let redirect):
-            list.encode(into: &writer)
-            writer.append(optional: redirect) { $1.encode(into: &$0) }
-        case .disconnect(let name, let redirect):
-            name.encode(into: &writer)
-            writer.append(optional: redirect) { $1.encode(into: &$0) }
-        case .expireSessions(let list, let seconds), .expireRetained(let list, let seconds):
-            list.encode(into: &writer)
-            writer.append(bigEndian: seconds)
-        case .publishOnce(let publish, let key, let fingerprint):
-            writer.append(text: publish.tenant.text)
-            writer.append(flag: publish.isSystem)
-            publish.message.encode(into: &writer)
-            writer.append(lengthPrefixed16: key)
-            writer.append(bigEndian: fingerprint)
-        case .publishState(let tenant, let key):
-            writer.append(text: tenant.text)
-            writer.append(lengthPrefixed16: key)
+            wire.put(Kind.inboxQuery, Bytes16(key), Bytes32(query))
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind: Kind = try reader.code(bytes)
-        switch kind {
-        case .groups: self = .groups(try AdminList(bytes, &reader))
-        case .retained: self = .retained(try AdminList(bytes, &reader))
-        case .prepare: self = .prepare(try SessionPreparation(bytes, &reader))
-        case .inboxQuery:
-            self = .inboxQuery(key: try reader.bytes16(bytes), query: try reader.bytes32(bytes))
-        case .storedQueue: self = .storedQueue(try AdminList(bytes, &reader))
-        case .groupQueue: self = .groupQueue(try AdminList(bytes, &reader))
-        case .connectionQueue:
-            self = .connectionQueue(
-                try AdminList(bytes, &reader), token: try reader.readUInt64(bytes))
-        case .disconnectMatching:
-            self = .disconnectMatching(
-                try AdminList(bytes, &reader), try AdminRedirect.optional(bytes, &reader))
-        case .disconnect:
-            self = .disconnect(
-                try AdminConnectionName(bytes, &reader), try AdminRedirect.optional(bytes, &reader))
-        case .expireSessions:
-            self = .expireSessions(
-                try AdminList(bytes, &reader), idleSeconds: try reader.readUInt32(bytes))
-        case .expireRetained:
-            self = .expireRetained(
-                try AdminList(bytes, &reader), ageSeconds: try reader.readUInt32(bytes))
-        case .publishOnce:
-            self = .publishOnce(
-                try AdminPublish(bytes, &reader), key: try reader.bytes16(bytes),
-                fingerprint: try reader.readUInt64(bytes))
-        case .publishState:
-            self = .publishState(try reader.tenant(bytes), key: try reader.bytes16(bytes))
-        }
+    package static func read(from wire: inout Wire) -> Self {
+        let request: Self =
+            switch wire.read() as Kind {
+            case .groups: .groups(wire.read())
+            case .storedQueue: .storedQueue(wire.read())
+            case .groupQueue: .groupQueue(wire.read())
+            case .connectionQueue: .connectionQueue(wire.read(), token: wire.read())
+            case .disconnectMatching: .disconnectMatching(wire.read(), wire.read())
+            case .disconnect: .disconnect(wire.read(), wire.read())
+            case .expireSessions: .expireSessions(wire.read(), idleSeconds: wire.read())
+            case .expireRetained: .expireRetained(wire.read(), ageSeconds: wire.read())
+            case .publishOnce:
+                .publishOnce(wire.read(), key: wire.bytes16(), fingerprint: wire.read())
+            case .publishState: .publishState(wire.read(), key: wire.bytes16())
+            case .retained: .retained(wire.read())
+            case .prepare: .prepare(wire.read())
+            case .inboxQuery: .inboxQuery(key: wire.bytes16(), query: wire.bytes32())
+            }
+        // This request may come from another node, whose stamps are not trusted.
+        if case .publishOnce(let publish, _, _) = request { wire.require(!publish.keepsStamps) }
+        return request
     }
 }
 
 /// Tells an MQTT 5 client in its DISCONNECT to connect to another server.
-package struct AdminRedirect: Equatable, Sendable {
+package struct AdminRedirect: Equatable, Sendable, WireRecord {
     /// Selects the reason code "Server moved" instead of "Use another server".
-    package let isPermanent: Bool
+    package private(set) var isPermanent = false
     /// The Server Reference; empty for none.
-    package let reference: String
+    package private(set) var reference = ""
+
+    private init() {}
 
     /// Returns nil if the reference is longer than 65,535 bytes or has a control character.
     package init?(isPermanent: Bool, reference: String) {
@@ -147,19 +108,11 @@ package struct AdminRedirect: Equatable, Sendable {
         self.reference = reference
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(flag: isPermanent)
-        writer.append(text: reference)
-    }
+    package static var blank: Self { Self() }
 
-    static func optional(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> AdminRedirect? {
-        guard try reader.flag(bytes) else { return nil }
-        let (isPermanent, reference) = (try reader.flag(bytes), try reader.text(bytes))
-        guard let redirect = Self(isPermanent: isPermanent, reference: reference) else {
-            throw ByteShortage()
-        }
-        return redirect
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&isPermanent)
+        wire.field(&reference)
+        wire.require(Self(isPermanent: isPermanent, reference: reference) != nil)
     }
 }

@@ -7,7 +7,7 @@ import MQTT
 /// ```
 ///   kind u8 | fields
 /// ```
-package enum DataResponse: Equatable, Sendable {
+package enum DataResponse: Equatable, Sendable, WireMessage {
     case groups([AdminGroup], cursor: [UInt8])
     case queue([AdminQueuedMessage], cursor: [UInt8])
     /// The number of connections, sessions or retained messages that the request has removed.
@@ -15,61 +15,31 @@ package enum DataResponse: Equatable, Sendable {
     case keyed(AdminKeyedOutcome)
     case retained([RetainedPreview], cursor: [UInt8])
 
-    private enum Kind: UInt8 { case groups = 1, queue, removed, keyed, retained = 32 }
+    private enum Kind: UInt8, WireValue { case groups = 1, queue, removed, keyed, retained = 32 }
 
-    func encode(into writer: inout ByteWriter) {
+    package func write(to wire: inout Wire) {
         switch self {
-        case .groups(let groups, let cursor):
-            writer.append(Kind.groups.rawValue)
-            writer.append(list: groups) { $1.encode(into: &$0) }
-            writer.append(bytes32: cursor)
-        case .queue(let messages, let cursor):
-            writer.append(Kind.queue.rawValue)
-            writer.append(list: messages) {
-                $1.message.encode(into: &$0)
-                $0.append(amount: $1.payloadBytes)
-            }
-            writer.append(bytes32: cursor)
-        case .removed(let count, let cursor):
-            writer.append(Kind.removed.rawValue)
-            writer.append(amount: count)
-            writer.append(bytes32: cursor)
-        case .retained(let messages, let cursor):
-            writer.append(Kind.retained.rawValue)
-            writer.append(list: messages) { $1.encode(into: &$0) }
-            writer.append(bytes32: cursor)
-        case .keyed(let outcome):
-            writer.append(Kind.keyed.rawValue)
-            writer.append(outcome.rawValue)
+        case .groups(let groups, let cursor): wire.put(Kind.groups, groups, Bytes32(cursor))
+        case .queue(let messages, let cursor): wire.put(Kind.queue, messages, Bytes32(cursor))
+        case .removed(let count, let cursor): wire.put(Kind.removed, count, Bytes32(cursor))
+        case .keyed(let outcome): wire.put(Kind.keyed, outcome)
+        case .retained(let messages, let cursor): wire.put(Kind.retained, messages, Bytes32(cursor))
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind: Kind = try reader.code(bytes)
-        switch kind {
-        case .groups:
-            let groups = try reader.list(bytes, of: AdminGroup.init)
-            self = .groups(groups, cursor: try reader.bytes32(bytes))
-        case .queue:
-            let messages = try reader.list(bytes) { reader throws(ByteShortage) in
-                AdminQueuedMessage(
-                    message: try AdminMessage(bytes, &reader),
-                    payloadBytes: try reader.amount(bytes))
-            }
-            self = .queue(messages, cursor: try reader.bytes32(bytes))
-        case .removed: self = .removed(try reader.amount(bytes), cursor: try reader.bytes32(bytes))
-        case .retained:
-            let messages = try reader.list(bytes, of: RetainedPreview.init)
-            self = .retained(messages, cursor: try reader.bytes32(bytes))
-        case .keyed:
-            let outcome: AdminKeyedOutcome = try reader.code(bytes)
-            self = .keyed(outcome)
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .groups: .groups(wire.read(), cursor: wire.bytes32())
+        case .queue: .queue(wire.read(), cursor: wire.bytes32())
+        case .removed: .removed(wire.read(), cursor: wire.bytes32())
+        case .keyed: .keyed(wire.read())
+        case .retained: .retained(wire.read(), cursor: wire.bytes32())
         }
     }
 }
 
 /// The outcome of `publishOnce` (the first four cases) or of `publishState` (the others).
-package enum AdminKeyedOutcome: UInt8, Sendable {
+package enum AdminKeyedOutcome: UInt8, Sendable, WireValue {
     case stored = 1
     /// The key is known, with the same message.
     case duplicate
@@ -84,7 +54,7 @@ package enum AdminKeyedOutcome: UInt8, Sendable {
 }
 
 /// A message in a queue. Its QoS and retain flag are those of the delivery.
-package struct AdminQueuedMessage: Equatable, Sendable {
+package struct AdminQueuedMessage: Equatable, Sendable, WireRecord {
     /// The message, with at most `InboxLimits.previewPayloadBytes` of its payload.
     package var message: AdminMessage
     /// The size of the whole payload.
@@ -93,6 +63,13 @@ package struct AdminQueuedMessage: Equatable, Sendable {
     package init(message: AdminMessage, payloadBytes: Int) {
         self.message = message
         self.payloadBytes = payloadBytes
+    }
+
+    package static var blank: Self { Self(message: .blank, payloadBytes: 0) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&message)
+        wire.field(&payloadBytes)
     }
 }
 
@@ -111,7 +88,7 @@ extension AdminQueuedMessage {
 }
 
 /// A shared group; see `GroupSummary`.
-package struct AdminGroup: Equatable, Sendable {
+package struct AdminGroup: Equatable, Sendable, WireRecord {
     package var name: [UInt8]
     package var members: Int
     package var onlineMembers: Int
@@ -128,19 +105,14 @@ package struct AdminGroup: Equatable, Sendable {
         leasedMessages = Int(summary.leasedMessages)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: name)
-        for amount in [members, onlineMembers, queuedMessages, queuedBytes, leasedMessages] {
-            writer.append(amount: amount)
-        }
-    }
+    package static var blank: Self { Self(GroupSummary()) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        name = try reader.bytes16(bytes)
-        members = try reader.amount(bytes)
-        onlineMembers = try reader.amount(bytes)
-        queuedMessages = try reader.amount(bytes)
-        queuedBytes = try reader.amount(bytes)
-        leasedMessages = try reader.amount(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&name)
+        wire.field(&members)
+        wire.field(&onlineMembers)
+        wire.field(&queuedMessages)
+        wire.field(&queuedBytes)
+        wire.field(&leasedMessages)
     }
 }

@@ -98,7 +98,7 @@ package enum NodeRequest: Equatable, Sendable {
 }
 
 /// Identifies a session by its tenant and client ID.
-package struct AdminSessionName: Equatable, Hashable, Sendable {
+package struct AdminSessionName: Equatable, Hashable, Sendable, WireRecord {
     package var tenant: TenantName
     package var clientID: [UInt8]
 
@@ -108,10 +108,24 @@ package struct AdminSessionName: Equatable, Hashable, Sendable {
     }
 
     package var inboxName: SessionName { SessionName(tenant: tenant.bytes, clientID: clientID) }
+
+    package static var blank: Self { Self(tenant: .standard, clientID: []) }
+
+    package mutating func code(_ wire: inout Wire) {
+        codeAnyQueue(&wire)
+        // Otherwise a tenant's key could delete the queue of a sink, or change its filters.
+        wire.require(!QueueRole(clientID).isHiddenFromSessions)
+    }
+
+    /// For a request that may also name a queue without a client.
+    mutating func codeAnyQueue(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.bytes16(&clientID)
+    }
 }
 
 /// Identifies a session and the connection that it had when its address was looked up.
-package struct AdminConnectionName: Equatable, Sendable {
+package struct AdminConnectionName: Equatable, Sendable, WireRecord {
     package var session: AdminSessionName
     package var token: UInt64
 
@@ -119,10 +133,17 @@ package struct AdminConnectionName: Equatable, Sendable {
         self.session = session
         self.token = token
     }
+
+    package static var blank: Self { Self(session: .blank, token: 0) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&token)
+    }
 }
 
 /// A message to be published.
-package struct AdminPublish: Equatable, Sendable {
+package struct AdminPublish: Equatable, Sendable, WireRecord {
     package var tenant: TenantName
     package var message: AdminMessage
     /// Whether the broker itself publishes the message, in which case the topic may begin with `$`.
@@ -140,12 +161,22 @@ package struct AdminPublish: Equatable, Sendable {
         self.tenant = tenant
         self.message = message
     }
+
+    package static var blank: Self { Self(tenant: .standard, message: .blank) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        let flags = wire.flags(atMost: 3)
+        wire.flag(&isSystem, flags[1])
+        wire.flag(&keepsStamps, flags[2])
+        wire.field(&message)
+    }
 }
 
 /// A request for one page of a list within a tenant.
-package struct AdminList: Equatable, Sendable {
+package struct AdminList: Equatable, Sendable, WireRecord {
     /// Selects which sessions are listed.
-    package enum Presence: UInt8, Sendable, CaseIterable {
+    package enum Presence: UInt8, Sendable, CaseIterable, WireValue {
         case any = 0
         case online = 1
         case offline = 2
@@ -161,10 +192,22 @@ package struct AdminList: Equatable, Sendable {
     package var limit = 100
 
     package init(tenant: TenantName) { self.tenant = tenant }
+
+    package static var blank: Self { Self(tenant: .standard) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.bytes16(&pattern)
+        wire.field(&presence)
+        wire.bytes32(&cursor)
+        wire.number(&limit, .u32)
+        wire.clamp(&limit, to: 1...NodeRequestLimits.pageMax)
+        wire.field(&search)
+    }
 }
 
 /// A subscription in an admin request or response.
-package struct AdminSubscription: Equatable, Sendable {
+package struct AdminSubscription: Equatable, Sendable, WireRecord {
     package var filter: [UInt8]
     package var options: SubscriptionOptions
     /// 0 for none.
@@ -174,6 +217,20 @@ package struct AdminSubscription: Equatable, Sendable {
         self.filter = filter
         self.options = options
         self.subscriptionID = subscriptionID
+    }
+
+    package static var blank: Self {
+        Self(filter: [], options: SubscriptionOptions(rawValue: 0))
+    }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&filter)
+        var bits = options.rawValue
+        wire.field(&bits)
+        // QoS 3, retain handling 3 and the reserved bits are not allowed.
+        wire.require(bits & 3 != 3 && bits & 0x30 != 0x30 && bits < 0x40)
+        if wire.isValid { options = SubscriptionOptions(rawValue: bits) }
+        wire.field(&subscriptionID)
     }
 }
 
@@ -423,87 +480,5 @@ extension NodeRequest {
         case .zones: .zones
         case .setVoters: .setVoters(try reader.store(bytes), try reader.amount(bytes))
         }
-    }
-}
-
-extension AdminSessionName {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: tenant.text)
-        writer.append(lengthPrefixed16: clientID)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        tenant = try reader.tenant(bytes)
-        clientID = try reader.bytes16(bytes)
-        // Otherwise a tenant's key could delete the queue of a sink, or change its filters.
-        if QueueRole(clientID).isHiddenFromSessions { throw ByteShortage() }
-    }
-}
-
-extension AdminConnectionName {
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: token)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        session = try AdminSessionName(bytes, &reader)
-        token = try reader.readUInt64(bytes)
-    }
-}
-
-extension AdminPublish {
-    /// Bit 0 is `isSystem`, and bit 1 is `keepsStamps`.
-    var flags: UInt8 { (isSystem ? 1 : 0) | (keepsStamps ? 2 : 0) }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader, mayKeepStamps: Bool = false)
-        throws(ByteShortage)
-    {
-        tenant = try reader.tenant(bytes)
-        let flags = try reader.readUInt8(bytes)
-        guard flags <= (mayKeepStamps ? 3 : 1) else { throw ByteShortage() }
-        isSystem = flags & 1 != 0
-        keepsStamps = flags & 2 != 0
-        message = try AdminMessage(bytes, &reader)
-    }
-}
-
-extension AdminList {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: tenant.text)
-        writer.append(lengthPrefixed16: pattern)
-        writer.append(presence.rawValue)
-        writer.append(bytes32: cursor)
-        writer.append(bigEndian: UInt32(clamping: limit))
-        search.encode(into: &writer)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        tenant = try reader.tenant(bytes)
-        pattern = try reader.bytes16(bytes)
-        guard let presence = Presence(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.presence = presence
-        cursor = try reader.bytes32(bytes)
-        limit = min(max(Int(try reader.readUInt32(bytes)), 1), NodeRequestLimits.pageMax)
-        search = try AdminSearch(bytes, &reader)
-    }
-}
-
-extension AdminSubscription {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: filter)
-        writer.append(options.rawValue)
-        writer.append(bigEndian: subscriptionID)
-    }
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        filter = try reader.bytes16(bytes)
-        let raw = try reader.readUInt8(bytes)
-        // QoS 3, retain handling 3 and the reserved bits are not allowed.
-        guard raw & 3 != 3, raw & 0x30 != 0x30, raw & 0xC0 == 0 else { throw ByteShortage() }
-        options = SubscriptionOptions(rawValue: raw)
-        subscriptionID = try reader.readUInt32(bytes)
     }
 }

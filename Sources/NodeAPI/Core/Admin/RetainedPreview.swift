@@ -2,16 +2,18 @@ import Base
 import MQTT
 
 /// A retained message in a list, with the start of its payload.
-package struct RetainedPreview: Equatable, Sendable {
+package struct RetainedPreview: Equatable, Sendable, WireRecord {
     package static let payloadBytesMax = 1_024
 
-    package let topic: [UInt8]
-    package let qos: QoS
-    package let payload: [UInt8]
+    package private(set) var topic: [UInt8] = []
+    package private(set) var qos = QoS.atMostOnce
+    package private(set) var payload: [UInt8] = []
     /// The sizes of the whole payload and of the stored record.
-    package let payloadBytes, recordBytes: Int
+    package private(set) var payloadBytes = 0, recordBytes = 0
     /// Milliseconds since 1970; 0 for unknown and for never.
-    package let publishedAt, expiresAt: UInt64
+    package private(set) var publishedAt: UInt64 = 0, expiresAt: UInt64 = 0
+
+    private init() {}
 
     package init?(record: RawSpan, expiresAt: UInt64) {
         guard let view = try? MessageRecordView.decode(record) else { return nil }
@@ -25,21 +27,15 @@ package struct RetainedPreview: Equatable, Sendable {
         self.expiresAt = expiresAt
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: topic)
-        writer.append(qos.rawValue)
-        writer.append(lengthPrefixed16: payload)
-        for amount in [payloadBytes, recordBytes] { writer.append(amount: amount) }
-        for time in [publishedAt, expiresAt] { writer.append(bigEndian: time) }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        topic = try reader.bytes16(bytes)
-        qos = try reader.qos(bytes)
-        payload = try reader.bytes16(bytes)
-        payloadBytes = try reader.amount(bytes)
-        recordBytes = try reader.amount(bytes)
-        publishedAt = try reader.readUInt64(bytes)
-        expiresAt = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&topic)
+        wire.field(&qos)
+        wire.bytes16(&payload)
+        wire.field(&payloadBytes)
+        wire.field(&recordBytes)
+        wire.field(&publishedAt)
+        wire.field(&expiresAt)
     }
 }

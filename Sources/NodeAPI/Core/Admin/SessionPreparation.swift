@@ -6,14 +6,14 @@ import Policy
 ///
 /// A connection that does not exist attaches and detaches. It has no owner epoch, so the inbox
 /// rejects both commands as stale if a real client has attached first.
-package struct SessionPreparation: Equatable, Sendable {
+package struct SessionPreparation: Equatable, Sendable, WireRecord {
     /// No real connection has this token.
     package static let connectionToken = UInt64.max
 
-    package let name: AdminSessionName
-    private let user: [UInt8]
+    package private(set) var name: AdminSessionName
+    private var user: [UInt8]
     /// 0 for the expiry interval of the tenant's MQTT 3.x sessions.
-    private let expirySeconds: UInt32
+    private var expirySeconds: UInt32
 
     package init(_ name: AdminSessionName, user: [UInt8], expirySeconds: UInt32) {
         self.name = name
@@ -48,15 +48,11 @@ package struct SessionPreparation: Equatable, Sendable {
         return AttachResult.decode(result)?.isStored == true ? nil : .quotaExceeded
     }
 
-    func encode(into writer: inout ByteWriter) {
-        name.encode(into: &writer)
-        writer.append(lengthPrefixed16: user)
-        writer.append(bigEndian: expirySeconds)
-    }
+    package static var blank: Self { Self(.blank, user: [], expirySeconds: 0) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        name = try AdminSessionName(bytes, &reader)
-        user = try reader.bytes16(bytes)
-        expirySeconds = try reader.readUInt32(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&name)
+        wire.bytes16(&user)
+        wire.field(&expirySeconds)
     }
 }

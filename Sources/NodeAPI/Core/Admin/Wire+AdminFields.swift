@@ -30,6 +30,7 @@ extension Wire {
 
 extension QoS: WireValue {}
 extension ProtocolVersion: WireValue {}
+extension PropertyID: WireValue {}
 extension ReasonCode: WireValue {}
 extension DropReason: WireValue {}
 extension JournalEntry.Topic: WireValue {}
