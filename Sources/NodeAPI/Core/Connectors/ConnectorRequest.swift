@@ -11,7 +11,7 @@ import Policy
 /// ```
 ///   tenant s16 | queue ID s16 | kind u8 | fields
 /// ```
-package struct ConnectorRequest: Equatable, Sendable {
+package struct ConnectorRequest: Equatable, Sendable, WireMessage {
     /// What the worker does.
     package enum Action: Equatable, Sendable {
         /// Proposes an encoded `InboxCommand`. The response is `bytes`, with its result.
@@ -45,14 +45,14 @@ package struct ConnectorRequest: Equatable, Sendable {
     /// Begins the cause of `dropped` if a stream has lost messages before a sink read them.
     package static let gapCause = "STREAM_GAP: "
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case command = 1
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget, streamReaders
         case insertState
     }
 
     /// Its client ID begins with a zero byte. A query within a node may name a client's session.
-    package let queue: AdminSessionName
+    package private(set) var queue: AdminSessionName
     package let action: Action
 
     package init(_ queue: AdminSessionName, _ action: Action) {
@@ -60,75 +60,40 @@ package struct ConnectorRequest: Equatable, Sendable {
         self.action = action
     }
 
-    func encode(into writer: inout ByteWriter) {
-        queue.encode(into: &writer)
+    package func write(to wire: inout Wire) {
+        wire.put(queue)
         switch action {
-        case .command(let bytes):
-            writer.append(Kind.command.rawValue)
-            writer.append(bytes32: bytes)
-        case .query(let bytes):
-            writer.append(Kind.query.rawValue)
-            writer.append(bytes32: bytes)
-        case .credit(let bytes):
-            writer.append(Kind.credit.rawValue)
-            writer.append(bytes32: bytes)
-        case .subscribe(let epoch, let subscription):
-            writer.append(Kind.subscribe.rawValue)
-            writer.append(bigEndian: epoch.rawValue)
-            subscription.encode(into: &writer)
-        case .unsubscribe(let epoch, let filter):
-            writer.append(Kind.unsubscribe.rawValue)
-            writer.append(bigEndian: epoch.rawValue)
-            writer.append(lengthPrefixed16: filter)
+        case .command(let bytes): wire.put(Kind.command, Bytes32(bytes))
+        case .query(let bytes): wire.put(Kind.query, Bytes32(bytes))
+        case .credit(let bytes): wire.put(Kind.credit, Bytes32(bytes))
+        case .subscribe(let epoch, let subscription): wire.put(Kind.subscribe, epoch, subscription)
+        case .unsubscribe(let epoch, let filter): wire.put(Kind.unsubscribe, epoch, Bytes16(filter))
         case .dropped(let reason, let count, let cause):
-            writer.append([Kind.dropped.rawValue, reason.rawValue])
-            writer.append(amount: count)
-            writer.append(text: cause)
-        case .report: writer.append(Kind.report.rawValue)
-        case .streamBudget: writer.append(Kind.streamBudget.rawValue)
-        case .streamReaders(let worker, let serial):
-            writer.append(Kind.streamReaders.rawValue)
-            writer.append(bigEndian: worker.rawValue)
-            writer.append(bigEndian: serial)
-        case .insertState(let worker, let age):
-            writer.append(Kind.insertState.rawValue)
-            writer.append(bigEndian: worker.rawValue)
-            writer.append(bigEndian: age)
+            wire.put(Kind.dropped, reason, count, cause)
+        case .report: wire.put(Kind.report)
+        case .streamBudget: wire.put(Kind.streamBudget)
+        case .streamReaders(let worker, let serial): wire.put(Kind.streamReaders, worker, serial)
+        case .insertState(let worker, let age): wire.put(Kind.insertState, worker, age)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        queue = AdminSessionName(
-            tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-        let role = QueueRole(queue.clientID)
-        guard let kind = Kind(rawValue: try reader.readUInt8(bytes)),
-            role.acceptsConnectorRequests || role.isClient && kind == .query
-        else { throw ByteShortage() }
-        switch kind {
-        case .command: action = .command(try reader.bytes32(bytes))
-        case .query: action = .query(try reader.bytes32(bytes))
-        case .credit: action = .credit(try reader.bytes32(bytes))
-        case .subscribe:
-            action = .subscribe(
-                OwnerEpoch(try reader.readUInt64(bytes)), try AdminSubscription(bytes, &reader))
-        case .unsubscribe:
-            action = .unsubscribe(
-                OwnerEpoch(try reader.readUInt64(bytes)), filter: try reader.bytes16(bytes))
-        case .dropped:
-            guard let reason = DropReason(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
+    package static func read(from wire: inout Wire) -> Self {
+        let queue = AdminSessionName(tenant: wire.read(), clientID: wire.bytes16())
+        let (role, kind): (QueueRole, Kind) = (QueueRole(queue.clientID), wire.read())
+        wire.require(role.acceptsConnectorRequests || role.isClient && kind == .query)
+        let action: Action =
+            switch kind {
+            case .command: .command(wire.bytes32())
+            case .query: .query(wire.bytes32())
+            case .credit: .credit(wire.bytes32())
+            case .subscribe: .subscribe(wire.read(), wire.read())
+            case .unsubscribe: .unsubscribe(wire.read(), filter: wire.bytes16())
+            case .dropped: .dropped(wire.read(), count: wire.read(), cause: wire.read())
+            case .report: .report
+            case .streamBudget: .streamBudget
+            case .streamReaders: .streamReaders(wire.read(), after: wire.read())
+            case .insertState: .insertState(wire.read(), ageNanoseconds: wire.read())
             }
-            action = .dropped(
-                reason, count: try reader.amount(bytes), cause: try reader.text(bytes))
-        case .report: action = .report
-        case .streamBudget: action = .streamBudget
-        case .streamReaders:
-            action = .streamReaders(
-                WorkerIndex(try reader.readUInt16(bytes)), after: try reader.readUInt64(bytes))
-        case .insertState:
-            action = .insertState(
-                WorkerIndex(try reader.readUInt16(bytes)),
-                ageNanoseconds: try reader.readUInt64(bytes))
-        }
+        return Self(queue, action)
     }
 }

@@ -2,7 +2,7 @@ import Base
 import Inbox
 
 /// A request of a node's supervisor of definitions. It never leaves its node.
-package enum RepairRequest: Equatable, Sendable {
+package enum RepairRequest: Equatable, Sendable, WireMessage {
     /// The response is `bytes`, with a `RepairStatus`.
     case status
     /// The response is `bytes`, with an `AuditPage`.
@@ -10,39 +10,34 @@ package enum RepairRequest: Equatable, Sendable {
     /// Lets all nodes serve again.
     case finish(generation: UInt64)
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case status = 1
         case audit, finish
     }
 
-    func encode(into writer: inout ByteWriter) {
+    package func write(to wire: inout Wire) {
         switch self {
-        case .status: writer.append(Kind.status.rawValue)
-        case .audit(let command):
-            writer.append(Kind.audit.rawValue)
-            writer.append(bytes32: InboxCommand.audit(command).encoded)
-        case .finish(let generation):
-            writer.append(Kind.finish.rawValue)
-            writer.append(bigEndian: generation)
+        case .status: wire.put(Kind.status)
+        case .audit(let command): wire.put(Kind.audit, Bytes32(InboxCommand.audit(command).encoded))
+        case .finish(let generation): wire.put(Kind.finish, generation)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        switch Kind(rawValue: try reader.readUInt8(bytes)) {
-        case .status: self = .status
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .status: return .status
         case .audit:
-            let encoded = try reader.bytes32(bytes)
-            guard case .audit(let command)? = InboxCommand.decode(encoded)
-            else { throw ByteShortage() }
-            self = .audit(command)
-        case .finish: self = .finish(generation: try reader.readUInt64(bytes))
-        case nil: throw ByteShortage()
+            if case .audit(let command)? = InboxCommand.decode(wire.bytes32()) {
+                return .audit(command)
+            }
+            return wire.require(nil, or: .status)
+        case .finish: return .finish(generation: wire.read())
         }
     }
 }
 
 /// What a node's supervisor of definitions has to do.
-package struct RepairStatus: Equatable, Sendable {
+package struct RepairStatus: Equatable, Sendable, WireRecord {
     /// Whether this is the live store node with the lowest ID, and knows all ranges.
     package var isSupervisor = false
     package var isReady = false
@@ -54,26 +49,17 @@ package struct RepairStatus: Equatable, Sendable {
 
     package init() {}
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 16)
-        for flag in [isSupervisor, isReady, canAudit] { writer.append(flag: flag) }
-        writer.append(mode.rawValue)
-        writer.append(bigEndian: pending ?? 0)
-        return writer.array
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&isSupervisor)
+        wire.field(&isReady)
+        wire.field(&canAudit)
+        var number = mode.rawValue
+        wire.field(&number)
+        mode = AuditCommand.Mode(rawValue: number) ?? .routine
+        wire.field(&pending, none: 0)
     }
 
-    package init?(_ encoded: [UInt8]) {
-        let bytes = encoded.span.bytes
-        var reader = ByteReader(bytes)
-        do {
-            isSupervisor = try reader.flag(bytes)
-            isReady = try reader.flag(bytes)
-            canAudit = try reader.flag(bytes)
-            mode = AuditCommand.Mode(rawValue: try reader.readUInt8(bytes)) ?? .routine
-            let generation = try reader.readUInt64(bytes)
-            pending = generation == 0 ? nil : generation
-        } catch {
-            return nil
-        }
-    }
+    package init?(_ encoded: [UInt8]) { try? self.init(encoded.span.bytes) }
 }

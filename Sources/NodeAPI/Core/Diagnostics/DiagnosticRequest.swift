@@ -7,7 +7,7 @@ import Policy
 /// ```
 ///   kind u8 | fields
 /// ```
-package enum DiagnosticRequest: Equatable, Sendable {
+package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
     /// What would happen to a message at its receiver or publisher.
     case check(DeliveryCheck)
     /// The recent drops that concern a receiver or a topic. `publisher` may be empty.
@@ -40,35 +40,10 @@ package enum DiagnosticRequest: Equatable, Sendable {
     case rates(RankingQuery, since: TrafficBaseline)
     case backlogs(ConnectionBacklogs.Query)
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
         case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
         case traffic, ranking, tenantMetrics, tenantHistory, baseline, rates, backlogs
-    }
-
-    private var kind: Kind {
-        switch self {
-        case .check: .check
-        case .drops: .drops
-        case .tenants: .tenants
-        case .startTrace: .startTrace
-        case .readTrace: .readTrace
-        case .stopTrace: .stopTrace
-        case .recentDrops: .recentDrops
-        case .refusals: .refusals
-        case .usage: .usage
-        case .will: .will
-        case .startWatch: .startWatch
-        case .journal: .journal
-        case .lastSeen: .lastSeen
-        case .traffic: .traffic
-        case .ranking: .ranking
-        case .tenantMetrics: .tenantMetrics
-        case .tenantHistory: .tenantHistory
-        case .baseline: .baseline
-        case .rates: .rates
-        case .backlogs: .backlogs
-        }
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
@@ -82,94 +57,57 @@ package enum DiagnosticRequest: Equatable, Sendable {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(kind.rawValue)
+    package func write(to wire: inout Wire) {
         switch self {
-        case .check(let check):
-            check.encode(into: &writer)
+        case .check(let check): wire.put(Kind.check, check)
         case .drops(let name, let topic, let publisher):
-            writer.append(text: name.tenant.text)
-            for field in [name.clientID, topic, publisher] {
-                writer.append(lengthPrefixed16: field)
-            }
-        case .tenants: break
-        case .startTrace(let name, let options):
-            name.encode(into: &writer)
-            options.encode(into: &writer)
-        case .readTrace(let name):
-            name.encode(into: &writer)
-        case .stopTrace(let name):
-            name.encode(into: &writer)
-        case .recentDrops(let query):
-            query.encode(into: &writer)
-        case .refusals(let query):
-            query.encode(into: &writer)
-        case .usage(let start, let limit):
-            writer.append(text: start)
-            writer.append(amount: limit)
-        case .lastSeen(let name):
-            name.encode(into: &writer)
-        case .will(let name):
-            name.encode(into: &writer)
-        case .startWatch(let name, let options):
-            name.encode(into: &writer)
-            options.encode(into: &writer)
-        case .traffic(let name):
-            name.encode(into: &writer)
-        case .ranking(let query):
-            query.encode(into: &writer)
-        case .tenantMetrics(let tenant):
-            writer.append(text: tenant.text)
-        case .tenantHistory(let tenant, let time):
-            writer.append(text: tenant.text)
-            writer.append(bigEndian: time)
-        case .baseline(let query):
-            query.encode(into: &writer)
-        case .rates(let query, let baseline):
-            query.encode(into: &writer)
-            baseline.encode(into: &writer)
-        case .backlogs(let query):
-            query.encode(into: &writer)
-        case .journal(let topic, let time):
-            writer.append(topic.rawValue)
-            writer.append(bigEndian: time)
+            wire.put(Kind.drops, name, Bytes16(topic), Bytes16(publisher))
+        case .tenants: wire.put(Kind.tenants)
+        case .startTrace(let name, let options): wire.put(Kind.startTrace, name, options)
+        case .readTrace(let name): wire.put(Kind.readTrace, name)
+        case .stopTrace(let name): wire.put(Kind.stopTrace, name)
+        case .recentDrops(let query): wire.put(Kind.recentDrops, query)
+        case .refusals(let query): wire.put(Kind.refusals, query)
+        case .usage(let start, let limit): wire.put(Kind.usage, start, limit)
+        case .will(let name): wire.put(Kind.will, name)
+        case .startWatch(let name, let options): wire.put(Kind.startWatch, name, options)
+        case .journal(let topic, let time): wire.put(Kind.journal, topic, time)
+        case .lastSeen(let name): wire.put(Kind.lastSeen, name)
+        case .traffic(let name): wire.put(Kind.traffic, name)
+        case .ranking(let query): wire.put(Kind.ranking, query)
+        case .tenantMetrics(let tenant): wire.put(Kind.tenantMetrics, tenant)
+        case .tenantHistory(let tenant, let time): wire.put(Kind.tenantHistory, tenant, time)
+        case .baseline(let query): wire.put(Kind.baseline, query)
+        case .rates(let query, let baseline): wire.put(Kind.rates, query, baseline)
+        case .backlogs(let query): wire.put(Kind.backlogs, query)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        let kind: Kind = try reader.code(bytes)
-        switch kind {
-        case .check: self = .check(try DeliveryCheck(bytes, &reader))
+    package static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .check: .check(wire.read())
         case .drops:
-            let name = AdminSessionName(
-                tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-            self = .drops(
-                name, topic: try reader.bytes16(bytes), publisher: try reader.bytes16(bytes))
-        case .tenants: self = .tenants
-        case .startTrace:
-            self = .startTrace(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))
-        case .readTrace: self = .readTrace(try TraceName(bytes, &reader))
-        case .stopTrace: self = .stopTrace(try TraceName(bytes, &reader))
-        case .recentDrops: self = .recentDrops(try HistoryQuery(bytes, &reader))
-        case .refusals: self = .refusals(try HistoryQuery(bytes, &reader))
-        case .usage: self = .usage(from: try reader.text(bytes), limit: try reader.amount(bytes))
-        case .lastSeen: self = .lastSeen(try AdminSessionName(bytes, &reader))
-        case .will: self = .will(try AdminConnectionName(bytes, &reader))
-        case .startWatch:
-            self = .startWatch(try TraceName(bytes, &reader), try TraceOptions(bytes, &reader))
-        case .traffic: self = .traffic(try AdminConnectionName(bytes, &reader))
-        case .ranking: self = .ranking(try RankingQuery(bytes, &reader))
-        case .tenantMetrics: self = .tenantMetrics(try reader.tenant(bytes))
-        case .tenantHistory:
-            self = .tenantHistory(try reader.tenant(bytes), from: try reader.readUInt64(bytes))
-        case .baseline: self = .baseline(try RankingQuery(bytes, &reader))
-        case .rates:
-            self = .rates(
-                try RankingQuery(bytes, &reader), since: try TrafficBaseline(bytes, &reader))
-        case .backlogs: self = .backlogs(try ConnectionBacklogs.Query(bytes, &reader))
-        case .journal:
-            let topic: JournalEntry.Topic = try reader.code(bytes)
-            self = .journal(topic, from: try reader.readUInt64(bytes))
+            .drops(
+                AdminSessionName(tenant: wire.read(), clientID: wire.bytes16()),
+                topic: wire.bytes16(), publisher: wire.bytes16())
+        case .tenants: .tenants
+        case .startTrace: .startTrace(wire.read(), wire.read())
+        case .readTrace: .readTrace(wire.read())
+        case .stopTrace: .stopTrace(wire.read())
+        case .recentDrops: .recentDrops(wire.read())
+        case .refusals: .refusals(wire.read())
+        case .usage: .usage(from: wire.read(), limit: wire.read())
+        case .will: .will(wire.read())
+        case .startWatch: .startWatch(wire.read(), wire.read())
+        case .journal: .journal(wire.read(), from: wire.read())
+        case .lastSeen: .lastSeen(wire.read())
+        case .traffic: .traffic(wire.read())
+        case .ranking: .ranking(wire.read())
+        case .tenantMetrics: .tenantMetrics(wire.read())
+        case .tenantHistory: .tenantHistory(wire.read(), from: wire.read())
+        case .baseline: .baseline(wire.read())
+        case .rates: .rates(wire.read(), since: wire.read())
+        case .backlogs: .backlogs(wire.read())
         }
     }
 }

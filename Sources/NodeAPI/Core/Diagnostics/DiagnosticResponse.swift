@@ -6,7 +6,7 @@ import Policy
 /// ```
 ///   workers u16 | kind u8 | fields
 /// ```
-package struct DiagnosticResponse: Equatable, Sendable {
+package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
     /// What the request has found or done.
     package enum Outcome: Equatable, Sendable {
         case findings([Finding])
@@ -35,7 +35,7 @@ package struct DiagnosticResponse: Equatable, Sendable {
         case backlogs(ConnectionBacklogs)
     }
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
         case recentDrops, refusals, usage, will, entries, time, traffic, ranking, tenantMetrics
         case baseline, rates, backlogs
@@ -50,109 +50,68 @@ package struct DiagnosticResponse: Equatable, Sendable {
         self.outcome = outcome
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: workers)
+    package func write(to wire: inout Wire) {
+        wire.put(workers)
         switch outcome {
-        case .findings(let findings):
-            writer.append(Kind.findings.rawValue)
-            writer.append(list: findings) { $1.encode(into: &$0) }
-        case .drops(let drops):
-            writer.append(Kind.drops.rawValue)
-            writer.append(list: drops) { $1.encode(into: &$0) }
-        case .tenants(let tenants):
-            writer.append(Kind.tenants.rawValue)
-            writer.append(list: tenants) { $0.append(text: $1.text) }
-        case .records(let batch):
-            writer.append(Kind.records.rawValue)
-            batch.encode(into: &writer)
-        case .done: writer.append(Kind.done.rawValue)
-        case .noTrace: writer.append(Kind.noTrace.rawValue)
-        case .tooManyTraces: writer.append(Kind.tooManyTraces.rawValue)
-        case .payloadsForbidden: writer.append(Kind.payloadsForbidden.rawValue)
+        case .findings(let findings): wire.put(Kind.findings, findings)
+        case .drops(let drops): wire.put(Kind.drops, drops)
+        case .tenants(let tenants): wire.put(Kind.tenants, tenants)
+        case .records(let batch): wire.put(Kind.records, batch)
+        case .done: wire.put(Kind.done)
+        case .noTrace: wire.put(Kind.noTrace)
+        case .tooManyTraces: wire.put(Kind.tooManyTraces)
+        case .payloadsForbidden: wire.put(Kind.payloadsForbidden)
         case .recentDrops(let drops):
-            writer.append(Kind.recentDrops.rawValue)
-            writer.append(list: drops) {
-                $1.encode(into: &$0)
-                $0.append(text: $1.tenant)
-            }
-        case .time(let time):
-            writer.append(Kind.time.rawValue)
-            writer.append(bigEndian: time)
-        case .traffic(let traffic):
-            writer.append(Kind.traffic.rawValue)
-            traffic.encode(into: &writer)
-        case .ranking(let page):
-            writer.append(Kind.ranking.rawValue)
-            page.encode(into: &writer)
-        case .tenantMetrics(let tenant):
-            writer.append(Kind.tenantMetrics.rawValue)
-            tenant.encode(into: &writer)
-        case .baseline(let baseline):
-            writer.append(Kind.baseline.rawValue)
-            baseline.encode(into: &writer)
-        case .rates(let page, let rates):
-            writer.append(Kind.rates.rawValue)
-            page.encode(into: &writer)
-            writer.append(list: rates) { $0.append(bigEndian: $1) }
-        case .backlogs(let page):
-            writer.append(Kind.backlogs.rawValue)
-            page.encode(into: &writer)
-        case .will(let will):
-            writer.append(Kind.will.rawValue)
-            writer.append(optional: will) { $1.encode(into: &$0) }
-        case .refusals(let refusals):
-            writer.append(Kind.refusals.rawValue)
-            writer.append(list: refusals) { $1.encode(into: &$0) }
-        case .usage(let usage):
-            writer.append(Kind.usage.rawValue)
-            writer.append(list: usage) { $1.encode(into: &$0) }
-        case .entries(let entries):
-            writer.append(Kind.entries.rawValue)
-            writer.append(list: entries) { $1.encode(into: &$0) }
+            wire.put(Kind.recentDrops)
+            _ = Self.code(withTenants: drops, &wire)
+        case .refusals(let refusals): wire.put(Kind.refusals, refusals)
+        case .usage(let usage): wire.put(Kind.usage, usage)
+        case .will(let will): wire.put(Kind.will, will)
+        case .entries(let entries): wire.put(Kind.entries, entries)
+        case .time(let time): wire.put(Kind.time, time)
+        case .traffic(let traffic): wire.put(Kind.traffic, traffic)
+        case .ranking(let page): wire.put(Kind.ranking, page)
+        case .tenantMetrics(let tenant): wire.put(Kind.tenantMetrics, tenant)
+        case .baseline(let baseline): wire.put(Kind.baseline, baseline)
+        case .rates(let page, let rates): wire.put(Kind.rates, page, rates)
+        case .backlogs(let page): wire.put(Kind.backlogs, page)
         }
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        workers = try reader.readUInt16(bytes)
-        let kind: Kind = try reader.code(bytes)
-        switch kind {
-        case .findings:
-            outcome = .findings(try reader.list(bytes, of: Finding.init))
-        case .drops:
-            outcome = .drops(try reader.list(bytes, of: RecentDrop.init))
-        case .tenants:
-            outcome = .tenants(
-                try reader.list(bytes) { reader throws(ByteShortage) in try reader.tenant(bytes) })
-        case .records: outcome = .records(try TraceBatch(bytes, &reader))
-        case .done: outcome = .done
-        case .noTrace: outcome = .noTrace
-        case .tooManyTraces: outcome = .tooManyTraces
-        case .payloadsForbidden: outcome = .payloadsForbidden
-        case .recentDrops:
-            outcome = .recentDrops(
-                try reader.list(bytes) { reader throws(ByteShortage) in
-                    var drop = try RecentDrop(bytes, &reader)
-                    drop.tenant = try reader.text(bytes)
-                    return drop
-                })
-        case .time: outcome = .time(try reader.readUInt64(bytes))
-        case .traffic: outcome = .traffic(try Traffic(bytes, &reader))
-        case .ranking: outcome = .ranking(try RankingPage(bytes, &reader))
-        case .tenantMetrics: outcome = .tenantMetrics(try MetricsSnapshot.Tenant(bytes, &reader))
-        case .baseline: outcome = .baseline(try TrafficBaseline(bytes, &reader))
-        case .rates:
-            outcome = .rates(
-                try RankingPage(bytes, &reader),
-                try reader.list(bytes) { reader throws(ByteShortage) in try reader.readUInt64(bytes)
-                })
-        case .backlogs: outcome = .backlogs(try ConnectionBacklogs(bytes, &reader))
-        case .will: outcome = .will(try reader.flag(bytes) ? try WillSummary(bytes, &reader) : nil)
-        case .refusals:
-            outcome = .refusals(try reader.list(bytes, of: RecentRefusal.init))
-        case .usage:
-            outcome = .usage(try reader.list(bytes, of: TenantUsage.init))
-        case .entries:
-            outcome = .entries(try reader.list(bytes, of: JournalEntry.init))
+    package static func read(from wire: inout Wire) -> Self {
+        let workers: UInt16 = wire.read()
+        let outcome: Outcome =
+            switch wire.read() as Kind {
+            case .findings: .findings(wire.read())
+            case .drops: .drops(wire.read())
+            case .tenants: .tenants(wire.read())
+            case .records: .records(wire.read())
+            case .done: .done
+            case .noTrace: .noTrace
+            case .tooManyTraces: .tooManyTraces
+            case .payloadsForbidden: .payloadsForbidden
+            case .recentDrops: .recentDrops(code(withTenants: [], &wire))
+            case .refusals: .refusals(wire.read())
+            case .usage: .usage(wire.read())
+            case .will: .will(wire.read())
+            case .entries: .entries(wire.read())
+            case .time: .time(wire.read())
+            case .traffic: .traffic(wire.read())
+            case .ranking: .ranking(wire.read())
+            case .tenantMetrics: .tenantMetrics(wire.read())
+            case .baseline: .baseline(wire.read())
+            case .rates: .rates(wire.read(), wire.read())
+            case .backlogs: .backlogs(wire.read())
+            }
+        return Self(workers: workers, outcome)
+    }
+
+    private static func code(withTenants drops: [RecentDrop], _ wire: inout Wire) -> [RecentDrop] {
+        var drops = drops
+        wire.list(&drops, .u32, blank: .blank) { wire, drop in
+            drop.code(&wire)
+            wire.field(&drop.tenant)
         }
+        return drops
     }
 }

@@ -2,10 +2,10 @@ import Base
 import Policy
 
 /// What a tenant has on one node: in its connections, and in the replicas that the node holds.
-package struct TenantUsage: Equatable, Sendable {
-    package let tenant: TenantName
-    package let connections: Int
-    package let hasPersistentSessions: Bool
+package struct TenantUsage: Equatable, Sendable, WireRecord {
+    package private(set) var tenant: TenantName
+    package private(set) var connections: Int
+    package private(set) var hasPersistentSessions: Bool
 
     /// The first `limit` tenants, from the name `start` on, that have a connection, a persistent
     /// session or a retained message. The time is linear in the number of accounts.
@@ -32,18 +32,14 @@ package struct TenantUsage: Equatable, Sendable {
         trim()
         return found
     }
-}
 
-extension TenantUsage {
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: tenant.text)
-        writer.append(amount: connections)
-        writer.append(flag: hasPersistentSessions)
+    package static var blank: Self {
+        Self(tenant: .standard, connections: 0, hasPersistentSessions: false)
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        self.init(
-            tenant: try reader.tenant(bytes), connections: try reader.amount(bytes),
-            hasPersistentSessions: try reader.flag(bytes))
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.field(&connections)
+        wire.field(&hasPersistentSessions)
     }
 }

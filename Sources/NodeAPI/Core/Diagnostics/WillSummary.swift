@@ -2,31 +2,27 @@ import Base
 import MQTT
 
 /// The will of a connection, without its payload.
-package struct WillSummary: Equatable, Sendable {
-    package let topic: [UInt8]
-    package let qos: QoS
-    package let retain: Bool
-    package let payloadBytes: Int
-    package let delaySeconds: UInt32
+package struct WillSummary: Equatable, Sendable, WireRecord {
+    package private(set) var topic: [UInt8] = []
+    package private(set) var qos = QoS.atMostOnce
+    package private(set) var retain = false
+    package private(set) var payloadBytes = 0
+    package private(set) var delaySeconds: UInt32 = 0
+
+    private init() {}
 
     package init(_ will: WillMessage) {
         (topic, qos, retain) = (will.topic, will.qos, will.retain)
         (payloadBytes, delaySeconds) = (will.payload.count, will.delayInterval)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(lengthPrefixed16: topic)
-        writer.append(qos.rawValue)
-        writer.append(flag: retain)
-        writer.append(amount: payloadBytes)
-        writer.append(bigEndian: delaySeconds)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        topic = try reader.bytes16(bytes)
-        qos = try reader.qos(bytes)
-        retain = try reader.flag(bytes)
-        payloadBytes = try reader.amount(bytes)
-        delaySeconds = try reader.readUInt32(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&topic)
+        wire.field(&qos)
+        wire.field(&retain)
+        wire.field(&payloadBytes)
+        wire.field(&delaySeconds)
     }
 }

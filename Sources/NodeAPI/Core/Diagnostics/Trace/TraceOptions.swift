@@ -3,12 +3,12 @@ import MQTT
 import Policy
 
 /// Identifies a trace, together with what the caller may see of it.
-package struct TraceName: Equatable, Sendable {
-    package let id: UInt64
-    package let tenant: TenantName
-    package let mayReadPayloads: Bool
+package struct TraceName: Equatable, Sendable, WireRecord {
+    package private(set) var id: UInt64
+    package private(set) var tenant: TenantName
+    package private(set) var mayReadPayloads: Bool
     /// Whether the caller may see connections that ended before their tenant was known.
-    package let maySeeAllTenants: Bool
+    package private(set) var maySeeAllTenants: Bool
 
     package init(id: UInt64, tenant: TenantName, mayReadPayloads: Bool, maySeeAllTenants: Bool) {
         self.id = id
@@ -17,23 +17,20 @@ package struct TraceName: Equatable, Sendable {
         self.maySeeAllTenants = maySeeAllTenants
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: id)
-        writer.append(text: tenant.text)
-        writer.append(flag: mayReadPayloads)
-        writer.append(flag: maySeeAllTenants)
+    package static var blank: Self {
+        Self(id: 0, tenant: .standard, mayReadPayloads: false, maySeeAllTenants: false)
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        id = try reader.readUInt64(bytes)
-        tenant = try reader.tenant(bytes)
-        mayReadPayloads = try reader.flag(bytes)
-        maySeeAllTenants = try reader.flag(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&id)
+        wire.field(&tenant)
+        wire.field(&mayReadPayloads)
+        wire.field(&maySeeAllTenants)
     }
 }
 
 /// What a trace records. All conditions that are set apply.
-package struct TraceOptions: Equatable, Sendable {
+package struct TraceOptions: Equatable, Sendable, WireRecord {
     package var clientID: [UInt8]?
     package var network: IPNetwork?
     private(set) var filter: [UInt8]?
@@ -71,24 +68,14 @@ package struct TraceOptions: Equatable, Sendable {
         return address.map(network.contains) ?? false
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(optional: clientID) { $0.append(lengthPrefixed16: $1) }
-        writer.append(optional: network) { $0.append(text: $1.description) }
-        writer.append(optional: filter) { $0.append(lengthPrefixed16: $1) }
-        writer.append(bigEndian: seconds)
-        writer.append(bigEndian: rate)
-        writer.append(flag: hasPayloads)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        if try reader.flag(bytes) { clientID = try reader.bytes16(bytes) }
-        if try reader.flag(bytes) {
-            network = IPNetwork(try reader.text(bytes))
-            if network == nil { throw ByteShortage() }
-        }
-        if try reader.flag(bytes) { filter = try reader.bytes16(bytes) }
-        seconds = try reader.readUInt16(bytes)
-        rate = try reader.readUInt16(bytes)
-        hasPayloads = try reader.flag(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.bytes16(&clientID)
+        wire.network(&network)
+        wire.bytes16(&filter)
+        wire.field(&seconds)
+        wire.field(&rate)
+        wire.field(&hasPayloads)
     }
 }

@@ -1,22 +1,22 @@
 import Base
 
 /// One packet or event of a trace.
-package struct TraceRecord: Equatable, Sendable {
+package struct TraceRecord: Equatable, Sendable, WireRecord {
     /// Whether the client sent a packet, the broker sent one, or the broker did something else.
-    package enum Direction: UInt8, Sendable {
+    package enum Direction: UInt8, Sendable, WireValue {
         case inbound, outbound, event
     }
 
     /// Milliseconds since 1970.
     package var milliseconds: UInt64 = 0
-    package let direction: Direction
+    package private(set) var direction: Direction
     /// The packet type, or the name of the event.
-    package let type: String
+    package private(set) var type: String
     package var clientID = ""
     package var peer = ""
     /// Empty if the record concerns no message.
     package var topic = ""
-    package let detail: String
+    package private(set) var detail: String
     /// The start of the payload of a PUBLISH, if the trace has payloads.
     package var payload: [UInt8]?
 
@@ -31,27 +31,22 @@ package struct TraceRecord: Equatable, Sendable {
         [clientID, peer, topic, detail].reduce(128 + (payload?.count ?? 0)) { $0 + $1.utf8.count }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: milliseconds)
-        writer.append(direction.rawValue)
-        for text in [type, clientID, peer, topic, detail] { writer.append(text: text) }
-        writer.append(optional: payload) { $0.append(lengthPrefixed16: $1) }
-    }
+    package static var blank: Self { Self(.event, "", detail: "") }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        milliseconds = try reader.readUInt64(bytes)
-        direction = try reader.code(bytes)
-        type = try reader.text(bytes)
-        clientID = try reader.text(bytes)
-        peer = try reader.text(bytes)
-        topic = try reader.text(bytes)
-        detail = try reader.text(bytes)
-        payload = try reader.flag(bytes) ? try reader.bytes16(bytes) : nil
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&milliseconds)
+        wire.field(&direction)
+        wire.field(&type)
+        wire.field(&clientID)
+        wire.field(&peer)
+        wire.field(&topic)
+        wire.field(&detail)
+        wire.bytes16(&payload)
     }
 }
 
 /// What one worker has collected for a trace since the last read.
-package struct TraceBatch: Equatable, Sendable {
+package struct TraceBatch: Equatable, Sendable, WireRecord {
     package var records: [TraceRecord] = []
     /// The number of records that were left out because of a limit.
     package var skipped = 0
@@ -60,15 +55,11 @@ package struct TraceBatch: Equatable, Sendable {
 
     package init() {}
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(list: records) { $1.encode(into: &$0) }
-        writer.append(amount: skipped)
-        writer.append(flag: isFinished)
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        records = try reader.list(bytes, of: TraceRecord.init)
-        skipped = try reader.amount(bytes)
-        isFinished = try reader.flag(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&records)
+        wire.field(&skipped)
+        wire.field(&isFinished)
     }
 }

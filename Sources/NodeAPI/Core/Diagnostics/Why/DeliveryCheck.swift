@@ -4,9 +4,9 @@ import Policy
 
 /// An imagined message, and the client at which a worker checks it. It goes to the worker that has
 /// the client's connection, or to any worker if there is none.
-package struct DeliveryCheck: Equatable, Sendable {
+package struct DeliveryCheck: Equatable, Sendable, WireRecord {
     /// The client's part in the delivery.
-    package enum Role: UInt8, Sendable {
+    package enum Role: UInt8, Sendable, WireValue {
         /// No client: only the tenant's limits on publishes are checked.
         case none
         case publisher
@@ -18,13 +18,13 @@ package struct DeliveryCheck: Equatable, Sendable {
         case unsubscribed
     }
 
-    package let role: Role
-    package let name: AdminSessionName
+    package private(set) var role: Role
+    package private(set) var name: AdminSessionName
     /// The client's connection, or nil if it is offline.
     package var token: UInt64?
-    package let topic: [UInt8]
-    package let qos: QoS
-    package let payloadBytes: Int
+    package private(set) var topic: [UInt8]
+    package private(set) var qos: QoS
+    package private(set) var payloadBytes: Int
     /// The queue of a persistent session or of the member's group, which only its range knows.
     package var storedMessages = 0
     package var storedBytes = 0
@@ -46,27 +46,18 @@ package struct DeliveryCheck: Equatable, Sendable {
         return body + 2 + [1 << 7, 1 << 14, 1 << 21].count { body >= $0 }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(role.rawValue)
-        writer.append(text: name.tenant.text)
-        writer.append(lengthPrefixed16: name.clientID)
-        writer.append(optional: token) { $0.append(bigEndian: $1) }
-        writer.append(lengthPrefixed16: topic)
-        writer.append(qos.rawValue)
-        writer.append(bigEndian: UInt32(clamping: payloadBytes))
-        writer.append(amount: storedMessages)
-        writer.append(amount: storedBytes)
+    package static var blank: Self {
+        Self(.none, .blank, topic: [], qos: .atMostOnce, payloadBytes: 0)
     }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        role = try reader.code(bytes)
-        name = AdminSessionName(
-            tenant: try reader.tenant(bytes), clientID: try reader.bytes16(bytes))
-        token = try reader.flag(bytes) ? try reader.readUInt64(bytes) : nil
-        topic = try reader.bytes16(bytes)
-        qos = try reader.qos(bytes)
-        payloadBytes = Int(try reader.readUInt32(bytes))
-        storedMessages = try reader.amount(bytes)
-        storedBytes = try reader.amount(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&role)
+        name.codeAnyQueue(&wire)
+        wire.field(&token)
+        wire.bytes16(&topic)
+        wire.field(&qos)
+        wire.number(&payloadBytes, .u32)
+        wire.field(&storedMessages)
+        wire.field(&storedBytes)
     }
 }

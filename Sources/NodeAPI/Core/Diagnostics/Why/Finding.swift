@@ -1,16 +1,16 @@
 import Base
 
 /// One fact that `why` reports.
-package struct Finding: Equatable, Sendable {
+package struct Finding: Equatable, Sendable, WireRecord {
     /// What the fact means for the message. The strongest effect decides the verdict.
-    package enum Effect: UInt8, Sendable {
+    package enum Effect: UInt8, Sendable, WireValue {
         case none, delays, mayPrevent, prevents
     }
 
     /// A stable name for programs.
-    package let code: String
-    package let effect: Effect
-    package let text: String
+    package private(set) var code: String
+    package private(set) var effect: Effect
+    package private(set) var text: String
 
     package init(_ code: String, _ effect: Effect, _ text: String) {
         self.code = code
@@ -18,16 +18,12 @@ package struct Finding: Equatable, Sendable {
         self.text = text
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(text: code)
-        writer.append(effect.rawValue)
-        writer.append(text: text)
-    }
+    package static var blank: Self { Self("", .none, "") }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        code = try reader.text(bytes)
-        effect = try reader.code(bytes)
-        text = try reader.text(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&code)
+        wire.field(&effect)
+        wire.field(&text)
     }
 }
 

@@ -2,7 +2,7 @@ import Base
 import Policy
 
 /// Selects the newest drops or refusals of a worker.
-package struct HistoryQuery: Equatable, Sendable {
+package struct HistoryQuery: Equatable, Sendable, WireRecord {
     /// Nil for all tenants.
     package var tenant: TenantName?
     /// False for a tenant's key, which sees no refusal that may belong to another tenant.
@@ -25,19 +25,13 @@ package struct HistoryQuery: Equatable, Sendable {
         }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(optional: tenant) { $0.append(text: $1.text) }
-        writer.append(flag: maySeeAllTenants)
-        writer.append(lengthPrefixed16: clientID)
-        writer.append(flag: isExactID)
-        writer.append(amount: limit)
-    }
+    package static var blank: Self { Self(tenant: nil) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        if try reader.flag(bytes) { tenant = try reader.tenant(bytes) }
-        maySeeAllTenants = try reader.flag(bytes)
-        clientID = try reader.bytes16(bytes)
-        isExactID = try reader.flag(bytes)
-        limit = try reader.amount(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.field(&maySeeAllTenants)
+        wire.bytes16(&clientID)
+        wire.field(&isExactID)
+        wire.field(&limit)
     }
 }

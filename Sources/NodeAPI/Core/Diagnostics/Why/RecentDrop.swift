@@ -2,8 +2,8 @@ import Base
 import Policy
 
 /// The messages that one worker has dropped for one client and reason.
-package struct RecentDrop: Equatable, Sendable {
-    package let reason: DropReason
+package struct RecentDrop: Equatable, Sendable, WireRecord {
+    package private(set) var reason: DropReason
     /// Set and encoded only in the response to a `HistoryQuery`.
     package var tenant = ""
     package var count = 0
@@ -35,24 +35,18 @@ package struct RecentDrop: Equatable, Sendable {
             < (lastAt, other.reason.rawValue, other.clientID, other.topic, other.count)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(reason.rawValue)
-        writer.append(amount: count)
-        for time in [firstAt, lastAt] { writer.append(bigEndian: time) }
-        for flag in [isOfSubscriber, hasOtherTopics, mayConcernTopic] { writer.append(flag: flag) }
-        for text in [clientID, topic, cause] { writer.append(text: text) }
-    }
+    package static var blank: Self { Self(.overflow, at: 0) }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        reason = try reader.code(bytes)
-        count = try reader.amount(bytes)
-        firstAt = try reader.readUInt64(bytes)
-        lastAt = try reader.readUInt64(bytes)
-        isOfSubscriber = try reader.flag(bytes)
-        hasOtherTopics = try reader.flag(bytes)
-        mayConcernTopic = try reader.flag(bytes)
-        clientID = try reader.text(bytes)
-        topic = try reader.text(bytes)
-        cause = try reader.text(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&reason)
+        wire.field(&count)
+        wire.field(&firstAt)
+        wire.field(&lastAt)
+        wire.field(&isOfSubscriber)
+        wire.field(&hasOtherTopics)
+        wire.field(&mayConcernTopic)
+        wire.field(&clientID)
+        wire.field(&topic)
+        wire.field(&cause)
     }
 }

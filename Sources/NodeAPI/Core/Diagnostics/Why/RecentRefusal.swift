@@ -4,7 +4,7 @@ import Policy
 /// The connections of one client that one worker has refused for one reason.
 ///
 /// The names are as the client sent them, shortened. Apply `CredentialMask` before showing them.
-package struct RecentRefusal: Equatable, Sendable {
+package struct RecentRefusal: Equatable, Sendable, WireRecord {
     /// The tenant that the login has claimed.
     package var tenant = TenantName.standard
     /// Empty if no CONNECT was read.
@@ -26,24 +26,18 @@ package struct RecentRefusal: Equatable, Sendable {
 
     package var address: IPAddress? { IPAddress(peer: peer) }
 
-    func encode(into writer: inout ByteWriter) {
-        for text in [tenant.text, clientID, user, peer, listener, event, reason] {
-            writer.append(text: text)
-        }
-        writer.append(amount: count)
-        for time in [firstAt, lastAt] { writer.append(bigEndian: time) }
-    }
+    package static var blank: Self { Self() }
 
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        tenant = try reader.tenant(bytes)
-        clientID = try reader.text(bytes)
-        user = try reader.text(bytes)
-        peer = try reader.text(bytes)
-        listener = try reader.text(bytes)
-        event = try reader.text(bytes)
-        reason = try reader.text(bytes)
-        count = try reader.amount(bytes)
-        firstAt = try reader.readUInt64(bytes)
-        lastAt = try reader.readUInt64(bytes)
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&tenant)
+        wire.field(&clientID)
+        wire.field(&user)
+        wire.field(&peer)
+        wire.field(&listener)
+        wire.field(&event)
+        wire.field(&reason)
+        wire.field(&count)
+        wire.field(&firstAt)
+        wire.field(&lastAt)
     }
 }
