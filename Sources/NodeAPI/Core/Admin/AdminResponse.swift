@@ -41,7 +41,7 @@ package enum AdminResponse: Equatable, Sendable {
 }
 
 /// The reason why an admin request failed.
-package enum AdminFailure: UInt8, CaseIterable, Sendable, Error {
+package enum AdminFailure: UInt8, CaseIterable, Sendable, Error, WireValue {
     /// The bytes are not a valid request in a format version that this node knows.
     case malformed = 1
     /// The session, message or subscription does not exist.
@@ -261,10 +261,10 @@ package struct AdminConnection: Equatable, Sendable, WireRecord {
     }
 }
 
-extension AdminResponse {
+extension AdminResponse: WireMessage {
     package static let formatVersion: UInt8 = 1
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case data = 64
         case diagnostic = 80
         case backup = 88
@@ -277,137 +277,76 @@ extension AdminResponse {
         case bytes = 110
     }
 
-    private var kind: Kind {
-        switch self {
-        case .refused: .refused
-        case .done: .done
-        case .published: .published
-        case .retainedPage: .retainedPage
-        case .message: .message
-        case .sessionPage: .sessionPage
-        case .session: .session
-        case .data: .data
-        case .diagnostic: .diagnostic
-        case .backup: .backup
-        case .bytes: .bytes
-        case .connection: .connection
-        case .subscriptionPage: .subscriptionPage
-        case .subscribed: .subscribed
-        case .recovery: .recovery
-        case .configurationChanged: .configurationChanged
-        case .snapshot: .snapshot
-        case .health: .health
-        case .ranges: .ranges
-        case .nodes: .nodes
-        case .rangeChange: .rangeChange
-        case .verification: .verification
-        case .balancer: .balancer
-        case .versions: .versions
-        case .replicaCounts: .replicaCounts
-        case .zones: .zones
-        }
-    }
-
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 256)
-        writer.append(Self.formatVersion)
-        writer.append(kind.rawValue)
-        switch self {
-        case .refused(let refusal): writer.append(refusal.rawValue)
-        case .done: break
-        case .published(let outcome): outcome.encode(into: &writer)
-        case .retainedPage(let page): page.encode(into: &writer)
-        case .message(let message, let expiresAt):
-            message.encode(into: &writer)
-            writer.append(bigEndian: expiresAt)
-        case .sessionPage(let page):
-            writer.append(list: page.sessions) { $1.encode(into: &$0) }
-            writer.append(bytes32: page.cursor)
-        case .data(let response): response.encode(into: &writer)
-        case .diagnostic(let response): response.encode(into: &writer)
-        case .backup(let response): response.encode(into: &writer)
-        case .bytes(let bytes): writer.append(bytes32: bytes)
-        case .session(let session): session.encode(into: &writer)
-        case .connection(let connection): connection.encode(into: &writer)
-        case .subscriptionPage(let subscriptions, let hasMore):
-            writer.append(list: subscriptions) { $1.encode(into: &$0) }
-            writer.append(flag: hasMore)
-        case .subscribed(let qos, let isNew):
-            writer.append(qos.rawValue)
-            writer.append(flag: isNew)
-        case .recovery(let response): response.encode(into: &writer)
-        case .configurationChanged(let outcome): outcome.encode(into: &writer)
-        case .rangeChange(let outcome): outcome.encode(into: &writer)
-        case .verification(let status): status.encode(into: &writer)
-        case .balancer(let status): status.encode(into: &writer)
-        case .versions(let versions): versions.encode(into: &writer)
-        case .replicaCounts(let counts): counts.encode(into: &writer)
-        case .zones(let zones): writer.append(list: zones) { $1.encode(into: &$0) }
-        case .snapshot(let snapshot): snapshot.encode(into: &writer)
-        case .health(let health): health.encode(into: &writer)
-        case .ranges(let ranges): writer.append(list: ranges) { $1.encode(into: &$0) }
-        case .nodes(let nodes): writer.append(list: nodes) { $1.encode(into: &$0) }
-        }
-        return writer.array
-    }
-
     /// Returns nil if the bytes are not a valid response in a known format version.
     package static func decode(_ response: [UInt8]) -> AdminResponse? {
-        response.withRawSpan { bytes in
-            var reader = ByteReader(bytes)
-            do throws(ByteShortage) {
-                guard try reader.readUInt8(bytes) == formatVersion,
-                    let kind = Kind(rawValue: try reader.readUInt8(bytes))
-                else { return nil }
-                let response = try decode(kind, bytes, &reader)
-                return reader.isAtEnd ? response : nil
-            } catch {
-                return nil
-            }
+        Wire.decode(response) { wire in
+            defer { wire.require(wire.unread.isEmpty) }
+            return read(from: &wire)
         }
     }
 
-    private static func decode(
-        _ kind: Kind, _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> AdminResponse {
-        switch kind {
-        case .refused:
-            let refusal: AdminFailure = try reader.code(bytes)
-            return .refused(refusal)
-        case .done: return .done
-        case .published: return .published(try AdminPublishOutcome(bytes, &reader))
-        case .retainedPage: return .retainedPage(try AdminRetainedPage(bytes, &reader))
-        case .message:
-            return .message(
-                try AdminMessage(bytes, &reader), expiresAt: try reader.readUInt64(bytes))
-        case .sessionPage:
-            let sessions = try reader.list(bytes, of: AdminSession.init)
-            return .sessionPage(
-                AdminSessionPage(sessions: sessions, cursor: try reader.bytes32(bytes)))
-        case .data: return .data(try DataResponse(bytes, &reader))
-        case .diagnostic: return .diagnostic(try DiagnosticResponse(bytes, &reader))
-        case .backup: return .backup(try BackupResponse(bytes, &reader))
-        case .bytes: return .bytes(try reader.bytes32(bytes))
-        case .session: return .session(try AdminSession(bytes, &reader))
-        case .connection: return .connection(try AdminConnection(bytes, &reader))
-        case .subscriptionPage:
-            let items = try reader.list(bytes, of: AdminSubscription.init)
-            return .subscriptionPage(items, hasMore: try reader.flag(bytes))
-        case .subscribed:
-            return .subscribed(maximumQoS: try reader.qos(bytes), isNew: try reader.flag(bytes))
-        case .recovery: return .recovery(try RecoveryResponse(bytes, &reader))
-        case .configurationChanged: return .configurationChanged(try StoredOutcome(bytes, &reader))
-        case .rangeChange: return .rangeChange(try RangeChangeOutcome(bytes, &reader))
-        case .verification: return .verification(try VerificationStatus(bytes, &reader))
-        case .balancer: return .balancer(try AdminBalancerStatus(bytes, &reader))
-        case .versions: return .versions(try AdminVersions(bytes, &reader))
-        case .zones: return .zones(try reader.list(bytes, of: AdminZone.init))
-        case .replicaCounts: return .replicaCounts(try AdminReplicaCounts(bytes, &reader))
-        case .snapshot: return .snapshot(try MetricsSnapshot(bytes, &reader))
-        case .health: return .health(try WorkerHealth(bytes, &reader))
-        case .ranges: return .ranges(try reader.list(bytes, of: AdminRange.init))
-        case .nodes:
-            return .nodes(try reader.list(bytes, of: AdminNode.init))
+    package func write(to wire: inout Wire) {
+        wire.version(Self.formatVersion)
+        switch self {
+        case .refused(let refusal): wire.put(Kind.refused, refusal)
+        case .done: wire.put(Kind.done)
+        case .published(let outcome): wire.put(Kind.published, outcome)
+        case .retainedPage(let page): wire.put(Kind.retainedPage, page)
+        case .message(let message, let expiresAt): wire.put(Kind.message, message, expiresAt)
+        case .sessionPage(let page): wire.put(Kind.sessionPage, page.sessions, Bytes32(page.cursor))
+        case .session(let session): wire.put(Kind.session, session)
+        case .connection(let connection): wire.put(Kind.connection, connection)
+        case .subscriptionPage(let page, let hasMore):
+            wire.put(Kind.subscriptionPage, page, hasMore)
+        case .subscribed(let qos, let isNew): wire.put(Kind.subscribed, qos, isNew)
+        case .configurationChanged(let outcome): wire.put(Kind.configurationChanged, outcome)
+        case .data(let response): wire.put(Kind.data, response)
+        case .diagnostic(let response): wire.put(Kind.diagnostic, response)
+        case .backup(let response): wire.put(Kind.backup, response)
+        case .bytes(let bytes): wire.put(Kind.bytes, Bytes32(bytes))
+        case .snapshot(let snapshot): wire.put(Kind.snapshot, snapshot)
+        case .health(let health): wire.put(Kind.health, health)
+        case .nodes(let nodes): wire.put(Kind.nodes, nodes)
+        case .ranges(let ranges): wire.put(Kind.ranges, ranges)
+        case .recovery(let response): wire.put(Kind.recovery, response)
+        case .rangeChange(let outcome): wire.put(Kind.rangeChange, outcome)
+        case .verification(let status): wire.put(Kind.verification, status)
+        case .balancer(let status): wire.put(Kind.balancer, status)
+        case .versions(let versions): wire.put(Kind.versions, versions)
+        case .replicaCounts(let counts): wire.put(Kind.replicaCounts, counts)
+        case .zones(let zones): wire.put(Kind.zones, zones)
+        }
+    }
+
+    package static func read(from wire: inout Wire) -> Self {
+        wire.version(formatVersion)
+        return switch wire.read() as Kind {
+        case .refused: .refused(wire.read())
+        case .done: .done
+        case .published: .published(wire.read())
+        case .retainedPage: .retainedPage(wire.read())
+        case .message: .message(wire.read(), expiresAt: wire.read())
+        case .sessionPage: .sessionPage(.init(sessions: wire.read(), cursor: wire.bytes32()))
+        case .session: .session(wire.read())
+        case .connection: .connection(wire.read())
+        case .subscriptionPage: .subscriptionPage(wire.read(), hasMore: wire.read())
+        case .subscribed: .subscribed(maximumQoS: wire.read(), isNew: wire.read())
+        case .configurationChanged: .configurationChanged(wire.read())
+        case .data: .data(wire.read())
+        case .diagnostic: .diagnostic(wire.read())
+        case .backup: .backup(wire.read())
+        case .bytes: .bytes(wire.bytes32())
+        case .snapshot: .snapshot(wire.read())
+        case .health: .health(wire.read())
+        case .nodes: .nodes(wire.read())
+        case .ranges: .ranges(wire.read())
+        case .recovery: .recovery(wire.read())
+        case .rangeChange: .rangeChange(wire.read())
+        case .verification: .verification(wire.read())
+        case .balancer: .balancer(wire.read())
+        case .versions: .versions(wire.read())
+        case .replicaCounts: .replicaCounts(wire.read())
+        case .zones: .zones(wire.read())
         }
     }
 }

@@ -237,7 +237,7 @@ package struct AdminSubscription: Equatable, Sendable, WireRecord {
 extension NodeRequest {
     package static let formatVersion: UInt8 = 1
 
-    private enum Kind: UInt8 {
+    private enum Kind: UInt8, WireValue {
         case data = 64
         case diagnostic = 80
         case backup = 88
@@ -256,53 +256,6 @@ extension NodeRequest {
         case sendRetained = 140
     }
 
-    private var kind: Kind {
-        switch self {
-        case .publish: .publish
-        case .retainedList: .retainedList
-        case .retainedShow: .retainedShow
-        case .retainedClear: .retainedClear
-        case .storedSessions: .storedSessions
-        case .connectedSessions: .connectedSessions
-        case .session: .session
-        case .connection: .connection
-        case .subscriptions: .subscriptions
-        case .connectionSubscriptions: .connectionSubscriptions
-        case .disconnect: .disconnect
-        case .data: .data
-        case .diagnostic: .diagnostic
-        case .backup: .backup
-        case .connector: .connector
-        case .rebalance: .rebalance
-        case .repair: .repair
-        case .terminate: .terminate
-        case .subscribe: .subscribe
-        case .unsubscribe: .unsubscribe
-        case .subscribeConnection: .subscribeConnection
-        case .unsubscribeConnection: .unsubscribeConnection
-        case .sendRetained: .sendRetained
-        case .recover: .recover
-        case .changeConfiguration: .changeConfiguration
-        case .snapshot: .snapshot
-        case .health: .health
-        case .nodes: .nodes
-        case .ranges: .ranges
-        case .nodeDrain: .nodeDrain
-        case .clusterInit: .clusterInit
-        case .nodeLeave: .nodeLeave
-        case .nodeRemove: .nodeRemove
-        case .changeRange: .changeRange
-        case .verifyRange: .verifyRange
-        case .balancer: .balancer
-        case .pauseBalancer: .pauseBalancer
-        case .versions: .versions
-        case .finalize: .finalize
-        case .replicaCounts: .replicaCounts
-        case .zones: .zones
-        case .setVoters: .setVoters
-        }
-    }
-
     /// A decoded envelope: a request with its ticket and target worker.
     package struct Envelope {
         package var ticket: UInt64
@@ -313,172 +266,122 @@ extension NodeRequest {
 
     /// Encodes the request in an envelope addressed to a worker.
     package func envelope(ticket: UInt64, to address: WorkerAddress) -> [UInt8] {
-        var writer = ByteWriter(capacity: 128)
-        writer.append(Self.formatVersion)
-        writer.append(bigEndian: ticket)
-        writer.append(address: address)
-        writer.append(kind.rawValue)
-        encodeFields(into: &writer)
-        return writer.array
-    }
-
-    private func encodeFields(into writer: inout ByteWriter) {
-        switch self {
-        case .publish(let publish):
-            writer.append(text: publish.tenant.text)
-            writer.append(publish.flags)
-            publish.message.encode(into: &writer)
-        case .retainedList(let list), .storedSessions(let list), .connectedSessions(let list):
-            list.encode(into: &writer)
-        case .retainedShow(let tenant, let topic), .retainedClear(let tenant, let topic):
-            writer.append(text: tenant.text)
-            writer.append(lengthPrefixed16: topic)
-        case .data(let request): request.encode(into: &writer)
-        case .diagnostic(let request): request.encode(into: &writer)
-        case .backup(let request): request.encode(into: &writer)
-        case .rebalance(let request): request.encode(into: &writer)
-        case .repair(let request): request.encode(into: &writer)
-        case .connector(let request): request.encode(into: &writer)
-        case .session(let name): name.encode(into: &writer)
-        case .connection(let name), .disconnect(let name): name.encode(into: &writer)
-        case .subscriptions(let name, let skip):
-            name.encode(into: &writer)
-            writer.append(bigEndian: skip)
-        case .connectionSubscriptions(let name, let skip):
-            name.encode(into: &writer)
-            writer.append(bigEndian: skip)
-        case .terminate(let name, let publishesWill):
-            name.encode(into: &writer)
-            writer.append(flag: publishesWill)
-        case .subscribe(let name, let subscription):
-            name.encode(into: &writer)
-            subscription.encode(into: &writer)
-        case .unsubscribe(let name, let filter):
-            name.encode(into: &writer)
-            writer.append(lengthPrefixed16: filter)
-        case .subscribeConnection(let name, let subscription),
-            .sendRetained(let name, let subscription):
-            name.encode(into: &writer)
-            subscription.encode(into: &writer)
-        case .unsubscribeConnection(let name, let filter):
-            name.encode(into: &writer)
-            writer.append(lengthPrefixed16: filter)
-        case .recover(let request): request.encode(into: &writer)
-        case .changeConfiguration(let batch): StoredChange.encode(batch, into: &writer)
-        case .nodeLeave(let node): writer.append(bigEndian: node.rawValue)
-        case .nodeRemove(let node, let flag), .nodeDrain(let node, let flag):
-            writer.append(bigEndian: node.rawValue)
-            writer.append(flag: flag)
-        case .changeRange(let range, let change):
-            writer.append(rangeID: range)
-            change.encode(into: &writer)
-        case .versions: break
-        case .finalize(let version): writer.append(version.rawValue)
-        case .verifyRange(let range, let begins):
-            writer.append(rangeID: range)
-            writer.append(flag: begins)
-        case .pauseBalancer(let isPaused): writer.append(flag: isPaused)
-        case .setVoters(let store, let count):
-            writer.append(store.rawValue)
-            writer.append(amount: count)
-        case .snapshot, .health, .nodes, .ranges, .clusterInit, .balancer, .replicaCounts, .zones:
-            break
+        Wire.encode { wire in
+            wire.put(Self.formatVersion, ticket, address)
+            write(to: &wire)
         }
     }
 
     /// Decodes an envelope. Returns nil if its header is invalid.
     package static func decode(envelope: RawSpan) -> Envelope? {
-        var reader = ByteReader(envelope)
-        do throws(ByteShortage) {
-            guard try reader.readUInt8(envelope) == formatVersion else { return nil }
-            let ticket = try reader.readUInt64(envelope)
-            let address = try reader.readWorkerAddress(envelope)
-            return Envelope(
-                ticket: ticket, address: address, request: decodeFields(envelope, &reader))
-        } catch {
-            return nil
+        var wire = Wire(reading: envelope.borrowedBytes)
+        wire.version(formatVersion)
+        var envelope = Envelope(ticket: wire.read(), address: wire.read())
+        guard wire.isValid else { return nil }
+        let request = read(from: &wire)
+        if wire.isValid, wire.unread.isEmpty { envelope.request = request }
+        return envelope
+    }
+
+    private func write(to wire: inout Wire) {
+        switch self {
+        case .publish(let publish): wire.put(Kind.publish, publish)
+        case .retainedList(let list): wire.put(Kind.retainedList, list)
+        case .retainedShow(let tenant, let topic):
+            wire.put(Kind.retainedShow, tenant, Bytes16(topic))
+        case .retainedClear(let tenant, let topic):
+            wire.put(Kind.retainedClear, tenant, Bytes16(topic))
+        case .storedSessions(let list): wire.put(Kind.storedSessions, list)
+        case .connectedSessions(let list): wire.put(Kind.connectedSessions, list)
+        case .session(let name): wire.put(Kind.session, name)
+        case .connection(let name): wire.put(Kind.connection, name)
+        case .subscriptions(let name, let skip): wire.put(Kind.subscriptions, name, skip)
+        case .connectionSubscriptions(let name, let skip):
+            wire.put(Kind.connectionSubscriptions, name, skip)
+        case .disconnect(let name): wire.put(Kind.disconnect, name)
+        case .terminate(let name, let publishesWill): wire.put(Kind.terminate, name, publishesWill)
+        case .subscribe(let name, let subscription): wire.put(Kind.subscribe, name, subscription)
+        case .unsubscribe(let name, let filter): wire.put(Kind.unsubscribe, name, Bytes16(filter))
+        case .subscribeConnection(let name, let subscription):
+            wire.put(Kind.subscribeConnection, name, subscription)
+        case .unsubscribeConnection(let name, let filter):
+            wire.put(Kind.unsubscribeConnection, name, Bytes16(filter))
+        case .sendRetained(let name, let subscription):
+            wire.put(Kind.sendRetained, name, subscription)
+        case .changeConfiguration(let batch):
+            wire.put(Kind.changeConfiguration)
+            wire.write { StoredChange.encode(batch, into: &$0) }
+        case .data(let request): wire.put(Kind.data, request)
+        case .diagnostic(let request): wire.put(Kind.diagnostic, request)
+        case .backup(let request): wire.put(Kind.backup, request)
+        case .connector(let request): wire.put(Kind.connector, request)
+        case .rebalance(let request): wire.put(Kind.rebalance, request)
+        case .repair(let request): wire.put(Kind.repair, request)
+        case .snapshot: wire.put(Kind.snapshot)
+        case .health: wire.put(Kind.health)
+        case .nodes: wire.put(Kind.nodes)
+        case .ranges: wire.put(Kind.ranges)
+        case .nodeDrain(let node, let isDrained): wire.put(Kind.nodeDrain, node, isDrained)
+        case .clusterInit: wire.put(Kind.clusterInit)
+        case .nodeLeave(let node): wire.put(Kind.nodeLeave, node)
+        case .nodeRemove(let node, let isForced): wire.put(Kind.nodeRemove, node, isForced)
+        case .recover(let request): wire.put(Kind.recover, request)
+        case .changeRange(let range, let change): wire.put(Kind.changeRange, range, change)
+        case .verifyRange(let range, let begins): wire.put(Kind.verifyRange, range, begins)
+        case .balancer: wire.put(Kind.balancer)
+        case .pauseBalancer(let isPaused): wire.put(Kind.pauseBalancer, isPaused)
+        case .versions: wire.put(Kind.versions)
+        case .finalize(let version): wire.put(Kind.finalize, version)
+        case .replicaCounts: wire.put(Kind.replicaCounts)
+        case .zones: wire.put(Kind.zones)
+        case .setVoters(let store, let count): wire.put(Kind.setVoters, store, count)
         }
     }
 
-    private static func decodeFields(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) -> NodeRequest? {
-        do throws(ByteShortage) {
-            guard let kind = Kind(rawValue: try reader.readUInt8(bytes)) else { return nil }
-            let request = try decode(kind, bytes, &reader)
-            return reader.isAtEnd ? request : nil
-        } catch {
-            return nil
-        }
-    }
-
-    private static func decode(
-        _ kind: Kind, _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> NodeRequest {
-        switch kind {
-        case .publish: .publish(try AdminPublish(bytes, &reader, mayKeepStamps: true))
-        case .retainedList: .retainedList(try AdminList(bytes, &reader))
-        case .retainedShow:
-            .retainedShow(try reader.tenant(bytes), topic: try reader.bytes16(bytes))
-        case .retainedClear:
-            .retainedClear(try reader.tenant(bytes), topic: try reader.bytes16(bytes))
-        case .storedSessions: .storedSessions(try AdminList(bytes, &reader))
-        case .connectedSessions: .connectedSessions(try AdminList(bytes, &reader))
-        case .data: .data(try DataRequest(bytes, &reader))
-        case .diagnostic: .diagnostic(try DiagnosticRequest(bytes, &reader))
-        case .backup: .backup(try BackupRequest(bytes, &reader))
-        case .rebalance: .rebalance(try RebalanceRequest(bytes, &reader))
-        case .repair: .repair(try RepairRequest(bytes, &reader))
-        case .connector: .connector(try ConnectorRequest(bytes, &reader))
-        case .session: .session(try AdminSessionName(bytes, &reader))
-        case .connection: .connection(try AdminConnectionName(bytes, &reader))
-        case .subscriptions:
-            .subscriptions(
-                try AdminSessionName(bytes, &reader), skip: try reader.readUInt32(bytes))
-        case .connectionSubscriptions:
-            .connectionSubscriptions(
-                try AdminConnectionName(bytes, &reader), skip: try reader.readUInt32(bytes))
-        case .disconnect: .disconnect(try AdminConnectionName(bytes, &reader))
-        case .terminate:
-            .terminate(
-                try AdminSessionName(bytes, &reader), publishesWill: try reader.flag(bytes))
-        case .subscribe:
-            .subscribe(
-                try AdminSessionName(bytes, &reader), try AdminSubscription(bytes, &reader))
-        case .unsubscribe:
-            .unsubscribe(try AdminSessionName(bytes, &reader), filter: try reader.bytes16(bytes))
-        case .subscribeConnection:
-            .subscribeConnection(
-                try AdminConnectionName(bytes, &reader), try AdminSubscription(bytes, &reader))
-        case .sendRetained:
-            .sendRetained(
-                try AdminConnectionName(bytes, &reader), try AdminSubscription(bytes, &reader))
-        case .unsubscribeConnection:
-            .unsubscribeConnection(
-                try AdminConnectionName(bytes, &reader), filter: try reader.bytes16(bytes))
+    private static func read(from wire: inout Wire) -> Self {
+        switch wire.read() as Kind {
+        case .publish: .publish(wire.read())
+        case .retainedList: .retainedList(wire.read())
+        case .retainedShow: .retainedShow(wire.read(), topic: wire.bytes16())
+        case .retainedClear: .retainedClear(wire.read(), topic: wire.bytes16())
+        case .storedSessions: .storedSessions(wire.read())
+        case .connectedSessions: .connectedSessions(wire.read())
+        case .session: .session(wire.read())
+        case .connection: .connection(wire.read())
+        case .subscriptions: .subscriptions(wire.read(), skip: wire.read())
+        case .connectionSubscriptions: .connectionSubscriptions(wire.read(), skip: wire.read())
+        case .disconnect: .disconnect(wire.read())
+        case .terminate: .terminate(wire.read(), publishesWill: wire.read())
+        case .subscribe: .subscribe(wire.read(), wire.read())
+        case .unsubscribe: .unsubscribe(wire.read(), filter: wire.bytes16())
+        case .subscribeConnection: .subscribeConnection(wire.read(), wire.read())
+        case .unsubscribeConnection: .unsubscribeConnection(wire.read(), filter: wire.bytes16())
+        case .sendRetained: .sendRetained(wire.read(), wire.read())
+        case .changeConfiguration: .changeConfiguration(wire.read(or: [], StoredChange.decode))
+        case .data: .data(wire.read())
+        case .diagnostic: .diagnostic(wire.read())
+        case .backup: .backup(wire.read())
+        case .connector: .connector(wire.read())
+        case .rebalance: .rebalance(wire.read())
+        case .repair: .repair(wire.read())
         case .snapshot: .snapshot
         case .health: .health
         case .nodes: .nodes
         case .ranges: .ranges
+        case .nodeDrain: .nodeDrain(wire.read(), isDrained: wire.read())
         case .clusterInit: .clusterInit
-        case .nodeDrain:
-            .nodeDrain(NodeID(try reader.readUInt64(bytes)), isDrained: try reader.flag(bytes))
-        case .recover: .recover(try RecoveryRequest(bytes, &reader))
-        case .changeConfiguration: .changeConfiguration(try StoredChange.decode(bytes, &reader))
-        case .nodeLeave: .nodeLeave(NodeID(try reader.readUInt64(bytes)))
-        case .nodeRemove:
-            .nodeRemove(NodeID(try reader.readUInt64(bytes)), isForced: try reader.flag(bytes))
-        case .changeRange:
-            .changeRange(try reader.readRangeID(bytes), try AdminRangeChange(bytes, &reader))
-        case .verifyRange:
-            .verifyRange(try reader.readRangeID(bytes), begins: try reader.flag(bytes))
+        case .nodeLeave: .nodeLeave(wire.read())
+        case .nodeRemove: .nodeRemove(wire.read(), isForced: wire.read())
+        case .recover: .recover(wire.read())
+        case .changeRange: .changeRange(wire.read(), wire.read())
+        case .verifyRange: .verifyRange(wire.read(), begins: wire.read())
         case .balancer: .balancer
+        case .pauseBalancer: .pauseBalancer(wire.read())
         case .versions: .versions
-        case .finalize: .finalize(ClusterVersion(rawValue: try reader.readUInt8(bytes)))
-        case .pauseBalancer: .pauseBalancer(try reader.flag(bytes))
+        case .finalize: .finalize(wire.read())
         case .replicaCounts: .replicaCounts
         case .zones: .zones
-        case .setVoters: .setVoters(try reader.store(bytes), try reader.amount(bytes))
+        case .setVoters: .setVoters(wire.read(), wire.read())
         }
     }
 }
