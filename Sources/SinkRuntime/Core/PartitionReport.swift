@@ -6,7 +6,7 @@ import Base
 ///   state u8 | revision u64 | last error at u64 | last confirmed at u64 | 7 counts, u64 each
 ///   | last error s16 | 1 u8, only if the owner is cut off
 /// ```
-package struct PartitionReport: Equatable, Sendable {
+package struct PartitionReport: Equatable, Sendable, WireRecord {
     /// Ordered from good to bad. The raw values are exchanged.
     package enum State: UInt8, Sendable {
         case running, paused, starting, retrying, blocked
@@ -31,31 +31,22 @@ package struct PartitionReport: Equatable, Sendable {
 
     package var isFailing: Bool { state == .retrying || state == .blocked }
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 128)
-        writer.append(state.rawValue)
-        let head = [revision, lastErrorAt.milliseconds, lastConfirmedAt.milliseconds]
-        for number in head + counts.numbers.map(UInt64.init(clamping:)) {
-            writer.append(bigEndian: number)
-        }
-        writer.append(lengthPrefixed16: Array(lastError.utf8.prefix(0xFFFF)))
-        if isCutOff { writer.append(1) }
-        return writer.array
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        var (stateNumber, numbers) = (state.rawValue, counts.numbers)
+        wire.field(&stateNumber)
+        state = State(rawValue: stateNumber) ?? .unknown
+        wire.field(&revision)
+        wire.field(&lastErrorAt)
+        wire.field(&lastConfirmedAt)
+        for index in numbers.indices { wire.field(&numbers[index]) }
+        counts = SinkCounts(numbers: numbers)
+        wire.lenientText(&lastError)
+        var mark: UInt8? = isCutOff ? 1 : nil
+        wire.trailing(&mark)
+        isCutOff = mark == 1
     }
 
-    package init(_ encoded: [UInt8]) throws(ByteShortage) {
-        let bytes = encoded.span.bytes
-        var reader = ByteReader(bytes)
-        state = State(rawValue: try reader.readUInt8(bytes)) ?? .unknown
-        revision = try reader.readUInt64(bytes)
-        lastErrorAt = WallTime(milliseconds: try reader.readUInt64(bytes))
-        lastConfirmedAt = WallTime(milliseconds: try reader.readUInt64(bytes))
-        var numbers = counts.numbers
-        for index in numbers.indices {
-            numbers[index] = Int(clamping: try reader.readUInt64(bytes))
-        }
-        counts = SinkCounts(numbers: numbers)
-        lastError = bytes.string(try reader.takeLengthPrefixed16(bytes))
-        isCutOff = (try? reader.readUInt8(bytes)) == 1
-    }
+    package init(_ encoded: [UInt8]) throws(ByteShortage) { try self.init(encoded.span.bytes) }
 }

@@ -6,10 +6,10 @@ import Policy
 /// ```
 ///   tenant, client ID, user, address (empty for a verified user): length u16 and text each
 /// ```
-struct FlapReport {
+struct FlapReport: WireMessage {
     let tenant: TenantName
     let clientID: String
-    let origin: BanOrigin
+    private(set) var origin: BanOrigin
 
     /// Returns nil if the end of the connection does not count against the client.
     init?(_ client: ClientIdentity, endedBy event: DisconnectEvent, isIDBound: Bool) {
@@ -32,19 +32,6 @@ struct FlapReport {
         (tenant, clientID, self.origin) = (client.tenant, client.clientID, origin)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        for text in [tenant.text, clientID, origin.user, origin.address] {
-            writer.append(text: text)
-        }
-    }
-
-    init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        tenant = try reader.tenant(bytes)
-        clientID = try reader.text(bytes)
-        origin = BanOrigin(user: try reader.text(bytes), address: try reader.text(bytes))
-    }
-
     func ban(_ settings: TenantSettings, at time: WallTime) -> StoredBan {
         let user = String(origin.user.escapedForLog.unicodeScalars.prefix(40))
         var ban = StoredBan(
@@ -55,6 +42,15 @@ struct FlapReport {
                 + (origin.address.isEmpty ? "as user '\(user)'" : "from \(origin.address)"))
         ban.origin = origin
         return ban
+    }
+
+    func write(to wire: inout Wire) { wire.put(tenant, clientID, origin.user, origin.address) }
+
+    static func read(from wire: inout Wire) -> Self { Self(reading: &wire) }
+
+    private init(reading wire: inout Wire) {
+        (tenant, clientID) = (wire.read(), wire.read())
+        origin = BanOrigin(user: wire.read(), address: wire.read())
     }
 }
 

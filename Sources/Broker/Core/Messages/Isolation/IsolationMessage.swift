@@ -12,7 +12,7 @@ import Policy
 ///   4 balance   tenant bytes16 | subscriber u64 | used ms u32 | remaining ms u32 | isolated u8
 ///   5 confirm   plan u32 | place u32 | tenant bytes16 | subscriber u64 | topics
 /// ```
-enum IsolationMessage: Equatable {
+enum IsolationMessage: Equatable, WireMessage {
     /// Asks whether a clean session with one of these filters keeps up.
     case probe(plan: UInt32, tokens: [UInt64], DelayedPlan.Sample)
     /// Asks whether a persistent session whose queue is short may read one of these topics.
@@ -39,82 +39,60 @@ enum IsolationMessage: Equatable {
         }
     }
 
-    private func encode(into writer: inout ByteWriter) {
+    private enum Kind: UInt8, WireValue { case probe = 1, keepsUp, charge, balance, confirm }
+
+    /// A list of tokens or of topic hashes.
+    private struct Numbers: WireRecord {
+        var all: [UInt64]
+
+        static var blank: Self { Self(all: []) }
+        mutating func code(_ wire: inout Wire) { wire.list(&all, .u16) }
+    }
+
+    func write(to wire: inout Wire) {
+        func milliseconds(_ time: Duration) -> UInt32 {
+            UInt32(clamping: time.nanoseconds / 1_000_000)
+        }
         switch self {
         case .probe(let plan, let tokens, let sample):
-            writer.append(UInt8(1))
-            writer.append(bigEndian: plan)
-            Self.append(tokens, to: &writer)
-            writer.append(bigEndian: sample.publisher)
-            Self.append(sample.topics, to: &writer)
+            wire.put(Kind.probe, plan, Numbers(all: tokens))
+            wire.put(sample.publisher, Numbers(all: sample.topics))
         case .confirm(let plan, let place, let tenant, let subscriber, let topics):
-            writer.append(UInt8(5))
-            writer.append(bigEndian: plan)
-            writer.append(bigEndian: place)
-            writer.append(text: tenant.text)
-            writer.append(bigEndian: subscriber)
-            Self.append(topics, to: &writer)
-        case .keepsUp(let plan, let place):
-            writer.append(UInt8(2))
-            writer.append(bigEndian: plan)
-            writer.append(bigEndian: place ?? UInt32.max)
+            wire.put(Kind.confirm, plan, place, tenant, subscriber, Numbers(all: topics))
+        case .keepsUp(let plan, let place): wire.put(Kind.keepsUp, plan, place ?? UInt32.max)
         case .charge(let tokens, let hasBudget):
-            writer.append(UInt8(3))
-            Self.append(tokens, to: &writer)
-            writer.append(flag: hasBudget)
+            wire.put(Kind.charge, Numbers(all: tokens), hasBudget)
         case .balance(let tenant, let subscriber, let balance):
-            writer.append(UInt8(4))
-            writer.append(text: tenant.text)
-            writer.append(bigEndian: subscriber)
-            for time in [balance.used, balance.remaining] {
-                writer.append(bigEndian: UInt32(clamping: time.nanoseconds / 1_000_000))
-            }
-            writer.append(UInt8(balance.isIsolated ? 1 : 0))
+            wire.put(Kind.balance, tenant, subscriber)
+            wire.put(
+                milliseconds(balance.used), milliseconds(balance.remaining), balance.isIsolated)
         }
     }
 
-    init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        switch try reader.readUInt8(bytes) {
-        case 1:
-            let plan = try reader.readUInt32(bytes)
-            let tokens = try Self.tokens(bytes, &reader)
-            let sample = try DelayedPlan.Sample(
-                publisher: reader.readUInt64(bytes), topics: Self.tokens(bytes, &reader),
-                needsAcknowledgement: !reader.isAtEnd)
-            self = .probe(plan: plan, tokens: tokens, sample)
-        case 2:
-            let (plan, place) = try (reader.readUInt32(bytes), reader.readUInt32(bytes))
-            self = .keepsUp(plan: plan, place: place == .max ? nil : place)
-        case 3:
-            self = try .charge(tokens: Self.tokens(bytes, &reader), hasBudget: reader.flag(bytes))
-        case 4:
-            let tenant = try reader.tenant(bytes)
-            let subscriber = try reader.readUInt64(bytes)
-            let used = Duration.milliseconds(try reader.readUInt32(bytes))
-            let remaining = Duration.milliseconds(try reader.readUInt32(bytes))
+    static func read(from wire: inout Wire) -> Self {
+        func numbers() -> [UInt64] { Numbers.read(from: &wire).all }
+        func duration() -> Duration { .milliseconds(wire.read() as UInt32) }
+        switch wire.read() as Kind {
+        case .probe:
+            return .probe(
+                plan: wire.read(), tokens: numbers(),
+                .init(
+                    publisher: wire.read(), topics: numbers(),
+                    needsAcknowledgement: wire.continues()))
+        case .confirm:
+            return .confirm(
+                plan: wire.read(), place: wire.read(), wire.read(), subscriber: wire.read(),
+                topics: numbers())
+        case .keepsUp:
+            let (plan, place): (UInt32, UInt32) = (wire.read(), wire.read())
+            return .keepsUp(plan: plan, place: place == .max ? nil : place)
+        case .charge: return .charge(tokens: numbers(), hasBudget: wire.read())
+        case .balance:
+            let (tenant, subscriber): (TenantName, UInt64) = (wire.read(), wire.read())
+            let (used, remaining) = (duration(), duration())
             let balance = DelayBudgets.Balance(
-                used: used, isIsolated: try reader.readUInt8(bytes) != 0, remaining: remaining)
-            self = .balance(tenant, subscriber: subscriber, balance)
-        case 5:
-            self = try .confirm(
-                plan: reader.readUInt32(bytes), place: reader.readUInt32(bytes),
-                reader.tenant(bytes), subscriber: reader.readUInt64(bytes),
-                topics: Self.tokens(bytes, &reader))
-        default: throw ByteShortage()  // foreign enum: any byte from another node
+                used: used, isIsolated: wire.lenientFlag(), remaining: remaining)
+            return .balance(tenant, subscriber: subscriber, balance)
         }
-    }
-
-    private static func append(_ tokens: [UInt64], to writer: inout ByteWriter) {
-        writer.append(bigEndian: UInt16(tokens.count))
-        for token in tokens { writer.append(bigEndian: token) }
-    }
-
-    private static func tokens(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> [UInt64] {
-        var tokens: [UInt64] = []
-        for _ in 0..<(try reader.readUInt16(bytes)) { tokens.append(try reader.readUInt64(bytes)) }
-        return tokens
     }
 }
