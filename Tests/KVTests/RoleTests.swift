@@ -90,10 +90,10 @@ struct RoleTests {
     func heldID() throws {
         let system = System()
         let old = try system.start(100)
-        system.machine.membersChanged(GroupMembers(voters: Self.stores, learners: [old.node]))
+        system.machine.membersChanged(Self.stores + [old.node])
         system.fence(old.node, old.epoch)
         #expect(system.admit(101)?.node == NodeID(101))
-        system.machine.membersChanged(GroupMembers(voters: Self.stores))
+        system.machine.membersChanged(Self.stores)
         system.fence(old.node, NodeRegistry.allEpochs)
         #expect(system.admit(102)?.node == NodeID(102))
     }

@@ -19,12 +19,14 @@ enum Layers {
         Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
         Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
         Row(module: "Policy", layer: 4, imports: ["Base", "MQTT", "CCrypt"]),
+        Row(module: "RangeAPI", layer: 4, imports: ["Base"]),
         Row(
-            module: "KV", layer: 5, imports: ["Base", "Raft", "EventLoops", "Cluster", "CRocksDB"]),
+            module: "KV", layer: 5,
+            imports: ["Base", "Raft", "EventLoops", "Cluster", "RangeAPI", "CRocksDB"]),
         Row(module: "NodeSetup", layer: 5, imports: ["Base", "Policy"]),
-        Row(module: "Dist", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Inbox", layer: 6, imports: ["Base", "MQTT", "KV"]),
-        Row(module: "Retain", layer: 6, imports: ["Base", "MQTT", "KV"]),
+        Row(module: "Dist", layer: 5, imports: ["Base", "MQTT", "RangeAPI"]),
+        Row(module: "Inbox", layer: 5, imports: ["Base", "MQTT", "RangeAPI"]),
+        Row(module: "Retain", layer: 5, imports: ["Base", "MQTT", "RangeAPI"]),
         Row(module: "NodeAPI", layer: 7, imports: ["Base", "MQTT", "KV", "Inbox", "Policy"]),
         Row(
             module: "Backups", layer: 7,

@@ -66,7 +66,7 @@ struct RuleTests {
             bad: "import Base\nimport EventLoops", good: "import Base", line: 2),
         RuleSample(
             rule: ImportRules.imports, path: "Sources/Dist/Core/A.swift",
-            bad: "import Inbox", good: "import KV"),
+            bad: "import KV", good: "import RangeAPI"),
         RuleSample(
             rule: ImportRules.imports, path: "Sources/Base/A.swift",
             bad: "package import Glibc", good: "// import Glibc\nimport CLinux"),

@@ -45,7 +45,8 @@ struct FieldPrinter {
     }
 
     private mutating func caseText(_ value: Any, _ mirror: Mirror) -> String {
-        let type = String(reflecting: mirror.subjectType)
+        // The records name the module in which a type was first released.
+        let type = String(reflecting: mirror.subjectType).replacing("RangeAPI.", with: "KV.")
         let name = mirror.children.first?.label ?? "\(value)"
         if let raw = value as? any RawRepresentable<UInt8> {
             if numbers[type] == nil { numbers[type] = Self.numberedCases(like: raw) }

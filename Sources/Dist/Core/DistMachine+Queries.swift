@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Serves queries and selects split points.
 extension DistMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The routes of clean sessions end with their node's epoch.
 extension DistMachine: TransientCommands {

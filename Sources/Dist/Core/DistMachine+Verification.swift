@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The rows of a dist range that replica verification compares.
 extension DistMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The configuration of a dist state machine.
 package struct DistMachineOptions: Sendable {

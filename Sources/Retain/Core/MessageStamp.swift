@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Who published a retained message, and when. It is derived from the record and kept in memory, so

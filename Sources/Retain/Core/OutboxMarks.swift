@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The sequence number of the latest message that each outbox has retained in one range.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The limits of the retain store's tables, commands and queries.
 package enum RetainLimits {

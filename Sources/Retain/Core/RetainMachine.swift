@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// The state machine of one retain range. It stores the last retained message of each topic and

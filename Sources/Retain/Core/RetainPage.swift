@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The parameters of a query for one page.
 struct RetainPage {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A request to scan a retain range directly, made by the range's home worker.
 package struct RetainWalk {
@@ -80,7 +80,7 @@ extension RetainMachine {
 
     private func record(
         of entry: UInt32, _ tenant: [UInt8], _ engine: any Engine
-    ) -> MemoryEngine.Found {
+    ) -> FoundValue {
         if let record = index.record(entry) { return .value(record) }
         keyWriter.removeAll()
         tenant.withUnsafeBytes {

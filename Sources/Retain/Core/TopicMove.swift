@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Moves the topics at and after a key from one index to another, in slices.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The state machines of all ranges of a dist store, for the case that they all have the same home
 /// worker. That worker looks up routes with direct calls instead of queries.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// A mutable plan under construction. Responses from several ranges are merged into the draft,

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// A route patch that is kept for cached topics or open queries that have not been checked against

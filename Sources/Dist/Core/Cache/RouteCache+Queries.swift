@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// One open query of a route cache, with the part of its response that has arrived so far.

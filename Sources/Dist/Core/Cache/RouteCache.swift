@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The limits of a worker's route cache.
 package struct RouteCacheLimits: Sendable {

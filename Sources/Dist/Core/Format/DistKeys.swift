@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The keys of the dist store.
 ///

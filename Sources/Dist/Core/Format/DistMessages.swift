@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Encodes a batch of route changes for one range as the body of a dist command.
 ///

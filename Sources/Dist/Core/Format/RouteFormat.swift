@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// How a shared subscription distributes messages.
 package enum GroupKind: UInt8, Sendable, CaseIterable {

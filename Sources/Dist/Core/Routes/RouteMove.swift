@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Moves the routes at and after a key from one table to another, in slices.
 ///

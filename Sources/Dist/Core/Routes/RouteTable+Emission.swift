@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Writes a filter's receivers into a response, page by page.
 extension RouteTable {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A trie node that is waiting to be visited. It stands for all filters below the node, or only for
 /// a branch's "/#" filter.

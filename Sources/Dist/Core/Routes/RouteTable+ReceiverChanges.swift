@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Adding and removing receivers, and sweeping those of fenced epochs.
 extension RouteTable {

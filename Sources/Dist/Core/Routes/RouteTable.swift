@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The in-memory routes of one range. Exact filters are in a hash table, wildcard filters are in a
 /// trie, and receivers are in chained blocks. All blocks are allocated from one arena and linked by

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Applies an `AuditCommand`. It takes whole buckets, so all replicas stop at the same record.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// An offline persistent session of another broker, which becomes rows for `InboxRestore`.
 ///

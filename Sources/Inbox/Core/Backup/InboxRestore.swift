@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Adapts the inbox rows of a backup to the ranges of a new node. It is given all rows twice: first
 /// to `survey`, and then to `rewrite`.

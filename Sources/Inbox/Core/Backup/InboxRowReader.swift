@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Classifies the rows of the whole inbox store, which it must be given in key order.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Reads the fields of a command, query or message in place. Truncated input sets an error flag
 /// instead of throwing.

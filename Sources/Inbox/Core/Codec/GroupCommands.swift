@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Builds the names under which sessions join a shared group. Each name identifies one incarnation
 /// of a session, so a late leave of an earlier incarnation does not affect a later one.

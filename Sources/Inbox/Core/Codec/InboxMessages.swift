@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A page of entries for an owner (`MessageKind.inboxPush`), in sequence order.
 ///

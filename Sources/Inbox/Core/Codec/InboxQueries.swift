@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A query to the leader of an inbox range. Encoding: version u8, kind u8, fields
 /// (Sources/FORMATS.md).

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The status of a command result or query response. The raw values are part of the wire format.
 package enum InboxStatus: UInt8, Sendable, CaseIterable {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Inserts messages into persistent sessions and group inboxes of one tenant. This struct is used
 /// by tests and to divide a command after a range split. The data path writes the same bytes with

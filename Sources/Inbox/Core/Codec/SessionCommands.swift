@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Attaches a connection to its session. Proposed after a granted claim if the claim's response
 /// reports an existing record, or if the connection requests a persistent session or has a will.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Deduplicates the messages of outboxes. A mark lasts until its outbox entries are done.
 ///

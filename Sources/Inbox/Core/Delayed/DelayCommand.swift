@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Stores a message until it is due. Its result is a status.
 package struct DelayCommand: Equatable, Sendable {

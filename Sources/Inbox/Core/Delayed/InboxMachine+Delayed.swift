@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Keeps delayed messages. Each has a row like that of a will, and a small one for the index. When
 /// it is due, an entry of its shard's outbox refers to the first, so nothing is copied.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Keeps a declared group without `keepsWithoutMembers` alive while it waits for clean members that
 /// Apus has disconnected, or whose node is lost. From `ClusterVersion.retention` on.

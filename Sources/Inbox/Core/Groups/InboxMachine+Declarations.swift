@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Declares shared groups. A declared group has a route of its own among those of its members. That
 /// route makes publishers send every message to the group's queue, and exists without members.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Reports the messages that hold a group up, and removes those that have become dead letters.
 extension InboxMachine {

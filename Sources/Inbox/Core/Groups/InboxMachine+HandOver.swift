@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Returns the messages of an ended session to its ordered groups; see `HandOver`.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Removes entries from queues.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Decides whether a queue accepts a message, and whether its publishers must be slowed.

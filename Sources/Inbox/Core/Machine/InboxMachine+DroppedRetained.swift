@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Remembers that a session's queue has dropped a retained message. An older message of that topic

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Handles deadlines in range time: message expiry, delayed wills and session expiry.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Expires the messages of parked queues, from `ClusterVersion.retention` on.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A node whose epochs up to `epoch` are fenced. The value is kept until everything that those
 /// epochs held in this range has been released.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Inboxes of shared groups. Messages that no member could accept are queued here and leased to

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The state of a publish that has an idempotency key. The raw values are part of the wire format.
 package enum KeyedPublishState: UInt8, Sendable {

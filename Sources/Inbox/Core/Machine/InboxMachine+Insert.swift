@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Inserts messages into queues. This is the range's hot path, so the command is read in place.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Rebuilds the in-memory state from stored rows when a replica starts or installs a snapshot.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Outboxes store messages that must survive a node failure until they are fanned out.

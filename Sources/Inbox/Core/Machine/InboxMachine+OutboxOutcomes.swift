@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Records the outcome of a QoS 2 publish's fan-out, which determines the PUBREC for its publisher.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Manages the ownership of client IDs. This state is volatile: only the owner epochs are written
 /// to the log.

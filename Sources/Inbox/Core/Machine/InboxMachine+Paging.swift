@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Keeps the memory of a long queue constant: only its oldest entries are in memory.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Keeps no index in memory for the queue of an offline client.
 ///

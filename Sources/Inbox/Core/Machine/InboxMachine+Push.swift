@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Pushes entries to owners, either directly from the command during apply or by reading pages from
 /// the store.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Serves admin API queries from memory.
 extension InboxMachine {

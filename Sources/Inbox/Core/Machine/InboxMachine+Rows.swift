@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Writes the rows of a session. `InboxMachine+Load` reads them, and Sources/FORMATS.md

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// A persistent session that an insert command names. Its pointers are valid during one call.

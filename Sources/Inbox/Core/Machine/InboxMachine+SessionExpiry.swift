@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Starts and ends the expiry interval of an offline session.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Splits the range. A split point is always a bucket boundary.
 ///

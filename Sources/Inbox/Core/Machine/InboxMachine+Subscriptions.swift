@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Subscriptions of persistent sessions, and the intents that update their routes in dist.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Ends the idle sessions of a tenant on an operator's request.

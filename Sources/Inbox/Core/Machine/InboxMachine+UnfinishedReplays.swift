@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Keeps a session's `UnfinishedReplay`s, in one row.
 extension InboxMachine {

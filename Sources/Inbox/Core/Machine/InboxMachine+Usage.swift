@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Charges records, wills and streams to their tenants. Queues and bodies charge themselves.
 extension InboxMachine {

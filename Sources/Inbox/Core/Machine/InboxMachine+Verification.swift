@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The rows of an inbox range that replica verification compares.
 extension InboxMachine {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Wills are stored with the connection and published exactly once, through the outbox.
 ///

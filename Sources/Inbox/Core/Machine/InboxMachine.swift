@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The state machine of one inbox range: persistent sessions with their queues, outboxes, wills and
 /// owners.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The memory usage of an inbox range, for diagnostics and tests.
 package struct InboxMetrics: Sendable {

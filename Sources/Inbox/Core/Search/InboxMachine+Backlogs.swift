@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Finds the longest queues. One query examines about `InboxLimits.listScanMax` records, reads

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A page of a queue whose rows are being read for a `peek`, `records` or `slice` query.
 struct PendingPeek {

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Lists and searches the records of a tenant, one bounded page at a time.

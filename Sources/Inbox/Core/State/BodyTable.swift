@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The message bodies that several queues of the range share, with one reference count per body.
 struct BodyTable: ~Copyable {

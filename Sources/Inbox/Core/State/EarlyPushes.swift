@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// QoS 0 messages for connected sessions that have not sent credit to this leader yet, because the
 /// connection or the leader is new.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The online members of a shared group and the entries leased to them. This state exists only on
 /// the leader and is not replicated.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// The keys of an inbox range (Sources/FORMATS.md).

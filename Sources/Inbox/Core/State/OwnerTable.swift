@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The owner of each client ID in the range, whether or not its session is persistent. This state
 /// exists only on the leader and is not replicated.

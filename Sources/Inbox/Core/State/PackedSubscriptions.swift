@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// A view of subscriptions that are packed into consecutive bytes, sorted by filter.
 ///

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// State that only some records need: an outbox, pending route changes and group members.
 ///

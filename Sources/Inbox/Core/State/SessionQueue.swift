@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The total messages and bytes of all queues in one state machine.
 package final class QueueTotals {

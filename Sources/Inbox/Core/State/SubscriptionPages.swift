@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// The subscriptions of a session that has too many for one list of `PackedSubscriptions`.
 ///

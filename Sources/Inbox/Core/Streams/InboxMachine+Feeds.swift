@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Keeps the positions of the persistent sessions and sinks that read streams. A session's owner

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Shows the stored positions in streams to operators.

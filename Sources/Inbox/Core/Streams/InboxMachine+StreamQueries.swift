@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Serves the queries about a stream's partition. The leader remembers no reader.
 extension InboxMachine {

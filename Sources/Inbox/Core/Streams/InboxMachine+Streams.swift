@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Defines the partitions of streams, appends to them and trims them. A partition is a persistent

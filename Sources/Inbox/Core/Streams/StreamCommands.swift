@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 
 /// Creates, changes or deletes a partition. It has no effect unless its generation is newer.
 package struct DefineStreamCommand: Equatable, Sendable, WireRecord {

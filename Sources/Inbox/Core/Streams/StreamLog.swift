@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// The index of one partition of a stream. The messages are only in the storage engine.
@@ -50,7 +50,7 @@ final class StreamLog {
 
     /// The offset of the next message. After a recovery, it is above all that may have been lost.
     func end(inTerm term: UInt64) -> UInt64 {
-        max(open.end, StreamOffset.first(afterRecoveries: term / RecoveryLimits.termLeap))
+        max(open.end, StreamOffset.first(afterRecoveries: term / ApplyPosition.termLeap))
     }
 
     /// Whether earlier messages are missing although none was trimmed or purged.

@@ -1,5 +1,5 @@
 import Base
-import KV
+import RangeAPI
 import MQTT
 
 /// Serves one `StreamRead`: chooses the rows to read, and builds the page from them.

@@ -1,4 +1,4 @@
-import KV
+import RangeAPI
 
 /// The `StreamTail` queries that wait for a partition's next message. Only the leader has any.
 ///

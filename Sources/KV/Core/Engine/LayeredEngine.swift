@@ -18,7 +18,7 @@ package final class LayeredEngine: Engine {
 
     package func apply(_ batch: borrowing WriteBatch) { top.apply(batch) }
 
-    package func find(_ key: RawSpan) -> MemoryEngine.Found {
+    package func find(_ key: RawSpan) -> FoundValue {
         let found = top.find(key)
         guard case .unknown = found, let frozen else { return found }
         return frozen.find(key)

@@ -55,19 +55,12 @@ package final class MemoryEngine: Engine {
         }
     }
 
-    /// The result of a lookup.
+    /// Like `FoundValue`, but the value is copied.
     package enum Lookup: Equatable {
         case value([UInt8])
         /// The key has no value, regardless of the underlying store.
         case deleted
         /// The layer has no record of the key. Read it from the underlying store.
-        case unknown
-    }
-
-    /// Like `Lookup`, but the value is not copied.
-    package enum Found {
-        case value(UnsafeRawBufferPointer)
-        case deleted
         case unknown
     }
 
@@ -118,7 +111,7 @@ package final class MemoryEngine: Engine {
             })
     }
 
-    package func find(_ key: RawSpan) -> Found {
+    package func find(_ key: RawSpan) -> FoundValue {
         key.withUnsafeBytes { key in
             let found = position(key)
             guard found.isFound else { return isLayer ? .unknown : .deleted }
@@ -486,6 +479,17 @@ package final class MemoryEngine: Engine {
             }
             chunk += 1
             index = 0
+        }
+    }
+}
+
+extension Engine {
+    /// Like `find`, but returns a copy of the value.
+    package func look(_ key: RawSpan) -> MemoryEngine.Lookup {
+        switch find(key) {
+        case .value(let value): .value([UInt8](value))
+        case .deleted: .deleted
+        case .unknown: .unknown
         }
     }
 }

@@ -185,7 +185,7 @@ extension RangeHost {
             invariantFailed("members of \(replica.descriptor.id) cannot be read")
         }
         replica.members = members
-        replica.machine.membersChanged(members)
+        replica.machine.membersChanged(members.nodes.map(\.node))
         homeChanges += 1
         replica.descriptor.voters = members.voters
         // An outgoing voter still has a replica, so list it as a learner.

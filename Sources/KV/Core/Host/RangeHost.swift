@@ -181,7 +181,7 @@ package final class RangeHost {
         sendBuffer.versions.require(state.version, for: state.descriptor.id)
         replica.version = state.version
         replica.members = state.members
-        machine.membersChanged(state.members)
+        machine.membersChanged(state.members.nodes.map(\.node))
         replica.logIndex = state.logIndex
         replica.logTerm = state.logTerm
         replica.history = state.history

@@ -27,7 +27,7 @@ package final class NodeRegistryMachine: RangeMachine {
 
     package init(loops: [WorkerAddress]) { self.loops = loops }
 
-    package func membersChanged(_ members: GroupMembers) { replicas = members.nodes.map(\.node) }
+    package func membersChanged(_ nodes: [NodeID]) { replicas = nodes }
 
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput

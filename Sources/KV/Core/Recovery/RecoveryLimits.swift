@@ -20,17 +20,11 @@ package enum RecoveryLimits {
     /// A recovery that has not finished by then is given up.
     package static let runTimeouts = 120
 
-    /// A forced entry's term exceeds the highest known term by this much. Failed elections never
-    /// come near it, and the lost nodes cannot have reached it.
-    package static let termLeap: UInt64 = 1 << 16
+    /// A forced entry's term exceeds the highest known term by this much.
+    package static var termLeap: UInt64 { ApplyPosition.termLeap }
     /// An upper bound on the epochs that a lost node may have started without the recovered node
     /// registry knowing.
     package static let epochLeap: UInt64 = 1 << 10
-}
-
-extension ApplyPosition {
-    /// Increases with each recovery of the range. A recovery may have rolled back the log.
-    package var recoveries: UInt64 { term / RecoveryLimits.termLeap }
 }
 
 extension RangeMap {

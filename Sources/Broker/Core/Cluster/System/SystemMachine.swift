@@ -156,7 +156,7 @@ package final class SystemMachine: RangeMachine {
         registry.fence(node, through: epoch, at: position, output: output)
     }
 
-    package func membersChanged(_ members: GroupMembers) { registry.membersChanged(members) }
+    package func membersChanged(_ nodes: [NodeID]) { registry.membersChanged(nodes) }
 
     package func notifyLoops(_ output: MachineOutput) { registry.notifyLoops(output) }
 

@@ -1,7 +1,7 @@
 import Base
 
 /// The limits of ranges, lanes, clients and hosts.
-package enum RangeLimits {
+extension RangeLimits {
     /// The most batches of one lane in flight. The ring of results has the same length: a lane has
     /// no gaps, so any batch that may be retried is among the last `laneWindow`.
     package static let laneWindow = 16
@@ -39,8 +39,6 @@ package enum RangeLimits {
     package static let layersWaitingMax = 4
     /// The largest summary that a machine may store alongside its pairs.
     package static let summaryBytesMax = 64 << 10
-    /// The number of pending reads of one range above which reads for session owners are deferred.
-    package static let openReadsMax = 4_096
 
     /// Commands applied by one host in one turn, over all its ranges.
     package static let appliedPerTurn = 2_048
@@ -57,8 +55,6 @@ package enum RangeLimits {
     package static let messageBytesPerCommand = 128
     /// The most bytes of received frames that one range queues. Beyond that it responds with busy.
     package static let hostQueueBytesMax = 64 << 20
-    /// A buffer that has grown beyond this size is freed once it is empty.
-    package static let keptBytesMax = 1 << 20
     /// The most held responses of one range. Further responses are dropped and sent when the client
     /// retries.
     package static let heldResponsesMax = 65_536
@@ -95,8 +91,6 @@ package enum RangeLimits {
     /// A worker stops renewing its cache leases after this long without a publish. A leader forgets
     /// a worker after this long without a request.
     package static let cacheLeaseIdleMax: Duration = .seconds(10)
-    /// The most bytes of changes in one `CacheInvalidation`. A larger entry clears the caches.
-    package static let cacheChangesBytesMax = 64 << 10
     /// A node that has been silent for this long is considered dead, and its epoch is fenced in the
     /// log. This is longer than any lease that it may hold.
     package static let silenceMax: Duration = .milliseconds(1_500)

@@ -4,10 +4,11 @@ import Base
 @usableFromInline
 package struct KeyBounds: Equatable, Sendable {
     /// The inclusive lower bound.
-    package var start: [UInt8]
+    @usableFromInline package var start: [UInt8]
     /// The exclusive upper bound, or nil if there is none.
-    package var end: [UInt8]?
+    @usableFromInline package var end: [UInt8]?
 
+    @inlinable
     package init(start: [UInt8], end: [UInt8]?) {
         self.start = start
         self.end = end
@@ -30,6 +31,7 @@ package struct KeyBounds: Equatable, Sendable {
         return nil
     }
 
+    @inlinable
     package func contains(_ key: RawSpan) -> Bool {
         guard KeyOrder.compare(start, key) <= 0 else { return false }
         guard let end else { return true }

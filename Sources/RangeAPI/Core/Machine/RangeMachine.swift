@@ -49,9 +49,9 @@ package protocol RangeMachine: AnyObject {
     func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput)
 
-    /// Sets the members of the range's Raft group, at the same place in the log on every replica.
+    /// Sets the nodes of the range's Raft group, at the same place in the log on every replica.
     /// Only the machine of the `system` range uses this.
-    func membersChanged(_ members: GroupMembers)
+    func membersChanged(_ nodes: [NodeID])
 
     /// Sends the loops of this node what they have not been sent yet. Only the machine of the
     /// `system` range uses this.
@@ -174,18 +174,8 @@ package struct RangeSize: Equatable, Sendable {
 extension RangeMachine {
     package var nextKeyToLoad: [UInt8] { [] }
 
-    /// Loads one scan of the state store, whose keys begin with the store's number. Returns the key
-    /// at which the next scan starts, or nil if no needed row is left before `end`.
-    package func load(_ rows: StateRows, before end: [UInt8]?) -> [UInt8]? {
-        rows.forEach { key, value in load(key: key.extracting(1..<key.byteCount), value: value) }
-        guard let next = rows.next else { return nil }
-        let wanted = [next[0]] + nextKeyToLoad
-        guard KeyOrder.compare(next, wanted) < 0 else { return next }
-        return end.map { KeyOrder.compare(wanted, $0) < 0 } == false ? nil : wanted
-    }
-
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
-    package func membersChanged(_ members: GroupMembers) {}
+    package func membersChanged(_ nodes: [NodeID]) {}
     package func notifyLoops(_ output: MachineOutput) {}
     package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool { false }
     /// Does nothing by default, for machines that count no usage.
@@ -225,29 +215,37 @@ extension RangeMachine {
 }
 
 /// The position of a command in its range's log.
+@usableFromInline
 package struct ApplyPosition: Sendable {
+    /// A recovery's first term exceeds the highest known term by this much. Failed elections never
+    /// come near it, and the lost nodes cannot have reached it.
+    package static var termLeap: UInt64 { 1 << 16 }
+
     /// The item's number, counted over all entries of the range. Increases by one with every item.
-    package var index: UInt64
+    @usableFromInline package var index: UInt64
     /// The command's position in its batch, from 0. Together with `index` it identifies the
     /// command.
-    package var ordinal: UInt32 = 0
+    @usableFromInline package var ordinal: UInt32
     /// The range time: the largest leader timestamp in the log so far. Never decreases.
-    package var time: WallTime
+    @usableFromInline package var time: WallTime
     /// The range's cluster version. A machine must behave as every release does in this version,
     /// and treat a command of a later one as malformed.
-    package var version: ClusterVersion
+    @usableFromInline package var version: ClusterVersion
     /// The term of the leader that proposed the command. Owner epochs start above `term << 32`.
-    package var term: UInt64
+    @usableFromInline package var term: UInt64
     /// Whether this replica is the leader. Only the leader may send messages.
-    package var isLeader: Bool
+    @usableFromInline package var isLeader: Bool
     /// The leader's `RangeMachine.isFull`. Nil before `ClusterVersion.isolation`.
-    package var isLeaderFull: Bool?
+    @usableFromInline package var isLeaderFull: Bool?
     /// Whether this is the position of a fence during which the cluster kept serving.
-    package var fencesInService = false
+    @usableFromInline package var fencesInService: Bool
     /// Whether this is the position of a fence whose epochs the range has fenced before.
-    package var repeatsFence = false
+    @usableFromInline package var repeatsFence: Bool
     /// The epoch of the node that proposed the command.
-    package var epoch = LivenessEpoch(1)
+    @usableFromInline package var epoch: LivenessEpoch
+
+    /// Increases with each recovery of the range. A recovery may have rolled back the log.
+    package var recoveries: UInt64 { term / Self.termLeap }
 
     /// The position of a `begin` or `fence`. In `system`, such an item can end with the time at
     /// which the epoch that it ends was last heard. That then replaces `time`. In other ranges, a
@@ -260,41 +258,58 @@ package struct ApplyPosition: Sendable {
         return position
     }
 
+    /// Sets every field itself, because another module could not inline their default values.
+    @inlinable
     package init(
-        index: UInt64, time: WallTime, version: ClusterVersion = VersionRange.supported.newest,
-        term: UInt64, isLeader: Bool
+        index: UInt64, time: WallTime, version: ClusterVersion, term: UInt64, isLeader: Bool
     ) {
         self.version = version
         self.index = index
         self.time = time
         self.term = term
         self.isLeader = isLeader
+        ordinal = 0
+        isLeaderFull = nil
+        fencesInService = false
+        repeatsFence = false
+        epoch = LivenessEpoch(1)
+    }
+
+    /// A position in the newest cluster version.
+    package init(index: UInt64, time: WallTime, term: UInt64, isLeader: Bool) {
+        let version = VersionRange.supported.newest
+        self.init(index: index, time: time, version: version, term: term, isLeader: isLeader)
     }
 }
 
 /// Identifies a pending query, so that the machine can respond in a later call.
+@usableFromInline
 package struct QueryTicket: Hashable, Sendable {
-    package var rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+    @usableFromInline package var rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
 /// The effects that a machine requests during one call. The range host executes them afterwards.
 ///
 /// One object per host, reused; the host empties it after each call.
+@usableFromInline
 package final class MachineOutput {
     /// The result of `apply`, for the proposer and the lane's ring. At most
     /// `RangeLimits.resultBytesMax`.
-    package var result = ByteWriter(capacity: 256)
+    @usableFromInline package var result = ByteWriter(capacity: 256)
     /// The puts and deletes of this call. They are persisted together with the applied index.
-    package var writes = WriteBatch()
+    @usableFromInline package var writes = WriteBatch()
     /// Outgoing messages. The host drops them on a replica that is not the leader, except for the
     /// kinds that every replica sends to the workers of its own node (`MessageKind.isLocal`).
     package let sendBuffer: SendBuffer
     /// The query responses produced in this call: each ticket with its range in `responseBytes`.
-    package private(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
-    package private(set) var responseBytes = ByteWriter(capacity: 1024)
+    @usableFromInline
+    package internal(set) var responses: [(ticket: QueryTicket, bytes: ByteRange)] = []
+    @usableFromInline
+    package internal(set) var responseBytes = ByteWriter(capacity: 1024)
     /// The reads requested in this call.
-    package private(set) var reads: [MachineRead] = []
+    @usableFromInline
+    package internal(set) var reads: [MachineRead] = []
     /// The entries that searches may still visit in this turn, over all ranges of the host. A
     /// machine subtracts its visits, and responds with short pages once none are left.
     package var searchVisitsLeft = Int.max
@@ -314,6 +329,7 @@ package final class MachineOutput {
     }
 
     /// Empties everything but the outbox, keeping memory.
+    @inlinable
     package func removeAll() {
         result.removeAll()
         writes.removeAll()

@@ -5,6 +5,7 @@ import Base
 /// The raw value is part of the wire format (Sources/FORMATS.md) and is never reused. 42 is
 /// reserved. Kind 60 is used by the link endpoints of a node's loops to talk to each other; they
 /// remove those frames before anything else reads the mail.
+@usableFromInline
 package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to range leader: a batch of commands in a lane.
     case proposal = 1
@@ -186,6 +187,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case gathering = 163
 
     /// Whether only the leader handles this kind. Any other replica forwards it.
+    @inlinable
     package var isForLeader: Bool {
         self == .inboxCredit || self == .groupCredit || self == .ownerReleased
             || self == .inboxUnlogged
@@ -193,9 +195,11 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 
     /// Whether this kind is delivered at most once and in the sender's order. Such a message is
     /// dropped rather than delivered after a newer one.
+    @inlinable
     package var isOrderedOnce: Bool { self == .inboxUnlogged }
 
     /// Whether every replica, leader or not, sends this kind to the workers of its own node.
+    @inlinable
     package var isLocal: Bool {
         self == .routePatch || self == .rangeMap || self == .entriesCovered
             || self == .replicaOpened || self == .snapshotUnused || self == .replicaStopped
@@ -217,10 +221,13 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
 ///
 /// A closure that writes a message, a command or a response must only append. It must not call
 /// anything that sends, proposes or responds. Debug builds check this.
+@usableFromInline
 package final class SendBuffer {
     /// One destination's block. A class, so that the writer inside never moves.
+    @usableFromInline
     package final class Block {
         package let address: WorkerAddress
+        @usableFromInline
         package var bytes = ByteWriter(capacity: 512)
         /// The bytes of messages that may be added before their sender next checks whether the
         /// destination keeps up.
@@ -246,6 +253,7 @@ package final class SendBuffer {
         }
 
         /// Clears the block after its bytes have been sent or discarded.
+        @inlinable
         package func empty() {
             if bytes.count > RangeLimits.keptBytesMax {
                 bytes = ByteWriter(capacity: 512)
@@ -263,6 +271,7 @@ package final class SendBuffer {
     private var isTouched = false
     /// Set while a replica that is not the leader applies entries. Only local messages
     /// (`MessageKind.isLocal`) are accepted then.
+    @usableFromInline
     package var isMuted = false
 
     /// Determines which fields and commands an encoder may use.
@@ -274,6 +283,7 @@ package final class SendBuffer {
 
     /// Returns the block for a destination. Its memory is reused across turns unless it has grown
     /// large.
+    @usableFromInline
     package func block(to address: WorkerAddress) -> Block {
         isTouched = true
         if let last, last.address == address { return last }
@@ -294,6 +304,7 @@ package final class SendBuffer {
     package func settled() { isTouched = false }
 
     /// Sends a message whose body is written by `write`.
+    @inlinable
     package func send(
         _ kind: MessageKind, to address: WorkerAddress, _ write: (inout ByteWriter) -> Void
     ) {
@@ -308,6 +319,7 @@ package final class SendBuffer {
 
     /// Calls `body` for each frame of a block. Returns false if the block is malformed; `body` has
     /// then been called for the frames before the fault.
+    @inlinable
     package static func forEachFrame(
         in bytes: UnsafeRawBufferPointer, _ body: (MessageKind, RawSpan) -> Void
     ) -> Bool {

@@ -5,13 +5,14 @@ import Base
 /// Layout of an operation: kind u8 (1 put, 2 delete, 3 insert), key length u32, key, and for a put
 /// or an insert value length u32, value. Kind 4 is an insert whose value continues with the next of
 /// `tails`.
+@usableFromInline
 package struct WriteBatch: ~Copyable {
-    package private(set) var bytes = ByteWriter(capacity: 256)
+    @usableFromInline package internal(set) var bytes = ByteWriter(capacity: 256)
     /// Operations in the batch.
-    package private(set) var count = 0
+    @usableFromInline package internal(set) var count = 0
     /// Bytes that stay valid until the batch is emptied, so that it can refer to them.
-    var lasting = UnsafeRawBufferPointer(start: nil, count: 0)
-    private var tails: [UnsafeRawBufferPointer] = []
+    @usableFromInline package var lasting = UnsafeRawBufferPointer(start: nil, count: 0)
+    @usableFromInline var tails: [UnsafeRawBufferPointer] = []
 
     /// A shorter tail is cheaper to copy.
     private static var tailBytesMin: Int { 2 << 10 }
@@ -74,6 +75,7 @@ package struct WriteBatch: ~Copyable {
         delete(key: key.span.bytes)
     }
 
+    @inlinable
     package mutating func removeAll() {
         bytes.removeAll()
         count = 0
@@ -92,8 +94,8 @@ package struct WriteBatch: ~Copyable {
     }
 
     /// The same, but a value that is not in one piece goes to `insert`.
-    @inline(__always)
-    func forEach(
+    @inlinable @inline(__always)
+    package func forEach(
         put: (_ key: RawSpan, _ value: RawSpan, _ isNew: Bool) -> Void,
         delete: (_ key: RawSpan) -> Void,
         insert: (_ key: RawSpan, _ head: RawSpan, _ tail: UnsafeRawBufferPointer) -> Void

@@ -1,0 +1,9 @@
+/// A state machine's request for stored values.
+@usableFromInline
+package struct MachineRead {
+    package let token: UInt64
+    package let keys: [[UInt8]]
+    /// The read may end with the value that reaches this size. The machine then gets only the
+    /// values of the first keys, and at least one.
+    package let bytesMax: Int
+}
