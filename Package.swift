@@ -327,7 +327,7 @@ if !coreOnly {
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "CommandLines",
-                "Connectors", "Migration",
+                "Connectors", "Migration", "Inbox",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
         // No test target may depend on this one. The tests' counting allocator would free memory

@@ -99,7 +99,7 @@ enum Layers {
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "CommandLines",
-                "Connectors", "Migration",
+                "Connectors", "Migration", "Inbox",
             ]),
         Row(
             module: "apus", layer: 15,

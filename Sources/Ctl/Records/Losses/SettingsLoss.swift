@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import JSONCoding
 import Policy
 
@@ -84,6 +85,9 @@ struct SettingsLoss {
         let dropsQoS0 = new.qos0DropOldest && (isSmaller || !old.qos0DropOldest)
         let endings = persistentEndings
         guard dropsAny || dropsQoS0 || !endings.isEmpty else { return nil }
+        let limits = QueueLimits(
+            messagesMax: UInt32(clamping: new.sessionQueueMessagesMax),
+            bytesMax: UInt64(new.sessionQueueBytesMax), policy: .dropOldest)
         return try client.firstResult(APIPath("sessions"), of: tenant) { session in
             let count = session.amount("queuedMessages")
             guard count > 0 else { return nil }
@@ -95,9 +99,9 @@ struct SettingsLoss {
                 warn("\(ending.setting) may end sessions before their queues are delivered")
             }
             let bytes = session.amount("queuedBytes")
+            // The size of the next message is not known, so the average stands for it.
             guard
-                count >= new.sessionQueueMessagesMax
-                    || bytes + bytes / count > new.sessionQueueBytesMax
+                QueueAdmission.isFull(limits, messages: count, bytes: bytes, adding: bytes / count)
             else { return nil }
             if dropsAny { return "\(subject) fill its queue, so dropOldest drops some of them" }
             guard dropsQoS0 else { return nil }

@@ -2,7 +2,7 @@ import Base
 import RangeAPI
 import MQTT
 
-/// Decides whether a queue accepts a message, and whether its publishers must be slowed.
+/// Carries out the verdicts of `QueueAdmission`, and decides whether publishers must be slowed.
 ///
 /// | backlog, with `QueuePolicy.backpressure` | subscriber connected | offline |
 /// |---|---|---|
@@ -11,57 +11,12 @@ import MQTT
 /// | within the headroom | stored, acknowledgement delayed | refused, or stored and held |
 /// | beyond it | refused, subscriber disconnected | refused |
 extension InboxMachine {
-    /// A queue's effective limits: 0 is treated as unlimited and the node's budget is applied.
-    private struct Capacity {
-        var messages: UInt64
-        var bytes: UInt64
-        /// A queue that already holds more bytes accepts nothing.
-        var budgetBytes: UInt64
-        /// Whether the tenant has no space even for a first message, unless it can be delayed.
-        var isClosed: Bool
-
-        func isNearlyFull(_ queue: SessionQueue) -> Bool {
-            queue.reliableMessages > InboxLimits.nearlyFull(messages)
-                || queue.countedBytes > InboxLimits.nearlyFull(min(bytes, budgetBytes))
-        }
-
-        func isExceeded(_ queue: SessionQueue) -> Bool {
-            queue.reliableMessages > messages || queue.countedBytes > min(bytes, budgetBytes)
-        }
-
-        /// A queue beyond twice its limits is full even if all its earlier messages have expired.
-        mutating func allowForExpired() {
-            messages *= 2
-            bytes = min(2 * bytes, UInt64(Int64.max))
-        }
-
-        mutating func addHeadroom() {
-            messages += InboxLimits.headroomMessages
-            bytes += InboxLimits.headroomBytes
-            budgetBytes += InboxLimits.headroomBytes
-            isClosed = false
-        }
-    }
-
     private func capacity(
         _ index: Int32, backlogBytesMax: UInt64?, _ level: TenantStorageLevel? = nil
-    ) -> Capacity {
-        let limits = sessions[index].pointee.limits
-        let unlimited = UInt64(Int64.max)
-        let isConnected = sessions[index].pointee.hasConnectedSubscriber
-        let isWithinLimit = level ?? .withinLimit == .withinLimit
-        let budgetFree =
-            switch (isWithinLimit, isConnected) {
-            case (true, true): InboxLimits.budgetFreeBytesConnected
-            case (true, false): InboxLimits.budgetFreeBytesOffline
-            case (false, true): InboxLimits.budgetFreeBytesAtLimit
-            case (false, false): UInt64(0)
-            }
-        return Capacity(
-            messages: limits.messagesMax == 0 ? UInt64(UInt32.max / 2) : UInt64(limits.messagesMax),
-            bytes: limits.bytesMax == 0 ? unlimited : limits.bytesMax,
-            budgetBytes: max(min(backlogBytesMax ?? unlimited, unlimited), budgetFree),
-            isClosed: !isWithinLimit && !isConnected)
+    ) -> QueueCapacity {
+        QueueCapacity(
+            sessions[index].pointee.limits,
+            isConnected: sessions[index].pointee.hasConnectedSubscriber, backlogBytesMax, level)
     }
 
     /// How much a queue can take until it is half full. Up to there, it neither refuses, delays nor
@@ -106,80 +61,68 @@ extension InboxMachine {
         if limits.displacesMessages { unpark(index, output) }
     }
 
-    /// Whether the publisher can be made to wait for this receiver.
-    private func canDelay(_ index: Int32, _ options: DeliveryOptions, _ terms: InsertTerms?) -> Bool
-    {
-        guard let terms, terms.isAwaited, options.qos > 0, terms.limits.policy == .backpressure
-        else { return false }
-        return terms.holdsWhenFull || sessions[index].pointee.hasConnectedSubscriber
-    }
-
-    /// Returns nil if the queue now has room, or else the reason why it refuses the message. QoS 0
-    /// messages are counted separately against the same limit, so they never displace a message
-    /// that was acknowledged to its publisher.
+    /// Returns nil if the queue now has room, or else the reason why it refuses the message.
     func makeRoom(
         _ index: Int32, _ options: DeliveryOptions, _ size: UInt32, _ terms: InsertTerms?,
         _ droppedOldest: inout Int, _ output: MachineOutput
     ) -> InsertOutcome? {
-        var capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
-        if sessions[index].pointee.queue?.paged != nil {
-            discountExpired(&capacity, index, size, output)
-        }
-        if canDelay(index, options, terms) { capacity.addHeadroom() }
-        if let terms, options.qos > 0 { allowGrowth(&capacity, index, size, terms, output) }
-        // A group's message that moves into a member's queue frees its space in the group's.
-        if capacity.isClosed || terms?.tenantLevel == .beyondLimit && !options.sparesOthers {
-            return .droppedOverBudget
-        }
-        guard let queue = sessions[index].pointee.queue else {
-            return UInt64(size) > capacity.bytes ? .droppedFullBytes : nil
-        }
-        if queue.countedBytes > capacity.budgetBytes { return .droppedOverBudget }
-        let isQoS0 = options.qos == 0
-        let limits = sessions[index].pointee.limits
-        let policy: QueuePolicy =
-            options.sparesOthers
-            ? .dropNewest
-            : isQoS0 ? (limits.dropsOldestQoS0 ? .dropOldest : .dropNewest) : limits.policy
-        let count = isQoS0 ? queue.countedQoS0Messages : queue.reliableMessages
-        let isLong = count >= capacity.messages
-        let isLarge = queue.countedBytes + UInt64(size) > capacity.bytes
-        if !isLong, !isLarge { return nil }
-        switch policy {
-        case .dropNewest, .backpressure, .disconnect:
-            return isLong ? .droppedFullMessages : .droppedFullBytes
-        case .reject: return .rejected
-        case .dropOldest:
-            guard UInt64(size) <= capacity.bytes else { return .droppedFullBytes }
-            let messages = Bound.messages(capacity.messages - 1, isQoS0: isQoS0)
-            let bytes = Bound.bytes(capacity.bytes - UInt64(size), isQoS0: isQoS0 ? true : nil)
-            if shrink(index, to: messages, &droppedOldest, output),
-                shrink(index, to: bytes, &droppedOldest, output)
-            {
-                return nil
+        var backlog: QueueAdmission.Backlog?
+        if let queue = sessions[index].pointee.queue {
+            backlog = QueueAdmission.Backlog(
+                reliableMessages: queue.reliableMessages, qos0Messages: queue.countedQoS0Messages,
+                bytes: queue.countedBytes)
+            if queue.paged != nil {
+                backlog?.mayHideExpired = sweepExpired(index, size, terms, output)
             }
-            // The oldest message is paged: `dropExcess` drops it once it is loaded.
-            capacity.addHeadroom()
-            let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
-            return dropsLater ? nil : .droppedFullBytes
+        }
+        let verdict = QueueAdmission.verdict(
+            size: size, options, terms, limits: sessions[index].pointee.limits, backlog: backlog,
+            isConnected: sessions[index].pointee.hasConnectedSubscriber, mayGrow: mayGrow(index))
+        if verdict.grows { watchGrowth(index, output) }
+        switch verdict.action {
+        case .store: return nil
+        case .refuse(let outcome): return outcome
+        case .displace(let capacity):
+            return displace(index, capacity, size, isQoS0: options.qos == 0, &droppedOldest, output)
         }
     }
 
-    /// Keeps expired messages from displacing a new one: the queue is swept, and accepts messages
-    /// beyond its limits until it knows how many it really holds.
+    /// Drops the oldest messages until a new one fits. Returns nil if that is stored.
     @inline(never)
-    private func discountExpired(
-        _ capacity: inout Capacity, _ index: Int32, _ size: UInt32, _ output: MachineOutput
-    ) {
-        guard let queue = sessions[index].pointee.queue, queue.paged?.sweep.isEmpty == false else {
-            return
+    private func displace(
+        _ index: Int32, _ capacity: QueueCapacity, _ size: UInt32, isQoS0: Bool,
+        _ dropped: inout Int, _ output: MachineOutput
+    ) -> InsertOutcome? {
+        guard let queue = sessions[index].pointee.queue else { return nil }
+        let messages = Bound.messages(capacity.messages - 1, isQoS0: isQoS0)
+        let bytes = Bound.bytes(capacity.bytes - UInt64(size), isQoS0: isQoS0 ? true : nil)
+        if shrink(index, to: messages, &dropped, output), shrink(index, to: bytes, &dropped, output)
+        {
+            return nil
         }
+        // The oldest message is paged: `dropExcess` drops it once it is loaded.
+        var capacity = capacity
+        capacity.addHeadroom()
+        let dropsLater = !isQoS0 && queue.paged != nil && !capacity.isExceeded(queue)
+        return dropsLater ? nil : .droppedFullBytes
+    }
+
+    /// Keeps expired messages from displacing a new one. Returns true while the queue accepts
+    /// messages beyond its limits, because it does not know yet how many it really holds.
+    @inline(never)
+    private func sweepExpired(
+        _ index: Int32, _ size: UInt32, _ terms: InsertTerms?, _ output: MachineOutput
+    ) -> Bool {
+        guard let queue = sessions[index].pointee.queue, queue.paged?.sweep.isEmpty == false else {
+            return false
+        }
+        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
         let needsRoom =
             capacity.isClosed || capacity.isNearlyFull(queue)
             || queue.countedQoS0Messages > InboxLimits.nearlyFull(capacity.messages)
             || queue.countedBytes + UInt64(size) > capacity.bytes
         sweep(index, queue, needsRoom: needsRoom, output)
-        if mayHideExpired(index) { capacity.allowForExpired() }
+        return mayHideExpired(index)
     }
 
     /// For a queue that is unpacked.
@@ -191,7 +134,7 @@ extension InboxMachine {
     }
 
     /// The limits to which a drop-oldest queue is cut back after an insert.
-    private func lastingCapacity(_ index: Int32) -> Capacity {
+    private func lastingCapacity(_ index: Int32) -> QueueCapacity {
         var capacity = capacity(index, backlogBytesMax: nil)
         if mayHideExpired(index) { capacity.allowForExpired() }
         return capacity
@@ -241,25 +184,18 @@ extension InboxMachine {
         return true
     }
 
-    /// Lifts the default limits of a connected subscriber's full queue, so that only its tenant's
-    /// share of the disk bounds it. A subscriber that makes no progress is disconnected.
-    @inline(__always)
-    private func allowGrowth(
-        _ capacity: inout Capacity, _ index: Int32, _ size: UInt32, _ terms: InsertTerms,
-        _ output: MachineOutput
-    ) {
-        guard terms.mayOutgrowMessages || terms.mayOutgrowBytes,
-            let queue = sessions[index].pointee.queue
-        else { return }
-        let isLong = terms.mayOutgrowMessages && queue.reliableMessages >= capacity.messages
-        let isLarge = terms.mayOutgrowBytes && queue.countedBytes + UInt64(size) > capacity.bytes
-        guard isLong || isLarge, version.growsQueues,
-            sessions[index].pointee.declaration?.queueBytes ?? 0 == 0,
-            sessions[index].pointee.hasConnectedSubscriber,
-            !sessions[index].pointee.role.hasOwnLimits
-        else { return }
-        if isLong { capacity.messages = UInt64(UInt32.max / 2) }
-        if isLarge { capacity.bytes = UInt64(Int64.max) }
+    /// Whether a queue's limits are its tenant's, and not those of a declaration or a sink.
+    @inline(never)
+    private func mayGrow(_ index: Int32) -> Bool {
+        version.growsQueues && sessions[index].pointee.declaration?.queueBytes ?? 0 == 0
+            && !sessions[index].pointee.role.hasOwnLimits
+    }
+
+    /// Only its tenant's share of the disk bounds a growing queue, so a subscriber that makes no
+    /// progress is disconnected.
+    @inline(never)
+    private func watchGrowth(_ index: Int32, _ output: MachineOutput) {
+        guard let queue = sessions[index].pointee.queue else { return }
         let second = UInt32(truncatingIfNeeded: time.milliseconds / 1_000)
         if queue.stalledSince == 0 { queue.stalledSince = second }
         guard second &- queue.stalledSince > InboxLimits.growthStallSeconds else { return }
@@ -293,7 +229,10 @@ extension InboxMachine {
     func isCongested(
         _ index: Int32, _ queue: SessionQueue, _ options: DeliveryOptions, _ terms: InsertTerms?
     ) -> Bool {
-        guard canDelay(index, options, terms) else {
+        guard
+            QueueAdmission.canDelay(
+                options, terms, isConnected: sessions[index].pointee.hasConnectedSubscriber)
+        else {
             // The subscriber need not work off what it was sent while it was isolated.
             if options.qos > 0, queue.congestionLevel > 0 { queue.congestionLevel += 1 }
             return false
@@ -425,6 +364,17 @@ extension InboxMachine {
         putMeta(index, output)
         // Members may have connected or disconnected while the command was being committed.
         if leaderTerm != nil { recordPresence(index, output) }
+    }
+}
+
+extension QueueCapacity {
+    fileprivate func isNearlyFull(_ queue: SessionQueue) -> Bool {
+        queue.reliableMessages > InboxLimits.nearlyFull(messages)
+            || queue.countedBytes > InboxLimits.nearlyFull(min(bytes, budgetBytes))
+    }
+
+    fileprivate func isExceeded(_ queue: SessionQueue) -> Bool {
+        queue.reliableMessages > messages || queue.countedBytes > min(bytes, budgetBytes)
     }
 }
 

@@ -70,15 +70,9 @@ struct SessionQueuePolicy {
 
     /// The limits that an inbox range applies to a stored queue.
     var storedLimits: QueueLimits {
-        let policy: QueuePolicy =
-            switch tenant.pointee.settings.slowConsumerPolicy {
-            case .dropOldest: .dropOldest
-            case .dropNewest: .dropNewest
-            case .disconnect: .disconnect
-            case .backpressure, .hold, .isolate: .backpressure
-            }
-        return QueueLimits(
-            messagesMax: UInt32(clamping: messagesMax), bytesMax: UInt64(bytesMax), policy: policy,
+        QueueLimits(
+            messagesMax: UInt32(clamping: messagesMax), bytesMax: UInt64(bytesMax),
+            policy: whenFull.storedPolicy,
             dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
     }
 
@@ -134,5 +128,18 @@ struct SessionQueuePolicy {
         return session.pointee.windows.queue.count - 1
             == InboxLimits.nearlyFull(UInt64(messagesMax))
             || bytes > bytesMark && bytes - size <= bytesMark
+    }
+}
+
+extension SlowConsumerPolicy {
+    /// A range only reports a full queue. `FullQueueRule` tells holding and isolating apart.
+    @inline(__always)
+    var storedPolicy: QueuePolicy {
+        switch self {
+        case .dropOldest: .dropOldest
+        case .dropNewest: .dropNewest
+        case .disconnect: .disconnect
+        case .backpressure, .hold, .isolate: .backpressure
+        }
     }
 }

@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import Policy
@@ -261,12 +262,15 @@ struct DeliveryForecast {
                 + "sessions.")
     }
 
-    /// Follows `InboxMachine.makeRoom` and `enqueue`.
     private func fullQueue(_ messages: Int, _ bytes: Int) -> Finding? {
-        guard
-            messages >= settings.sessionQueueMessagesMax
-                || bytes > settings.sessionQueueBytesMax - check.packetBytes(.v5)
-        else { return nil }
+        let limits = QueueLimits(
+            messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
+            bytesMax: UInt64(settings.sessionQueueBytesMax),
+            policy: settings.slowConsumerPolicy.storedPolicy)
+        let size = check.packetBytes(.v5)
+        guard QueueAdmission.isFull(limits, messages: messages, bytes: bytes, adding: size) else {
+            return nil
+        }
         let isOnline = check.token != nil
         var (effect, outcome): (Finding.Effect, String) =
             switch settings.slowConsumerPolicy {
