@@ -113,7 +113,8 @@ extension AdminHandler {
             unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
             isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },
             isEssential: names.contains(check.name.clientID, as: .client)
-                || session.map { names.contains($0.pointee.principal, as: .user) } == true
+                || session.map { names.contains($0.pointee.principal, as: .user) } == true,
+            version: worker.sendBuffer.versions.active
         ).findings(session)
     }
 }

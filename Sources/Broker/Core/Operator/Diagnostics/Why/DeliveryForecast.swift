@@ -20,6 +20,7 @@ struct DeliveryForecast {
     let isolation: Duration?
     /// Whether the client is known to be an essential subscriber.
     let isEssential: Bool
+    let version: ClusterVersion
 
     /// `session` is nil if the client has no connection.
     func findings(_ session: SessionHandle?) -> [Finding] {
@@ -217,7 +218,7 @@ struct DeliveryForecast {
             "The client is behind: \(messages) messages are queued, \(state)")
         return [
             isStored ? diskFinding : nil, mustWait ? backlog : nil,
-            mustWait || isStored ? fullQueue(messages, bytes) : nil,
+            mustWait || isStored ? fullQueue(messages, bytes, isStored: isStored) : nil,
         ]
     }
 
@@ -225,7 +226,8 @@ struct DeliveryForecast {
     private func groupQueue(_ session: SessionHandle?) -> Finding? {
         let messages = max(check.storedMessages, session?.pointee.windows.queue.count ?? 0)
         let bytes = max(check.storedBytes, session?.pointee.windows.queue.byteCount ?? 0)
-        return messages == 0 ? nil : fullQueue(messages, bytes)
+        let isStored = messages == check.storedMessages
+        return messages == 0 ? nil : fullQueue(messages, bytes, isStored: isStored)
     }
 
     private func offlineQueue() -> [Finding?] {
@@ -239,7 +241,7 @@ struct DeliveryForecast {
             "queued", .delays,
             "Its queue holds \(check.storedMessages) messages. The access rules and the client's "
                 + "Maximum Packet Size apply when it reconnects.")
-        let full = fullQueue(check.storedMessages, check.storedBytes)
+        let full = fullQueue(check.storedMessages, check.storedBytes, isStored: true)
         return [diskFinding, full ?? queued]
     }
 
@@ -262,37 +264,11 @@ struct DeliveryForecast {
                 + "sessions.")
     }
 
-    private func fullQueue(_ messages: Int, _ bytes: Int) -> Finding? {
-        let limits = QueueLimits(
-            messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
-            bytesMax: UInt64(settings.sessionQueueBytesMax),
-            policy: settings.slowConsumerPolicy.storedPolicy)
-        let size = check.packetBytes(.v5)
-        guard QueueAdmission.isFull(limits, messages: messages, bytes: bytes, adding: size) else {
-            return nil
-        }
-        let isOnline = check.token != nil
-        var (effect, outcome): (Finding.Effect, String) =
-            switch settings.slowConsumerPolicy {
-            case .dropNewest: (.prevents, "New messages are dropped.")
-            case .dropOldest: (.delays, "The oldest message is dropped to make room.")
-            case .disconnect: (.prevents, "New messages are dropped and end the connection.")
-            case .isolate where !isEssential && (!isOnline || isolation != nil):
-                (.prevents, "New messages are dropped for this client.")
-            case .backpressure where isOnline, .hold where isOnline, .isolate where isOnline:
-                (.delays, "Publishers are slowed down until the client catches up.")
-            case .backpressure: (.prevents, "New messages are refused.")
-            case .hold, .isolate: (.mayPrevent, "MQTT 3.x publishers wait, and others are refused.")
-            }
-        if check.qos == .atMostOnce {
-            (effect, outcome) = (
-                .mayPrevent, "QoS 0 messages are counted apart and may be dropped."
-            )
-        }
-        let cause = DropReason.overflow.cause.explained(settings)
-        return Finding(
-            "queueFull", effect,
-            "With \(messages) messages and \(bytes) bytes, \(cause). \(outcome)")
+    private func fullQueue(_ messages: Int, _ bytes: Int, isStored: Bool) -> Finding? {
+        let receiver: FullQueueRule.Receiver =
+            isEssential ? .essential : isolation == nil ? .standard : .isolated
+        return FullQueueForecast(check, settings, receiver, in: version)
+            .finding(messages: messages, bytes: bytes, isStored: isStored)
     }
 }
 
