@@ -100,10 +100,13 @@ package struct Wire {
         value.withRawSpan { writer?.pointee.append(lengthPrefixed32: $0) }
     }
 
-    /// All bytes up to the end of the message.
-    package mutating func rest(_ value: inout [UInt8]) {
-        if isReading { value = Array(take(unread.count)) } else { writer?.pointee.append(value) }
+    /// Bytes whose number the reader knows from an earlier field, or from the size of the input.
+    package mutating func bytes(_ value: inout [UInt8], count: Int) {
+        if isReading { value = Array(take(count)) } else { writer?.pointee.append(value) }
     }
+
+    /// All bytes up to the end of the message.
+    package mutating func rest(_ value: inout [UInt8]) { bytes(&value, count: unread.count) }
 
     // MARK: Checks of the reader
 

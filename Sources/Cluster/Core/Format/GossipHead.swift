@@ -1,7 +1,7 @@
 import Base
 
 /// The type of a gossip message.
-package enum GossipKind: UInt8, Sendable {
+package enum GossipKind: UInt8, Sendable, WireValue {
     /// A direct probe. The receiver responds with an `ack` that has the same number.
     case ping = 1
     /// Asks the receiver to probe another member on the sender's behalf.
@@ -38,7 +38,7 @@ package enum RefusalReason: UInt8, Sendable {
 /// The first three bytes have the same meaning in every version: the format of this message, and
 /// the range of formats that the sender can read. The receiver can therefore diagnose a version
 /// mismatch, whatever follows.
-package struct GossipHead: Equatable, Sendable {
+package struct GossipHead: Equatable, Sendable, WireRecord {
     package static let byteCount = 40
 
     package var format: UInt8
@@ -63,18 +63,6 @@ package struct GossipHead: Equatable, Sendable {
         self.number = number
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(format)
-        writer.append(versions.oldest)
-        writer.append(versions.newest)
-        writer.append(kind.rawValue)
-        writer.append(bigEndian: cluster.high)
-        writer.append(bigEndian: cluster.low)
-        writer.append(bigEndian: node.rawValue)
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(bigEndian: number)
-    }
-
     /// Returns the formats that the sender can read, or nil if the bytes are not a gossip message
     /// of any version.
     package static func versions(of message: RawSpan) -> ProtocolVersions? {
@@ -84,56 +72,43 @@ package struct GossipHead: Equatable, Sendable {
         return ProtocolVersions(oldest: oldest, newest: newest)
     }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        format = try reader.readUInt8(bytes)
-        versions = ProtocolVersions(
-            oldest: try reader.readUInt8(bytes), newest: try reader.readUInt8(bytes))
-        guard let kind = GossipKind(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        self.kind = kind
-        cluster = ClusterID(
-            high: try reader.readUInt64(bytes), low: try reader.readUInt64(bytes))
-        node = NodeID(try reader.readUInt64(bytes))
-        epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        number = try reader.readUInt32(bytes)
+    package static var blank: Self {
+        Self(
+            format: 0, versions: .current, kind: .ping, cluster: .none, node: NodeID(0),
+            epoch: LivenessEpoch(0), number: 0)
+    }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&format)
+        wire.field(&versions.oldest)
+        wire.field(&versions.newest)
+        wire.field(&kind)
+        wire.field(&cluster.high)
+        wire.field(&cluster.low)
+        wire.field(&node)
+        wire.field(&epoch)
+        wire.field(&number)
     }
 }
 
-extension MemberAddress {
+extension MemberAddress: WireRecord {
+    package static var blank: Self { unknown }
+
     /// `family u8 (4 or 6) | address u32 or u128 | port u16`
-    package func encode(into writer: inout ByteWriter) { writer.append(address: self) }
-
-    package init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        self = try reader.readAddress(bytes)
-    }
-}
-
-extension ByteWriter {
-    mutating func append(address: MemberAddress) {
-        append(address.ip.isV4 ? 4 : 6 as UInt8)
-        if address.ip.isV4 {
-            append(bigEndian: address.ip.v4)
+    package mutating func code(_ wire: inout Wire) {
+        var (family, v4): (UInt8, UInt32) = ip.isV4 ? (4, ip.v4) : (6, 0)
+        wire.field(&family)
+        if family == 4 {
+            wire.field(&v4)
+            ip = IPAddress(v4: v4)
         } else {
-            append(bigEndian: address.ip.high)
-            append(bigEndian: address.ip.low)
-        }
-        append(bigEndian: address.port)
-    }
-}
-
-extension ByteReader {
-    mutating func readAddress(_ bytes: RawSpan) throws(ByteShortage) -> MemberAddress {
-        let ip: IPAddress
-        switch try readUInt8(bytes) {
-        case 4: ip = IPAddress(v4: try readUInt32(bytes))
-        case 6:
-            ip = IPAddress(high: try readUInt64(bytes), low: try readUInt64(bytes))
+            var (high, low) = (ip.high, ip.low)
+            wire.field(&high)
+            wire.field(&low)
+            ip = IPAddress(high: high, low: low)
             // Reject an IPv4-mapped address here, so that each address has exactly one encoding.
-            guard !ip.isV4 else { throw ByteShortage() }
-        default: throw ByteShortage()
+            wire.require(family == 6 && !ip.isV4)
         }
-        return MemberAddress(ip, port: try readUInt16(bytes))
+        wire.field(&port)
     }
 }

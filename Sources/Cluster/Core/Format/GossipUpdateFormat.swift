@@ -19,94 +19,81 @@ package enum GossipUpdate: Equatable, Sendable {
 package enum GossipUpdateFormat {
     /// A lower bound on the size of an encoded update.
     static let bytesMin = 30
-    private static let member: UInt8 = 1
-    private static let metadataEntry: UInt8 = 2
 
     package static func encode(_ memberUpdate: MemberUpdate, into writer: inout ByteWriter) {
-        writer.append(member)
-        writer.append(memberUpdate.state.rawValue)
-        writer.append(bigEndian: memberUpdate.node.rawValue)
-        writer.append(bigEndian: memberUpdate.epoch.rawValue)
-        writer.append(bigEndian: memberUpdate.incarnation)
-        writer.append(address: memberUpdate.address)
-        writer.append(memberUpdate.versions.oldest)
-        writer.append(memberUpdate.versions.newest)
-        if memberUpdate.state == .suspect {
-            writer.append(bigEndian: memberUpdate.accuser.rawValue)
-        }
+        GossipUpdate.member(memberUpdate).encode(into: &writer)
     }
 
     package static func encode(
         _ update: MetadataEntry, of node: NodeID, epoch: LivenessEpoch,
         into writer: inout ByteWriter
     ) {
-        writer.append(metadataEntry)
-        writer.append(bigEndian: node.rawValue)
-        writer.append(bigEndian: epoch.rawValue)
-        writer.append(bigEndian: update.previous.rawValue)
-        encode(update, into: &writer)
-    }
-
-    static func encode(_ metadataEntry: MetadataEntry, into writer: inout ByteWriter) {
-        writer.append(bigEndian: metadataEntry.stamp.rawValue)
-        writer.append(UInt8(metadataEntry.name.utf8.count))
-        writer.append(utf8: metadataEntry.name)
-        guard let value = metadataEntry.value else { return writer.append(bigEndian: 0 as UInt16) }
-        writer.append(bigEndian: UInt16(value.count + 1))
-        writer.append(value)
+        GossipUpdate.metadataEntry(update, of: node, epoch: epoch).encode(into: &writer)
     }
 
     /// Parses the next update.
     package static func decode(
         _ bytes: RawSpan, reader: inout ByteReader
     ) throws(ByteShortage) -> GossipUpdate {
-        switch try reader.readUInt8(bytes) {
-        case member: return .member(try readMemberUpdate(bytes, reader: &reader))
-        case metadataEntry:
-            let node = NodeID(try reader.readUInt64(bytes))
-            let epoch = LivenessEpoch(try reader.readUInt64(bytes))
-            let previous = HybridStamp(try reader.readUInt64(bytes))
-            var metadataEntry = try readMetadataEntry(bytes, reader: &reader)
-            metadataEntry.previous = previous
-            return .metadataEntry(metadataEntry, of: node, epoch: epoch)
-        default: throw ByteShortage()
+        try GossipUpdate(bytes, reader: &reader)
+    }
+}
+
+extension HybridStamp: WireID {}
+extension MemberState: WireValue {}
+
+extension GossipUpdate: WireMessage {
+    enum Kind: UInt8, WireValue { case member = 1, metadataEntry }
+
+    package func write(to wire: inout Wire) {
+        switch self {
+        case .member(let update): wire.put(Kind.member, update)
+        case .metadataEntry(let entry, let node, let epoch):
+            wire.put(Kind.metadataEntry, node, epoch, entry.previous, entry)
         }
     }
 
-    /// Parses a member update whose kind byte has already been read.
-    private static func readMemberUpdate(
-        _ bytes: RawSpan, reader: inout ByteReader
-    ) throws(ByteShortage) -> MemberUpdate {
-        guard let state = MemberState(rawValue: try reader.readUInt8(bytes)) else {
-            throw ByteShortage()
-        }
-        let node = NodeID(try reader.readUInt64(bytes))
-        let epoch = LivenessEpoch(try reader.readUInt64(bytes))
-        let incarnation = try reader.readUInt32(bytes)
-        var memberUpdate = MemberUpdate(
-            node: node, epoch: epoch, address: try reader.readAddress(bytes))
-        memberUpdate.state = state
-        memberUpdate.incarnation = incarnation
-        let oldest = try reader.readUInt8(bytes)
-        memberUpdate.versions = ProtocolVersions(
-            oldest: oldest, newest: try reader.readUInt8(bytes))
-        if state == .suspect { memberUpdate.accuser = NodeID(try reader.readUInt64(bytes)) }
+    package static func read(from wire: inout Wire) -> Self {
+        guard wire.read() as Kind == .metadataEntry else { return .member(wire.read()) }
+        let (node, epoch): (NodeID, LivenessEpoch) = (wire.read(), wire.read())
+        var entry = MetadataEntry(name: "", value: nil, stamp: .none, previous: wire.read())
+        entry.code(&wire)
+        return .metadataEntry(entry, of: node, epoch: epoch)
+    }
+}
+
+extension MemberUpdate: WireRecord {
+    package static var blank: Self {
+        Self(node: NodeID(0), epoch: LivenessEpoch(0), address: .blank)
+    }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&state)
+        wire.field(&node)
+        wire.field(&epoch)
+        wire.field(&incarnation)
+        wire.field(&address)
+        wire.field(&versions.oldest)
+        wire.field(&versions.newest)
+        if state == .suspect { wire.field(&accuser) }
+        wire.require(node.rawValue != 0 && versions.oldest <= versions.newest)
         // Reject the maximum epoch and incarnation, because no later update could supersede them.
-        guard node.rawValue != 0, incarnation < .max, epoch.rawValue < .max,
-            memberUpdate.versions.oldest <= memberUpdate.versions.newest
-        else { throw ByteShortage() }
-        return memberUpdate
+        wire.require(incarnation < .max && epoch.rawValue < .max)
     }
+}
 
-    static func readMetadataEntry(
-        _ bytes: RawSpan, reader: inout ByteReader
-    ) throws(ByteShortage) -> MetadataEntry {
-        let stamp = HybridStamp(try reader.readUInt64(bytes))
-        let name = bytes.string(try reader.take(Int(reader.readUInt8(bytes))))
-        let size = Int(try reader.readUInt16(bytes))
-        let value = size == 0 ? nil : bytes.array(try reader.take(size - 1))
-        let metadataEntry = MetadataEntry(name: name, value: value, stamp: stamp)
-        guard metadataEntry.isWithinLimits, stamp.rawValue < .max else { throw ByteShortage() }
-        return metadataEntry
+extension MetadataEntry: WireRecord {
+    package static var blank: Self { Self(name: "", value: nil, stamp: .none) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&stamp)
+        var (text, bytes) = (Array(name.utf8), value ?? [])
+        let count = wire.count(text.count, .u8)
+        wire.bytes(&text, count: count)
+        var size = value == nil ? 0 : bytes.count + 1
+        wire.number(&size, .u16)
+        wire.bytes(&bytes, count: max(size - 1, 0))
+        (name, value) = (String(decoding: text, as: UTF8.self), size == 0 ? nil : bytes)
+        wire.require(isWithinLimits && stamp.rawValue < .max)
     }
 }

@@ -50,7 +50,7 @@ extension MembershipMachine {
         for helper in helpers {
             send(.pingRequest, current.number, to: helper.memberUpdate.address, helper.node) {
                 $0.append(bigEndian: target.node.rawValue)
-                $0.append(address: target.address)
+                target.address.encode(into: &$0)
             }
         }
         probe?.hasAsked = true

@@ -101,7 +101,7 @@ extension MembershipMachine {
         case .ping, .ack, .nack: body.node = NodeID(try reader.readUInt64(bytes))
         case .pingRequest:
             body.node = NodeID(try reader.readUInt64(bytes))
-            body.address = try reader.readAddress(bytes)
+            body.address = try MemberAddress(bytes, reader: &reader)
         case .refusal:
             body.reason = RefusalReason(rawValue: try reader.readUInt8(bytes))
             guard body.reason != nil, reader.isAtEnd else { throw ByteShortage() }
