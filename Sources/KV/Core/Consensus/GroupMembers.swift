@@ -87,57 +87,36 @@ package struct GroupMembers: Equatable, Sendable {
 ///  incoming voters, outgoing voters, learners, learners next: count u16, replica u64 each
 ///  highest replica id ever given u64 (not in version 1)
 /// ```
-extension GroupMembers {
+extension GroupMembers: WireRecord {
     package static let formatVersion: UInt8 = 2
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(Self.formatVersion)
-        writer.append(bigEndian: UInt16(truncatingIfNeeded: nodes.count))
-        for (replica, node) in nodes {
-            writer.append(bigEndian: replica.rawValue)
-            writer.append(bigEndian: node.rawValue)
-        }
-        writer.append(configuration.leavesAutomatically ? 1 : 0)
-        let voters = configuration.voters
-        for set in [
-            voters.incoming, voters.outgoing, configuration.learners, configuration.learnersNext,
-        ] {
-            writer.append(bigEndian: UInt16(truncatingIfNeeded: set.count))
-            for replica in set.ids { writer.append(bigEndian: replica.rawValue) }
-        }
-        writer.append(bigEndian: lastReplica.rawValue)
-    }
+    package static var blank: Self { Self(voters: []) }
 
-    package init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        let version = try reader.readUInt8(bytes)
-        guard version == 1 || version == Self.formatVersion else { throw ByteShortage() }
-        var nodes: [(replica: ReplicaID, node: NodeID)] = []
-        for _ in 0..<(try reader.readUInt16(bytes)) {
-            let replica = ReplicaID(try reader.readUInt64(bytes))
-            nodes.append((replica, NodeID(try reader.readUInt64(bytes))))
+    package mutating func code(_ wire: inout Wire) {
+        var version = Self.formatVersion
+        wire.field(&version)
+        wire.require(version == 1 || version == Self.formatVersion)
+        wire.list(&nodes, .u16, blank: (.none, NodeID(0))) { wire, member in
+            wire.field(&member.replica)
+            wire.field(&member.node)
         }
-        self.nodes = nodes
-        let flags = try reader.readUInt8(bytes)
-        let incoming = try Self.readSet(bytes, &reader)
-        let outgoing = try Self.readSet(bytes, &reader)
-        let learners = try Self.readSet(bytes, &reader)
-        let learnersNext = try Self.readSet(bytes, &reader)
+        let flags = wire.flags()
+        let leaves = wire.has(flags[1], if: configuration.leavesAutomatically)
+        func listed(_ set: ReplicaSet) -> ReplicaSet {
+            var ids = Array(set.ids)
+            wire.list(&ids, .u16)
+            return ReplicaSet(ids)
+        }
+        let voters = configuration.voters
         configuration = GroupConfiguration(
-            voters: JointQuorum(incoming: incoming, outgoing: outgoing), learners: learners,
-            learnersNext: learnersNext, leavesAutomatically: flags & 1 != 0)
+            voters: JointQuorum(
+                incoming: listed(voters.incoming), outgoing: listed(voters.outgoing)),
+            learners: listed(configuration.learners),
+            learnersNext: listed(configuration.learnersNext),
+            leavesAutomatically: leaves)
         // Format version 1 did not support removing replicas.
         let highest = nodes.map(\.replica).max() ?? .none
-        lastReplica = version == 1 ? highest : ReplicaID(try reader.readUInt64(bytes))
-        guard configuration.isConsistent, lastReplica >= highest else { throw ByteShortage() }
-    }
-
-    private static func readSet(
-        _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(ByteShortage) -> ReplicaSet {
-        var ids: [ReplicaID] = []
-        for _ in 0..<(try reader.readUInt16(bytes)) {
-            ids.append(ReplicaID(try reader.readUInt64(bytes)))
-        }
-        return ReplicaSet(ids)
+        if version == 1 { lastReplica = highest } else { wire.field(&lastReplica) }
+        wire.require(configuration.isConsistent && lastReplica >= highest)
     }
 }

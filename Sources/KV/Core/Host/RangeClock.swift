@@ -16,7 +16,7 @@ import Base
 /// which proves that the entry is recent. A node that was down for days continues from the
 /// time that `PeerClocks` estimates. Owned by a
 /// `RangeReplica`.
-package struct RangeClock {
+package struct RangeClock: WireRecord {
     /// Milliseconds.
     private static var slewInterval: UInt64 { 1_000 }
     private static var slewDivisor: UInt64 { 100 }
@@ -39,25 +39,6 @@ package struct RangeClock {
     private var delayMax: Int64 = 0
 
     package init() {}
-
-    /// Layout: lead i64, time of the last slew u64, active since u64, longest delay i64, flags u8.
-    /// Valid only within one process.
-    func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: UInt64(bitPattern: lead))
-        writer.append(bigEndian: slewedAt.nanoseconds)
-        writer.append(bigEndian: activeSince.nanoseconds)
-        writer.append(bigEndian: UInt64(bitPattern: delayMax))
-        writer.append((isInformed ? 1 : 0) | (hasLed ? 2 : 0))
-    }
-
-    init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
-        lead = Int64(bitPattern: try reader.readUInt64(bytes))
-        slewedAt = Instant(nanoseconds: try reader.readUInt64(bytes))
-        activeSince = Instant(nanoseconds: try reader.readUInt64(bytes))
-        delayMax = Int64(bitPattern: try reader.readUInt64(bytes))
-        let flags = try reader.readUInt8(bytes)
-        (isInformed, hasLed) = (flags & 1 != 0, flags & 2 != 0)
-    }
 
     /// The current range time, for a replica that is the leader. `clusterLead` is nil for `system`,
     /// which sets the cluster time.
@@ -139,5 +120,19 @@ package struct RangeClock {
     private static func shift(_ time: WallTime, by span: Int64) -> WallTime {
         let (sum, overflow) = Int64(clamping: time.milliseconds).addingReportingOverflow(span)
         return overflow ? .distantFuture : WallTime(milliseconds: UInt64(max(0, sum)))
+    }
+
+    package static var blank: Self { Self() }
+
+    /// Layout: lead i64, time of the last slew u64, active since u64, longest delay i64, flags u8.
+    /// Valid only within one process.
+    package mutating func code(_ wire: inout Wire) {
+        wire.signed(&lead)
+        wire.field(&slewedAt)
+        wire.field(&activeSince)
+        wire.signed(&delayMax)
+        let flags = wire.flags()
+        wire.flag(&isInformed, flags[1])
+        wire.flag(&hasLed, flags[2])
     }
 }

@@ -172,7 +172,7 @@ package struct OpenedReplica: Equatable, Sendable, WireRecord {
     }
 
     package static var blank: Self {
-        Self(covered: .blank, members: GroupMembers(voters: []), history: .blank)
+        Self(covered: .blank, members: .blank, history: .blank)
     }
 
     package mutating func code(_ wire: inout Wire) {

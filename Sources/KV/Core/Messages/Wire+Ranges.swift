@@ -25,14 +25,6 @@ extension Wire {
 
 extension ReplicaID: WireID {}
 
-extension GroupMembers: WireValue {
-    package static func read(from wire: inout Wire) -> Self {
-        wire.read(or: Self(voters: []), Self.init(_:reader:))
-    }
-
-    package func write(to wire: inout Wire) { wire.write(encode) }
-}
-
 extension LogPosition: WireValue {
     package static func read(from wire: inout Wire) -> Self {
         wire.read(or: .zero, Self.init(_:reader:))

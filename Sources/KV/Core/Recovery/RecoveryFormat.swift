@@ -115,7 +115,7 @@ extension Coverage: WireRecord {
 extension ReplicaView: WireRecord {
     package static var blank: Self {
         Self(
-            range: .blank, node: NodeID(0), replica: .none, members: GroupMembers(voters: []),
+            range: .blank, node: NodeID(0), replica: .none, members: .blank,
             applied: EntryID(term: 0, index: 0))
     }
 
