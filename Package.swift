@@ -32,6 +32,7 @@ let swiftSettings: [SwiftSetting] =
 let sourceSettings =
     swiftSettings
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
+let optimizedForSize: [SwiftSetting] = [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 let cSettings: [CSetting] =
     [.enableWarning("all"), .enableWarning("extra")]
     + (strict ? [.treatAllWarnings(as: .error)] : [])
@@ -254,11 +255,16 @@ if !coreOnly {
         cShim("CPostgres"),
         module("JSONCoding", ["Base"]),
         .target(
+            name: "APIModel",
+            dependencies: [
+                "Base", "KV", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding",
+            ], path: "Sources/APIModel", swiftSettings: swiftSettings + optimizedForSize),
+        .target(
             name: "Admin",
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
                 "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
-                "CResources",
+                "APIModel", "CResources",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -272,7 +278,7 @@ if !coreOnly {
             [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Sinks",
                 "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "JSONCoding", "Admin",
-                "TestKit",
+                "APIModel", "ConfigurationFiles", "TestKit",
             ]),
         .target(
             name: "Integrations",
@@ -326,8 +332,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
-                "CommandLines",
-                "Connectors", "Migration", "Inbox",
+                "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
         // No test target may depend on this one. The tests' counting allocator would free memory

@@ -1,7 +1,9 @@
+import APIModel
 import Base
 import FoundationEssentials
 import HTTPTypes
 import HummingbirdCore
+import JSONCoding
 import NIOCore
 
 /// An HTTP response: the status, a few headers and the complete body.
@@ -23,11 +25,6 @@ struct APIResponse: Sendable {
         return APIResponse(status: status, contentType: "application/json", body: Array(body))
     }
 
-    static func text(_ text: String, contentType: String) -> APIResponse {
-        APIResponse(status: .ok, contentType: contentType, body: Array(text.utf8))
-    }
-
-    static let nothing = APIResponse(status: .noContent, contentType: nil)
 }
 
 extension Response {
@@ -83,7 +80,8 @@ struct Problem: Error, Sendable {
 
     var response: APIResponse {
         var response = APIResponse.json(
-            Body(title: status.reasonPhrase, status: status.code, code: code, detail: detail),
+            ProblemBody(
+                title: status.reasonPhrase, status: status.code, code: code, detail: detail),
             status: status)
         response.contentType = "application/problem+json"
         response.headers = headers
@@ -91,10 +89,4 @@ struct Problem: Error, Sendable {
         return response
     }
 
-    private struct Body: Encodable {
-        let type = "about:blank"
-        let title: String
-        let status: Int
-        let code, detail: String
-    }
 }

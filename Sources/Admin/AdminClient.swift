@@ -43,6 +43,14 @@ struct AdminClient: Sendable {
         return response
     }
 
+    /// The members of the cluster, as this node knows them.
+    func nodes() async throws(Problem) -> [AdminNode] {
+        guard case .nodes(let nodes) = try await queryOrThrow(.nodes) else {
+            throw Problem(.unavailable)
+        }
+        return nodes
+    }
+
     /// Sends a status request to all workers concurrently. Returns the responses in worker order.
     func queryAll(_ request: NodeRequest) async -> [(
         address: WorkerAddress, response: AdminResponse

@@ -69,33 +69,6 @@ struct AdminRequest: Sendable {
         return limit
     }
 
-    /// Rejects query parameters that the endpoint does not know, because they are most likely
-    /// typos.
-    func allowQuery(_ names: String...) throws(Problem) {
-        for (name, _) in target.query where !names.contains(name) {
-            throw .badRequest("queryInvalid", "unknown query parameter '\(name)'")
-        }
-    }
-
-    /// Decodes the body. Unknown and duplicate members are rejected at every depth, and a null
-    /// member counts as absent.
-    func decode<Body: Decodable>(_ type: Body.Type = Body.self) throws(Problem) -> Body {
-        try requireJSON()
-        return try RequestBody.decode(type, from: body)
-    }
-
-    /// This prevents cross-site requests: a browser sends this content type to another origin only
-    /// after a CORS preflight, which the server rejects.
-    func requireJSON() throws(Problem) {
-        let type = headers[.contentType]?.split(separator: ";").first.map {
-            $0.filter { $0 != " " }.lowercased()
-        }
-        guard type == "application/json" else {
-            throw Problem(
-                .unsupportedMediaType, "contentTypeInvalid",
-                "the body must be sent as application/json")
-        }
-    }
 }
 
 extension Problem {

@@ -16,6 +16,12 @@ struct PageCursor {
         self.inner = inner
     }
 
+    /// The cursor for a list that is read from the ranges, or nil if no page follows.
+    init?(next inner: [UInt8]) {
+        guard !inner.isEmpty else { return nil }
+        self.init(inner: inner)
+    }
+
     init(_ text: String?) throws(Problem) {
         guard let text, !text.isEmpty else { return }
         let standard = text.utf8.map { byte -> UInt8 in

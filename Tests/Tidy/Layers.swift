@@ -67,10 +67,14 @@ enum Layers {
             imports: ["Base", "Policy", "NodeSetup", "CYAML"]),
         Row(module: "JSONCoding", layer: 10, imports: ["Base"]),
         Row(
-            module: "Admin", layer: 12,
+            module: "APIModel", layer: 12,
+            imports: ["Base", "KV", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding"]),
+        Row(
+            module: "Admin", layer: 13,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
-                "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "CResources",
+                "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "APIModel",
+                "CResources",
             ]),
         Row(
             module: "Connectors", layer: 12,
@@ -98,8 +102,7 @@ enum Layers {
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
-                "CommandLines",
-                "Connectors", "Migration", "Inbox",
+                "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
             ]),
         Row(
             module: "apus", layer: 15,

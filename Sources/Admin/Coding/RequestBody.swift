@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 
 /// Decodes request bodies with `JSONDecoder`, and reports what is wrong with one as a `Problem`.
@@ -52,6 +53,8 @@ extension Problem {
     private static func expectation(_ type: Any.Type) -> String {
         if type == String.self { return "a string" }
         if type == Bool.self { return "true or false" }
+        if type == NodeReference.self { return "a node ID or name" }
+        if type == SettingJSON.self { return "true, false, an integer or a string" }
         if type == Double.self { return "a number" }
         if type == Int.self { return "an integer" }
         if let type = type as? any FixedWidthInteger.Type { return range(of: type) }

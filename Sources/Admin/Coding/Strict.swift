@@ -1,3 +1,5 @@
+import APIModel
+
 /// Decodes a `Value` like any decoder, but rejects members that have no coding key, at every depth.
 /// All errors are thrown as a `Problem` that names the member.
 struct Strict<Value: Decodable>: Decodable {
@@ -35,14 +37,6 @@ private struct StrictDecoder: Decoder {
     func singleValueContainer() throws -> any SingleValueDecodingContainer {
         StrictValue(decoder: self, base: try base.singleValueContainer())
     }
-}
-
-private struct MemberName: CodingKey {
-    let stringValue: String
-    var intValue: Int? { nil }
-
-    init(stringValue: String) { self.stringValue = stringValue }
-    init?(intValue: Int) { nil }
 }
 
 private struct StrictObject<Key: CodingKey>: KeyedDecodingContainerProtocol {

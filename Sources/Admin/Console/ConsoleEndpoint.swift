@@ -3,13 +3,11 @@ import HTTPTypes
 /// Serves the web console. Its files are the same on every node and hold no data, so they need no
 /// API key. The pages get their data from the API, with the user's key.
 enum ConsoleEndpoint {
-    static let routes = [
-        Route.open("/") { _ throws(Problem) in try response(for: "index.html") },
-        Route.open("/console") { _ throws(Problem) in try response(for: "index.html") },
-        Route.open("/console/{file}") { request throws(Problem) in
-            try response(for: request.parameters[0])
-        },
-    ]
+    static let routes = ["/", "/console", "/console/{file}"].map { path in
+        Route("GET", path, role: .viewer, scope: .anyKey) { request throws(Problem) in
+            try response(for: request.parameters.first ?? "index.html")
+        }.open
+    }
 
     /// Allows only the console's own files and requests to its own node. With Trusted Types and no
     /// policy for them, the browser also refuses to parse any string as HTML.

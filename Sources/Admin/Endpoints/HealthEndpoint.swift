@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NodeAPI
 import NodeServices
@@ -5,27 +6,24 @@ import NodeServices
 /// The liveness and readiness endpoints.
 enum HealthEndpoint {
     static let routes = [
-        Route.open("/healthz", live),
-        Route.open("/readyz", ready),
+        Route("GET /healthz", .viewer, .anyKey, live).open,
+        Route("GET /readyz", .viewer, .anyKey, ready).open,
     ]
 
     /// Liveness: succeeds if the process responds at all. It does not query the loops.
-    static func live(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        .json(["status": "ok"])
+    static func live(_ request: AdminRequest) async throws(Problem) -> Output<LiveBody> {
+        .json(LiveBody())
     }
 
     /// Readiness: reports whether clients should be routed to this node, and every reason why not.
-    static func ready(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func ready(_ request: AdminRequest) async throws(Problem) -> Output<ReadinessBody> {
         let responses = await request.client.queryAll(.health)
         let reasons = reasons(request.client.adminGateway, responses)
         let tolerated = responses.compactMap { _, response -> Int? in
             guard case .health(let health) = response else { return nil }
             return health.toleratedFailures
         }
-        let body = ReadinessBody(
-            status: reasons.isEmpty ? "ready" : "notReady",
-            reasons: reasons.map { ReadinessBody.Reason(code: $0.code, detail: $0.detail) },
-            toleratedFailures: tolerated.min() ?? 0)
+        let body = ReadinessBody(reasons, toleratedFailures: tolerated.min() ?? 0)
         return .json(body, status: reasons.isEmpty ? .ok : .serviceUnavailable)
     }
 
@@ -93,14 +91,4 @@ enum HealthEndpoint {
         }
         return reasons
     }
-}
-
-private struct ReadinessBody: Encodable {
-    struct Reason: Encodable {
-        let code, detail: String
-    }
-
-    let status: String
-    let reasons: [Reason]
-    let toleratedFailures: Int
 }

@@ -1,4 +1,6 @@
+import APIModel
 import Base
+import JSONCoding
 import NIOCore
 import NodeSetup
 import Policy
@@ -6,37 +8,29 @@ import Policy
 /// Endpoints about the caller and about the process that receives the request.
 enum NodeEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/whoami", role: .viewer, scope: .anyKey, whoami),
-        Route("POST", "/api/v1/reload", role: .operator, scope: .cluster, reload),
-        Route("GET", "/api/v1/log-level", role: .viewer, scope: .cluster, showLogLevel),
+        Route("GET /api/v1/whoami", .viewer, .anyKey, whoami),
+        Route("POST /api/v1/reload", .operator, .cluster, reload),
+        Route("GET /api/v1/log-level", .viewer, .cluster, showLogLevel),
         // A high level also silences the audit events.
-        Route("PUT", "/api/v1/log-level", role: .admin, scope: .cluster, setLogLevel),
+        Route("PUT /api/v1/log-level", .admin, .cluster, setLogLevel),
+        Route("GET /api/v1/openapi.json", .viewer, .anyKey, openAPI).ignoringQuery,
     ]
 
-    private struct Identity: Encodable {
-        let name, tenant: String?
-        let source: Caller.Source
-        let role: APIRole
-        let expiresAt: UInt64?
-        let tenantFromUsername: Bool
+    static func openAPI(_ request: AdminRequest) async throws(Problem) -> Output<JSONValue> {
+        .bytes(AdminServer.openAPI)
     }
 
-    private struct Levels: Codable {
-        let level, events: String?
-    }
-
-    static func whoami(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func whoami(_ request: AdminRequest) async throws(Problem) -> Output<CallerBody> {
         let caller = request.caller
         return .json(
-            Identity(
-                name: caller.name.isEmpty ? nil : caller.name, tenant: caller.tenant?.text,
-                source: caller.source, role: caller.role, expiresAt: caller.expiresAt?.milliseconds,
+            CallerBody(
+                name: caller.name.nonEmpty, tenant: caller.tenant?.text,
+                source: caller.source.rawValue, role: caller.role,
+                expiresAt: caller.expiresAt?.milliseconds,
                 tenantFromUsername: request.inspector.rule.fromUsername))
     }
 
-    static func reload(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func reload(_ request: AdminRequest) async throws(Problem) -> Output<ReloadBody> {
         // A promise keeps its first result.
         let promise = request.client.eventLoop.makePromise(of: ReloadOutcome?.self)
         let timer = request.client.eventLoop.scheduleTask(deadline: request.client.deadline) {
@@ -49,8 +43,7 @@ enum NodeEndpoint {
         case .starting: throw Problem(.starting)
         case .busy: throw .busy
         case .finished(let reloaded, let failures, let warnings):
-            var body = ["reloaded": reloaded]
-            if !warnings.isEmpty { body["warnings"] = warnings }
+            let body = ReloadBody(reloaded: reloaded, warnings: warnings.nonEmpty)
             guard !failures.isEmpty else { return .json(body) }
             let others = reloaded.isEmpty ? "nothing" : reloaded.joined(separator: "; ")
             request.audit.describe("reloaded: \(others)")
@@ -60,14 +53,15 @@ enum NodeEndpoint {
         }
     }
 
-    static func showLogLevel(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func showLogLevel(_ request: AdminRequest) async throws(Problem) -> Output<LogLevelsBody>
+    {
         return response(request.admin.process.changeLogLevels { _ in })
     }
 
-    static func setLogLevel(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(Levels.self)
+    static func setLogLevel(_ request: AdminRequest, _ input: Input<LogLevelChangeBody>)
+        async throws(Problem) -> Output<LogLevelsBody>
+    {
+        let body = try input.decode()
         let level = try self.level(body.level, "level")
         let events = try self.level(body.events, "events")
         let levels = request.admin.process.changeLogLevels {
@@ -88,7 +82,7 @@ enum NodeEndpoint {
         return level
     }
 
-    private static func response(_ levels: LogLevels) -> APIResponse {
-        .json(Levels(level: levels.level.rawValue, events: levels.events.rawValue))
+    private static func response(_ levels: LogLevels) -> Output<LogLevelsBody> {
+        .json(LogLevelsBody(level: levels.level.rawValue, events: levels.events.rawValue))
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import KV
 import NIOCore
@@ -10,23 +11,13 @@ import NodeAPI
 /// request is safe and may go to any node.
 enum PresplitEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/cluster/presplit", role: .operator, scope: .cluster, presplit)
+        Route("POST /api/v1/cluster/presplit", .operator, .cluster, presplit)
     ]
 
-    private struct Body: Decodable {
-        let store: String?
-        let count: Int?
-    }
-
-    private struct Progress: Encodable {
-        let store: String
-        let ranges: Int
-        let isComplete: Bool
-    }
-
-    static func presplit(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(Body.self)
+    static func presplit(_ request: AdminRequest, _ input: Input<PresplitRequestBody>)
+        async throws(Problem) -> Output<PresplitBody>
+    {
+        let body = try input.decode()
         guard let store = body.store.flatMap(RangeNotation.store(named:)) else {
             throw .member("store", "dist, inbox or retain")
         }
@@ -50,7 +41,8 @@ enum PresplitEndpoint {
             throw Problem(.serviceUnavailable, obstacle.code, obstacle.detail).retryAfterOneSecond
         }
         return .json(
-            Progress(store: "\(store)", ranges: ranges.count, isComplete: ranges.count >= count))
+            PresplitBody(store: "\(store)", ranges: ranges.count, isComplete: ranges.count >= count)
+        )
     }
 
     /// Makes the next splits of the plan concurrently. Returns the error of one that failed.

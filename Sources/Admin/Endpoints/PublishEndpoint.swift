@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import MQTT
 import NodeAPI
@@ -6,20 +7,21 @@ import NodeAPI
 /// and 2, the message has by then been stored or queued for every receiver.
 enum PublishEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/publish", role: .operator, scope: .tenant, publish)
+        Route("POST /api/v1/publish", .operator, .tenant, publish)
     ]
 
-    static func publish(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let publish = try AdminPublish(try request.decode(PublishBody.self), request)
+    static func publish(_ request: AdminRequest, _ input: Input<PublishBody>) async throws(Problem)
+        -> Output<PublishOutcomeBody>
+    {
+        let publish = try AdminPublish(try input.decode(), request)
         request.audit.describe("topic \(publish.message.topic.text)")
         if let key = try BatchEndpoint.key(of: request) {
-            return .json(try await BatchEndpoint.publishOnce(publish, key: key, request.client))
+            let outcome = try await BatchEndpoint.publishOnce(publish, key: key, request.client)
+            return .json(PublishOutcomeBody(outcome: outcome))
         }
-        return .json([
-            "outcome": try await send(publish, request.client)
-                ? "delivered" : "noMatchingSubscribers"
-        ])
+        let isDelivered = try await send(publish, request.client)
+        return .json(
+            PublishOutcomeBody(outcome: isDelivered ? "delivered" : "noMatchingSubscribers"))
     }
 
     /// Returns whether the topic has a subscriber.
@@ -34,12 +36,6 @@ enum PublishEndpoint {
         case .refused(let code): throw Problem(code, isRetained: publish.message.retain)
         }
     }
-}
-
-extension [UInt8] {
-    /// The bytes as text. Invalid UTF-8 is replaced with U+FFFD.
-    var text: String { String(decoding: self, as: UTF8.self) }
-    var base64: String { String(decoding: Base64.encode(self), as: UTF8.self) }
 }
 
 extension Problem {

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import KV
 import NodeAPI
@@ -5,35 +6,12 @@ import NodeAPI
 /// Endpoints that list ranges, split one, and transfer its leadership.
 enum RangeEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/cluster/ranges", role: .viewer, scope: .cluster, list),
-        Route(
-            "POST", "/api/v1/cluster/ranges/{range}/split", role: .operator, scope: .cluster,
-            split),
-        Route(
-            "POST", "/api/v1/cluster/ranges/{range}/transfer", role: .operator, scope: .cluster,
-            transfer),
+        Route("GET /api/v1/cluster/ranges?store", .viewer, .cluster, list),
+        Route("POST /api/v1/cluster/ranges/{range}/split", .operator, .cluster, split),
+        Route("POST /api/v1/cluster/ranges/{range}/transfer", .operator, .cluster, transfer),
     ]
 
-    private struct SplitBody: Decodable {
-        var key: String?
-        var boundaryVersion: Int?
-    }
-
-    private struct SplitResult: Encodable {
-        let range, newRange, key: String
-    }
-
-    private struct TransferBody: Decodable {
-        let node: NodeReference?
-    }
-
-    private struct TransferResult: Encodable {
-        let range: String
-        let leader: UInt64
-    }
-
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("store")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<RangeListBody> {
         var ranges = try await request.client.ranges()
         if let name = request.query("store") {
             guard let store = RangeNotation.store(named: name) else {
@@ -41,14 +19,15 @@ enum RangeEndpoint {
             }
             ranges.removeAll { $0.id.store != store }
         }
-        return .json(["ranges": ranges.map(RangeSummary.init)])
+        return .json(RangeListBody(ranges: ranges.map(RangeBody.init)))
     }
 
-    static func split(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = request.body.isEmpty ? SplitBody() : try request.decode(SplitBody.self)
-        let key = try key(body.key)
-        let version = try body.boundaryVersion.checked("boundaryVersion", 1...Int.max)
+    static func split(_ request: AdminRequest, _ input: Input<SplitRequestBody>)
+        async throws(Problem) -> Output<SplitBody>
+    {
+        let body = request.body.isEmpty ? nil : try input.decode()
+        let key = try key(body?.key)
+        let version = try (body?.boundaryVersion).checked("boundaryVersion", 1...Int.max)
             .map(UInt64.init)
         let range = try await range(of: request)
         guard range.id.store != .system else { throw .systemNotSplittable }
@@ -61,14 +40,15 @@ enum RangeEndpoint {
         }
         await request.client.waitForRanges { $0.contains { $0.id == upper } }
         return .json(
-            SplitResult(
+            SplitBody(
                 range: RangeNotation.text(of: range.id), newRange: RangeNotation.text(of: upper),
                 key: RangeNotation.text(of: start)))
     }
 
-    static func transfer(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(TransferBody.self)
+    static func transfer(_ request: AdminRequest, _ input: Input<TransferRequestBody>)
+        async throws(Problem) -> Output<TransferBody>
+    {
+        let body = try input.decode()
         guard let target = body.node, target != .id(0) else {
             throw .member("node", "the ID or name of a voter of the range")
         }
@@ -80,7 +60,7 @@ enum RangeEndpoint {
         await request.client.waitForRanges {
             $0.contains { $0.id == range.id && $0.leader == node }
         }
-        return .json(TransferResult(range: RangeNotation.text(of: range.id), leader: node.rawValue))
+        return .json(TransferBody(range: RangeNotation.text(of: range.id), leader: node.rawValue))
     }
 
     private static func key(_ text: String?) throws(Problem) -> [UInt8]? {
@@ -106,34 +86,4 @@ extension Problem {
     static let systemNotSplittable = Problem(
         .unprocessableContent, "storeNotSplittable",
         "the store system always has one range; only dist, inbox and retain can be split")
-}
-
-private struct RangeSummary: Encodable {
-    let id, name, store, startKey: String
-    let endKey: String?
-    let boundaryVersion: UInt64
-    let voters, learners: [UInt64]
-    let livingVoters, toleratedFailures: Int
-    let hasMajority: Bool
-    let leader: UInt64?
-    let homeLoop, bytes, keys, load: Int?
-
-    init(_ range: AdminRange) {
-        id = RangeNotation.text(of: range.id)
-        name = range.name
-        store = "\(range.id.store)"
-        startKey = RangeNotation.text(of: range.bounds.start)
-        endKey = range.bounds.end.map { RangeNotation.text(of: $0) }
-        boundaryVersion = range.boundaryVersion
-        voters = range.voters.map(\.rawValue)
-        learners = range.learners.map(\.rawValue)
-        livingVoters = range.liveVoters
-        toleratedFailures = range.toleratedFailures
-        hasMajority = range.hasMajority
-        leader = range.leader?.rawValue
-        homeLoop = range.homeLoop.map { Int($0.rawValue) }
-        bytes = range.usage?.bytes
-        keys = range.usage?.keys
-        load = range.usage?.load
-    }
 }

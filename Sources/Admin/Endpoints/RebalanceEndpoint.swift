@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 
 /// Endpoints that start, show and stop a rebalance of the clients' connections.
@@ -7,40 +7,34 @@ import NodeAPI
 /// Each asks every running node, so all nodes give the same response, also just after a restart.
 enum RebalanceEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/cluster/rebalance", role: .viewer, scope: .cluster, show),
-        Route("POST", "/api/v1/cluster/rebalance", role: .operator, scope: .cluster, start),
-        Route("DELETE", "/api/v1/cluster/rebalance", role: .operator, scope: .cluster, stop),
+        Route("GET /api/v1/cluster/rebalance", .viewer, .cluster, show),
+        Route("POST /api/v1/cluster/rebalance", .operator, .cluster, start),
+        Route("DELETE /api/v1/cluster/rebalance", .operator, .cluster, stop),
     ]
 
-    private struct Body: Decodable {
-        var rate: Int?
-        var tolerancePercent: Int?
-        var delaySeconds: Int?
-        var lossless: Bool?
-
-        func options() throws(Problem) -> RebalanceOptions {
-            var options = RebalanceOptions()
-            options.rate = try rate.checked("rate", RebalanceLimits.rates) ?? options.rate
-            options.tolerancePercent =
-                try tolerancePercent.checked("tolerancePercent", RebalanceLimits.tolerances)
-                ?? options.tolerancePercent
-            options.delaySeconds =
-                try delaySeconds.checked("delaySeconds", RebalanceLimits.delays)
-                ?? options.delaySeconds
-            options.isLossless = lossless ?? false
-            return options
-        }
+    private static func options(_ body: RebalanceRequestBody?) throws(Problem) -> RebalanceOptions {
+        var options = RebalanceOptions()
+        guard let body else { return options }
+        options.rate = try body.rate.checked("rate", RebalanceLimits.rates) ?? options.rate
+        options.tolerancePercent =
+            try body.tolerancePercent.checked("tolerancePercent", RebalanceLimits.tolerances)
+            ?? options.tolerancePercent
+        options.delaySeconds =
+            try body.delaySeconds.checked("delaySeconds", RebalanceLimits.delays)
+            ?? options.delaySeconds
+        options.isLossless = body.lossless ?? false
+        return options
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        return .json(describe(try await askAll(.show, request.client).newest))
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<RebalanceBody> {
+        return .json(RebalanceBody(try await askAll(.show, request.client).newest))
     }
 
-    static func start(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = request.body.isEmpty ? Body() : try request.decode(Body.self)
-        let (options, client) = (try body.options(), request.client)
+    static func start(_ request: AdminRequest, _ input: Input<RebalanceRequestBody>)
+        async throws(Problem) -> Output<RebalanceBody>
+    {
+        let body = request.body.isEmpty ? nil : try input.decode()
+        let (options, client) = (try Self.options(body), request.client)
         request.audit.describe("\(options.rate) clients a second")
         let known = try await askAll(.show, client)
         guard known.hasMajority else { throw noMajority }
@@ -51,11 +45,10 @@ enum RebalanceEndpoint {
         // Of two simultaneous starts, the later one replaces the other.
         let newest = try await askAll(.merge(run), client).newest ?? run
         guard newest.startedAt == run.startedAt else { throw problem(.moved) }
-        return .json(describe(newest), status: .accepted)
+        return .json(RebalanceBody(newest), status: .accepted)
     }
 
-    static func stop(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func stop(_ request: AdminRequest) async throws(Problem) -> Output<RebalanceBody> {
         var known = try await askAll(.show, request.client)
         if var run = known.newest {
             if run.isRunning { run.end(.stopped, at: request.wallTime) }
@@ -63,7 +56,7 @@ enum RebalanceEndpoint {
         }
         // The other nodes may go on without this one.
         guard known.hasMajority else { throw noMajority }
-        return .json(describe(known.newest))
+        return .json(RebalanceBody(known.newest))
     }
 
     private static let noMajority = Problem(
@@ -96,9 +89,7 @@ enum RebalanceEndpoint {
         // Nodes of the previous release do not know the request.
         if own == .refused(.nodeNeeded) { return (nil, true) }
         if case .refused(let refusal) = own { throw Problem(refusal) }
-        guard case .nodes(let nodes) = try await client.queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
+        let nodes = try await client.nodes()
         let others = nodes.filter { $0.state != .down && !$0.isAnswering }
         return await withTaskGroup(of: AdminResponse.self) { group in
             for other in others {
@@ -118,27 +109,4 @@ enum RebalanceEndpoint {
         }
     }
 
-    private static func describe(_ run: RebalanceRun?) -> JSONValue {
-        guard let run else { return ["state": .text("none")] }
-        let nodes = run.nodes.compactMap { node -> JSONValue? in
-            guard let before = node.clientsBefore else { return nil }
-            return .fields([
-                "node": .number(node.id.rawValue), "nodeName": .nonEmpty(node.name),
-                "clientsBefore": .integer(before), "clients": .integer(node.clients),
-                "target": .integer(node.target), "isShedding": .flag(node.isShedding),
-            ])
-        }
-        let (phase, planned) = ("\(run.phase)", run.disconnected + run.remaining)
-        return .fields([
-            "state": .text(run.isRunning ? "running" : phase),
-            "phase": .nonEmpty(run.isRunning ? phase : ""), "detail": .text(run.detail),
-            "startedAt": .number(run.startedAt), "endedAt": .nonZero(run.endedAt),
-            "rate": .integer(run.options.rate),
-            "tolerancePercent": .integer(run.options.tolerancePercent),
-            "delaySeconds": .integer(run.options.delaySeconds),
-            "lossless": .flag(run.options.isLossless), "planned": .integer(planned),
-            "disconnected": .integer(run.disconnected), "atRisk": .integer(run.atRisk),
-            "nodes": .list(nodes),
-        ])
-    }
 }

@@ -1,21 +1,12 @@
+import APIModel
 import Base
 import KV
 
 /// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/cluster/recover", role: .admin, scope: .cluster, recover)
+        Route("POST /api/v1/cluster/recover", .admin, .cluster, recover)
     ]
-
-    private struct Body: Decodable {
-        let lostNodes: [NodeReference]?
-        let acceptDataLoss: Bool?
-    }
-
-    private struct Outcome: Encodable {
-        let warning: String
-        let ranges, lostEntirely: [String]
-    }
 
     private static let warning =
         "The listed ranges continue from their most up-to-date surviving replica. Data that only "
@@ -24,9 +15,10 @@ enum RecoveryEndpoint {
         + "clients reconnect. The lost nodes are removed permanently and must not be restarted "
         + "with their data. Front nodes restart in any case."
 
-    static func recover(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(Body.self)
+    static func recover(_ request: AdminRequest, _ input: Input<RecoveryRequestBody>)
+        async throws(Problem) -> Output<RecoveryBody>
+    {
+        let body = try input.decode()
         let recovery = RecoveryRequest(
             lost: try await lostNodes(body.lostNodes ?? [], request.client),
             acceptsDataLoss: body.acceptDataLoss ?? false
@@ -45,7 +37,7 @@ enum RecoveryEndpoint {
                 + "\(consequence(ofLosing: $0))."
         }
         return .json(
-            Outcome(
+            RecoveryBody(
                 warning: ([warning] + losses).joined(separator: " "),
                 ranges: response.ranges.map(\.name), lostEntirely: response.lostSpans.map(\.name)),
             status: recovery.acceptsDataLoss ? .accepted : .ok)

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import KV
 import NodeAPI
@@ -5,26 +6,22 @@ import NodeAPI
 /// Endpoints that show and change the number of voters of each store.
 enum ReplicaEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/cluster/replicas", role: .viewer, scope: .cluster, list),
-        Route("PUT", "/api/v1/cluster/replicas/{store}", role: .admin, scope: .cluster, setVoters),
+        Route("GET /api/v1/cluster/replicas", .viewer, .cluster, list),
+        Route("PUT /api/v1/cluster/replicas/{store}", .admin, .cluster, setVoters),
     ]
 
-    private struct Body: Decodable {
-        let voters: Int?
-    }
-
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        return .json(ReplicaCounts(try await counts(request.client)))
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<ReplicaCountsBody> {
+        return .json(ReplicaCountsBody(try await counts(request.client)))
     }
 
     /// Commits the new number. The leaders then add or remove voters in the background.
-    static func setVoters(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func setVoters(_ request: AdminRequest, _ input: Input<VotersRequestBody>)
+        async throws(Problem) -> Output<Never>
+    {
         guard let store = RangeNotation.store(named: request.parameters[0]) else {
             throw .notFound("store '\(request.parameters[0])'")
         }
-        let body = try request.decode(Body.self)
+        let body = try input.decode()
         guard let voters = try body.voters.checked("voters", ClusterSettings.voterCounts) else {
             throw .member("voters", "the desired number of voters")
         }
@@ -43,7 +40,7 @@ enum ReplicaEndpoint {
                     + "cluster has \(available); add nodes first")
         }
         if case .refused(let refusal) = response { throw Problem(refusal) }
-        return APIResponse(status: .accepted, contentType: nil)
+        return .accepted
     }
 
     private static func counts(_ client: AdminClient) async throws(Problem) -> AdminReplicaCounts {
@@ -51,24 +48,5 @@ enum ReplicaEndpoint {
             throw Problem(.unavailable)
         }
         return counts
-    }
-}
-
-private struct ReplicaCounts: Encodable {
-    struct Store: Encodable {
-        let store: String
-        let voters, ranges, rangesComplete: Int
-    }
-
-    let stores: [Store]
-    let availableNodes: Int
-
-    init(_ counts: AdminReplicaCounts) {
-        stores = counts.stores.map {
-            Store(
-                store: "\($0.kind)", voters: $0.voters, ranges: $0.ranges,
-                rangesComplete: $0.rangesComplete)
-        }
-        availableNodes = counts.availableNodes
     }
 }

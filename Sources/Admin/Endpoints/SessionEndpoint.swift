@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import MQTT
 import NodeAPI
@@ -6,50 +7,55 @@ import Policy
 /// Endpoints that search, show, disconnect and discard sessions.
 enum SessionEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/sessions", role: .viewer, scope: .tenant, list),
-        Route("GET", "/api/v1/sessions/{clientID}", role: .viewer, scope: .tenant, show),
-        Route("DELETE", "/api/v1/sessions/{clientID}", role: .operator, scope: .tenant, end),
-        Route("GET", "/api/v1/subscribers", role: .viewer, scope: .tenant, subscribers),
+        Route("GET /api/v1/sessions?\(SessionSearch.parameters)", .viewer, .tenant, list),
+        Route("GET /api/v1/sessions/{clientID}?tenant", .viewer, .tenant, show),
+        Route("DELETE /api/v1/sessions/{clientID}?tenant&discard&will", .operator, .tenant, end),
+        Route("GET /api/v1/subscribers?\(SessionSearch.parameters)", .viewer, .tenant, subscribers),
     ]
 
     // MARK: Search
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try await respond(SessionSearch(request), request)
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterPage<SessionBody>
+    > {
+        try await respond(SessionSearch(request), request) { body, _ in body }
     }
 
     /// Lists the sessions that have a selected subscription, each with those subscriptions.
-    static func subscribers(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func subscribers(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterPage<SubscriberBody>
+    > {
         var search = try await SessionSearch(request)
         search.list.search.listsSubscriptions = true
         if request.query("filter") == nil, request.query("topic") == nil {
             search.list.search.requireSubscription()
         }
-        return try await respond(search, request)
+        return try await respond(search, request) { SubscriberBody($0, $1.subscriptions) }
     }
 
-    private static func respond(
-        _ search: SessionSearch, _ request: AdminRequest
-    ) async throws(Problem) -> APIResponse {
-        guard try request.wantsAllTenants() else {
-            let (sessions, cursor) = try await search.page()
-            let found = sessions.map { (search.list.tenant, $0) }
-            return .json(Page(try await bodies(found, search, request), cursor: cursor))
+    private static func respond<Item>(
+        _ search: SessionSearch, _ request: AdminRequest,
+        _ item: (SessionBody, AdminSession) -> Item
+    ) async throws(Problem) -> Output<ClusterPage<Item>> {
+        let found: [(tenant: TenantName, session: AdminSession)]
+        let cursor: PageCursor?
+        var gaps: NodeGaps?
+        if try request.wantsAllTenants() {
+            var all = ClusterSessionSearch()
+            try await all.run(search, request)
+            (found, cursor, gaps) = (all.found, all.cursor, all.responses.gaps)
+        } else {
+            let page = try await search.page()
+            (found, cursor) = (page.sessions.map { (search.list.tenant, $0) }, page.cursor)
         }
-        var all = ClusterSessionSearch()
-        try await all.run(search, request)
-        let items = try await bodies(all.found, search, request)
-        return .json(Page(items, cursor: all.cursor, from: all.responses))
+        let items = zip(try await bodies(found, request), found).map { item($0, $1.session) }
+        return .json(ClusterPage(items, cursor: cursor?.text, gaps: gaps))
     }
 
     private static func bodies(
-        _ found: [(tenant: TenantName, session: AdminSession)], _ search: SessionSearch,
-        _ request: AdminRequest
+        _ found: [(tenant: TenantName, session: AdminSession)], _ request: AdminRequest
     ) async throws(Problem) -> [SessionBody] {
-        let hasFilters = search.list.search.listsSubscriptions
-        let bodies = found.map {
-            SessionBody($1, of: $0, subscriptions: hasFilters ? $1.subscriptions : nil)
-        }
+        let bodies = found.map { SessionBody($1, of: $0) }
         guard try request.flag("details") == true else { return bodies }
         // A node that does not respond must not delay the list for each of its clients.
         let client = request.client.limited(to: AdminClient.diagnosticTime)
@@ -80,25 +86,25 @@ enum SessionEndpoint {
         return session
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<SessionDetailBody> {
         let name = try name(request)
         let session = try await find(name, request.client)
         let subscriptions = await subscriptions(of: name, session, request.client)
-        var body = SessionBody(session, of: name.tenant, subscriptions: subscriptions)
-        guard let owner = session.owner else { return .json(body) }
-        await addConnection(name, owner, to: &body, request.client)
+        var summary = SessionBody(session, of: name.tenant)
         let client = request.client
+        if let owner = session.owner { await addConnection(name, owner, to: &summary, client) }
+        var body = SessionDetailBody(summary, subscriptions)
+        guard let owner = session.owner else { return .json(body) }
         let connection = AdminConnectionName(session: name, token: owner.token)
         if case .traffic(let traffic) = await client.outcome(
             of: .traffic(connection), at: owner.address)
         {
-            body.traffic = traffic.json
+            body.traffic = ConnectionTrafficBody(traffic)
         }
         if session.hasWill,
             case .will(let shown?) = await client.outcome(of: .will(connection), at: owner.address)
         {
-            body.add(shown)
+            body.will = SessionDetailBody.Will(shown)
         }
         return .json(body)
     }
@@ -142,8 +148,7 @@ enum SessionEndpoint {
     // MARK: Disconnect
 
     /// Disconnects the session's client. With `discard`, also deletes a persistent session.
-    static func end(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "discard", "will")
+    static func end(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let name = try name(request)
         let publishesWill = try request.flag("will") ?? true
         if try request.flag("discard") == true {

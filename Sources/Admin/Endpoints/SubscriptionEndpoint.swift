@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import MQTT
 import NodeAPI
@@ -7,17 +8,17 @@ import Policy
 enum SubscriptionEndpoint {
     static let routes = [
         Route(
-            "POST", "/api/v1/sessions/{clientID}/subscriptions", role: .operator, scope: .tenant,
-            subscribe),
+            "POST /api/v1/sessions/{clientID}/subscriptions?tenant", .operator, .tenant, subscribe),
         Route(
-            "DELETE", "/api/v1/sessions/{clientID}/subscriptions", role: .operator, scope: .tenant,
+            "DELETE /api/v1/sessions/{clientID}/subscriptions?tenant&filter", .operator, .tenant,
             unsubscribe),
     ]
 
-    static func subscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func subscribe(_ request: AdminRequest, _ input: Input<SubscriptionRequestBody>)
+        async throws(Problem) -> Output<SubscriptionBody>
+    {
         let name = try SessionEndpoint.name(request)
-        let wanted = try AdminSubscription(try request.decode(SubscriptionBody.self))
+        let wanted = try AdminSubscription(try input.decode())
         request.audit.describe("filter \(wanted.filter.text)")
         let session = try await SessionEndpoint.find(name, request.client)
         let response: AdminResponse
@@ -38,8 +39,7 @@ enum SubscriptionEndpoint {
         return .json(SubscriptionBody(granted), status: isNew ? .created : .ok)
     }
 
-    static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter")
+    static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let name = try SessionEndpoint.name(request)
         guard let text = request.query("filter") else {
             throw .badRequest("queryInvalid", "'filter' is missing")
@@ -67,24 +67,8 @@ enum SubscriptionEndpoint {
     }
 }
 
-/// A subscription in a request or response.
-struct SubscriptionBody: Codable {
-    let filter: String
-    let qos, subscriptionIdentifier: Int?
-    let noLocal, retainAsPublished: Bool?
-
-    init(_ subscription: AdminSubscription) {
-        filter = subscription.filter.text
-        qos = Int(subscription.options.maximumQoS.rawValue)
-        subscriptionIdentifier =
-            subscription.subscriptionID == 0 ? nil : Int(subscription.subscriptionID)
-        noLocal = subscription.options.noLocal
-        retainAsPublished = subscription.options.retainAsPublished
-    }
-}
-
 extension AdminSubscription {
-    init(_ body: SubscriptionBody) throws(Problem) {
+    init(_ body: SubscriptionRequestBody) throws(Problem) {
         guard body.filter.utf8.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let options = SubscriptionOptions(
             maximumQoS: try body.qos.checkedQoS(), noLocal: body.noLocal ?? false,

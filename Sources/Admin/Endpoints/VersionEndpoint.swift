@@ -1,30 +1,25 @@
+import APIModel
 import Base
 import NodeAPI
 
 /// Endpoints that show the cluster version and finalize an upgrade.
 enum VersionEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/cluster/version", role: .viewer, scope: .cluster, show),
-        Route("POST", "/api/v1/cluster/finalize", role: .admin, scope: .cluster, finalize),
+        Route("GET /api/v1/cluster/version", .viewer, .cluster, show),
+        Route("POST /api/v1/cluster/finalize", .admin, .cluster, finalize),
     ]
-
-    private struct Finalized: Encodable {
-        let previousVersion, activeVersion: UInt8
-        /// Present while the repair after an earlier recovery goes on.
-        let isRepairing: Bool?
-    }
 
     /// A request waits for a repair for five seconds, well within the timeouts of clients.
     private static let repairPolls = 50
     private static let repairPollInterval = Duration.milliseconds(100)
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        return .json(VersionStatus(try await versions(request.client)))
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<ClusterVersionBody> {
+        return .json(ClusterVersionBody(try await versions(request.client)))
     }
 
-    static func finalize(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func finalize(_ request: AdminRequest) async throws(Problem) -> Output<
+        FinalizedUpgradeBody
+    > {
         let before = try await versions(request.client)
         request.audit.describe("cluster version \(before.active) to \(before.target)")
         guard before.obstacles.isEmpty else { throw incomplete(before) }
@@ -36,7 +31,7 @@ enum VersionEndpoint {
         let isRepaired =
             before.target.repairsAfterRecovery ? await waitForRepair(request.client) : true
         return .json(
-            Finalized(
+            FinalizedUpgradeBody(
                 previousVersion: before.active.rawValue, activeVersion: before.target.rawValue,
                 isRepairing: isRepaired ? nil : true))
     }
@@ -74,30 +69,5 @@ enum VersionEndpoint {
             throw Problem(.unavailable)
         }
         return versions
-    }
-}
-
-private struct VersionStatus: Encodable {
-    struct Node: Encodable {
-        let id: UInt64
-        let name, release: String
-        let oldestVersion, newestVersion: UInt8?
-        let isCurrent: Bool
-    }
-
-    let activeVersion, targetVersion: UInt8
-    let canFinalize: Bool
-    let nodes: [Node]
-
-    init(_ versions: AdminVersions) {
-        activeVersion = versions.active.rawValue
-        targetVersion = versions.target.rawValue
-        canFinalize = versions.target > versions.active && versions.obstacles.isEmpty
-        nodes = versions.nodes.map {
-            Node(
-                id: $0.node.rawValue, name: $0.name, release: $0.release,
-                oldestVersion: $0.versions?.oldest.rawValue,
-                newestVersion: $0.versions?.newest.rawValue, isCurrent: $0.isCurrent)
-        }
     }
 }

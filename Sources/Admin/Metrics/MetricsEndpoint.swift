@@ -1,16 +1,17 @@
+import APIModel
 import Base
 import NodeAPI
 
 /// Serves this node's metrics in the Prometheus text format, and the cluster's as JSON.
 enum MetricsEndpoint {
     static let routes = [
-        Route("GET", "/metrics", role: .viewer, scope: .cluster, metrics),
-        Route("GET", "/api/v1/cluster/metrics", role: .viewer, scope: .cluster, cluster),
+        Route("GET /metrics", .viewer, .cluster, metrics).ignoringQuery,
+        Route("GET /api/v1/cluster/metrics", .viewer, .cluster, cluster),
     ]
 
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-    static func metrics(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func metrics(_ request: AdminRequest) async throws(Problem) -> Output<String> {
         var snapshots: [MetricsSnapshot] = []
         var silent = 0
         for (address, response) in await request.client.queryAll(.snapshot) {
@@ -28,15 +29,13 @@ enum MetricsEndpoint {
         page.addListeners(node)
         page.addRanges(node)
         page.addTenants(request.admin.tenantLabels.limit(node.tenants))
-        return .text(page.text, contentType: contentType)
+        return .bytes(Array(page.text.utf8), contentType: contentType)
     }
 
-    static func cluster(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func cluster(_ request: AdminRequest) async throws(Problem) -> Output<ClusterMetricsBody>
+    {
         let client = request.client
-        guard case .nodes(let members) = try await client.queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
+        let members = try await client.nodes()
         let metrics = try await client.map(members) { member throws(Problem) in
             member.isReachable ? try await collect(from: member.node, client) : nil
         }

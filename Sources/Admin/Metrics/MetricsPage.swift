@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import EventLoops
 import KV

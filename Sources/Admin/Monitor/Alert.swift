@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import Policy
 
 /// A condition that needs an operator. Where Prometheus has a rule for it, the name is the same.
@@ -34,12 +34,15 @@ struct Alert {
         return alert
     }
 
-    var consumerJSON: JSONValue? {
-        consumer.map { kind, name in
-            JSONValue.fields([
-                "kind": .text(kind), kind == "reader" ? "stream" : "name": .nonEmpty(name),
-            ])
-        }
+    func body(of origin: NodeOrigin?) -> AlertBody {
+        var body = AlertBody(
+            name: name, severity: isCritical ? "critical" : "warning", summary: summary,
+            action: action)
+        body.tenant = tenant.nonEmpty
+        body.since = since.nonZero
+        body.consumer = consumer.map { AlertBody.Subject(kind: $0.kind, name: $0.name.nonEmpty) }
+        body.origin = origin.map(Inline.init)
+        return body
     }
 
     var critical: Alert {

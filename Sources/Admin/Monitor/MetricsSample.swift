@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import KV
 import NodeAPI
 import Policy
@@ -110,32 +110,27 @@ struct MetricsSample {
         return lower
     }
 
-    var json: JSONValue {
-        func rate(_ value: UInt64?) -> JSONValue { .decimal(Double(value ?? 0) / 1_000) }
-        let gauges = Self.gauges.map {
-            JSONMember($1, .number(values[Part.gauge.key($0.rawValue)] ?? 0))
+    func body(at time: UInt64) -> MetricsSampleBody {
+        func rate(_ value: UInt64?) -> Double { Double(value ?? 0) / 1_000 }
+        func rounded(_ seconds: Double) -> Double { (seconds * 1e6).rounded() / 1e6 }
+        let sinks = MetricsSampleBody.Sinks(
+            rate: rate(values[Part.sinks.key(0)]), delivered: values[Part.sinks.key(1)] ?? 0,
+            queues: values[Part.sinks.key(2)] ?? 0)
+        var body = MetricsSampleBody(time: time, sinks: sinks)
+        for (id, name) in Self.gauges {
+            body.gauges[name] = values[Part.gauge.key(id.rawValue)] ?? 0
         }
-        let rates = Self.counters.map { JSONMember($1, rate(values[Part.rate.key($0.rawValue)])) }
-        let drops = DropReason.allCases.compactMap { reason in
-            values[Part.drops.key(reason.rawValue)].map { JSONMember(reason.name, rate($0)) }
+        for (id, name) in Self.counters {
+            body.rates[name] = rate(values[Part.rate.key(id.rawValue)])
         }
-        return [
-            "gauges": .object(gauges), "rates": .object(rates), "drops": .object(drops),
-            "p50": quantiles(0.5), "p99": quantiles(0.99),
-            "sinks": [
-                "rate": rate(values[Part.sinks.key(0)]),
-                "delivered": .number(values[Part.sinks.key(1)] ?? 0),
-                "queues": .number(values[Part.sinks.key(2)] ?? 0),
-            ],
-        ]
+        for reason in DropReason.allCases {
+            body.drops[reason.name] = values[Part.drops.key(reason.rawValue)].map(rate)
+        }
+        for id in LatencyID.allCases {
+            body.p50["\(id)"] = quantile(0.5, of: id).map(rounded)
+            body.p99["\(id)"] = quantile(0.99, of: id).map(rounded)
+        }
+        return body
     }
 
-    private func quantiles(_ fraction: Double) -> JSONValue {
-        .object(
-            LatencyID.allCases.compactMap { id in
-                quantile(fraction, of: id).map {
-                    JSONMember("\(id)", .decimal(($0 * 1e6).rounded() / 1e6))
-                }
-            })
-    }
 }

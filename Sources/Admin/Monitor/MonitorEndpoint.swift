@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import NodeSetup
 import Policy
@@ -8,11 +8,11 @@ import Policy
 /// part is missing.
 enum MonitorEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/cluster/history", role: .viewer, scope: .cluster, history),
-        Route("GET", "/api/v1/cluster/resources", role: .viewer, scope: .cluster, resources),
-        Route("GET", "/api/v1/cluster/alerts", role: .viewer, scope: .cluster, alerts),
-        Route("GET", "/api/v1/cluster/log", role: .admin, scope: .cluster, log),
-        Route("GET", "/api/v1/cluster/configuration", role: .admin, scope: .cluster, configuration),
+        Route("GET /api/v1/cluster/history?since&node", .viewer, .cluster, history),
+        Route("GET /api/v1/cluster/resources", .viewer, .cluster, resources),
+        Route("GET /api/v1/cluster/alerts", .viewer, .cluster, alerts),
+        Route("GET /api/v1/cluster/log?node&level&search&limit", .admin, .cluster, log),
+        Route("GET /api/v1/cluster/configuration?node", .admin, .cluster, configuration),
     ]
 
     private static func journals(
@@ -39,27 +39,24 @@ enum MonitorEndpoint {
         return nil
     }
 
-    static func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("since", "node")
-        return try await history(.samples, request) { entries in
+    static func history(_ request: AdminRequest) async throws(Problem) -> Output<
+        HistoryBody<MetricsSampleBody>
+    > {
+        return try await history({ .journal(.samples, from: $0) }, request) { time, entries in
             let sum = entries.reduce(into: MetricsSample()) { $0.add($1) }
-            let isPartial = request.query("node") == nil && entries.count < sum.members
-            return sum.json.adding(["nodes": .integer(entries.count), "partial": .flag(isPartial)])
+            var body = sum.body(at: time)
+            body.nodes = entries.count
+            body.partial = request.query("node") == nil && entries.count < sum.members
+            return body
         }
     }
 
-    /// `merge` makes one sample of the nodes' entries for one time.
-    static func history(
-        _ topic: JournalEntry.Topic, _ request: AdminRequest, merge: ([JournalEntry]) -> JSONValue
-    ) async throws(Problem) -> APIResponse {
-        try await history({ .journal(topic, from: $0) }, request, merge: merge)
-    }
-
-    /// `query` asks a node for its entries from a time on.
-    static func history(
+    /// `query` asks a node for its entries from a time on. `merge` makes one sample of the nodes'
+    /// entries for one time.
+    static func history<Sample>(
         _ query: (UInt64) -> DiagnosticRequest, _ request: AdminRequest,
-        merge: ([JournalEntry]) -> JSONValue
-    ) async throws(Problem) -> APIResponse {
+        merge: (UInt64, [JournalEntry]) -> Sample
+    ) async throws(Problem) -> Output<HistoryBody<Sample>> {
         let (now, interval) = (request.wallTime.milliseconds, MonitorLimits.sampleMilliseconds)
         let since = UInt64(try request.number("since", 0...Int.max) ?? 0)
         let oldest = now - min(now, interval * UInt64(MonitorLimits.samplesMax))
@@ -72,20 +69,21 @@ enum MonitorEndpoint {
                 sums[entry.time, default: []].append(entry)
             }
         }
-        let samples = sums.sorted { $0.key < $1.key }.compactMap { time, entries -> JSONValue? in
+        let samples = sums.sorted { $0.key < $1.key }.compactMap { time, entries -> Sample? in
             // Some nodes may not have taken the newest sample yet.
             let grace = interval / 2
             if entries.count < responses.outcomes.count, time + grace > now { return nil }
-            return merge(entries).adding(["time": .number(time)])
+            return merge(time, entries)
         }
-        return responses.response([
-            "time": .number(now), "intervalSeconds": .number(interval / 1_000),
-            "samples": .list(samples),
-        ])
+        return .json(
+            HistoryBody(
+                time: now, intervalSeconds: interval / 1_000, samples: samples,
+                gaps: Inline(responses.gaps)))
     }
 
-    static func resources(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func resources(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterList<ResourcesBody>
+    > {
         var responses = try await journals(.start, request)
         let nodes = responses.nodes.map(\.node).filter {
             !responses.unreachable.contains($0.rawValue)
@@ -94,28 +92,22 @@ enum MonitorEndpoint {
             await snapshot(of: $0, request.client)
         }
         let (now, starts) = (request.wallTime.milliseconds, responses.journals)
-        var items: [JSONValue] = []
+        var items: [ResourcesBody] = []
         for (node, snapshot) in zip(nodes, snapshots) {
             guard let snapshot else {
                 responses.unreachable.insert(node.rawValue)
                 continue
             }
             let start = starts.first { $0.node == node }?.entries.first?.time
-            let members: KeyValuePairs<String, JSONValue?> = [
-                "memoryUsedBytes": .number(snapshot[.memoryUsed]),
-                "memoryLimitBytes": .nonZero(snapshot[.memoryLimit]),
-                "diskFreeBytes": snapshot[.diskTotal] == 0 ? nil : .number(snapshot[.diskFree]),
-                "diskSizeBytes": .nonZero(snapshot[.diskTotal]),
-                "startedAt": start.map { .number($0) },
-                "uptimeSeconds": start.map { .number((now - min(now, $0)) / 1_000) },
-            ]
-            items.append(responses.item(of: node, members))
+            items.append(
+                ResourcesBody(snapshot, startedAt: start, now: now, of: responses.origin(node)))
         }
-        return responses.response(["items": .list(items)])
+        return responses.list(items)
     }
 
-    static func alerts(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func alerts(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterList<AlertBody>
+    > {
         let responses = try await journals(.alerts, request)
         let own = await snapshot(of: request.client.adminGateway.node, request.client)
         var alerts = AlertRules.cluster(responses.nodes, own)
@@ -123,20 +115,14 @@ enum MonitorEndpoint {
         alerts += Safeguard.alerts(safeguards) + RuleFileComparison.alerts(safeguards)
         for (node, entries) in responses.journals { alerts += entries.map { (Alert($0), node) } }
         let items = alerts.sorted { $0.0.isCritical && !$1.0.isCritical }.map { alert, node in
-            responses.item(
-                of: node,
-                [
-                    "name": .text(alert.name), "summary": .text(alert.summary),
-                    "severity": .text(alert.isCritical ? "critical" : "warning"),
-                    "action": .text(alert.action), "tenant": .nonEmpty(alert.tenant),
-                    "since": .nonZero(alert.since), "consumer": alert.consumerJSON,
-                ])
+            alert.body(of: node.map(responses.origin))
         }
-        return responses.response(["items": .list(items)])
+        return responses.list(items)
     }
 
-    static func log(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("node", "level", "search", "limit")
+    static func log(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterList<LogLineBody>
+    > {
         guard let named = Configuration.LogLevel(rawValue: request.query("level") ?? "debug") else {
             throw .badRequest(
                 "queryInvalid", "'level' must be debug, info, notice, warning or error")
@@ -151,44 +137,38 @@ enum MonitorEndpoint {
         }
         let lines = responses.journals.flatMap { node, entries in entries.map { (node, $0) } }
             .sorted { ($0.1.time, $0.1[number: 1]) > ($1.1.time, $1.1[number: 1]) }
-        var items: [JSONValue] = []
+        var items: [LogLineBody] = []
         for (node, line) in lines where items.count < limit {
             let level = EventLevel(rawValue: UInt8(clamping: line[number: 0])) ?? .error
             guard level >= lowest,
                 search.isEmpty || line[text: 0].lowercased().firstRange(of: search) != nil
             else { continue }
-            let members: KeyValuePairs<String, JSONValue?> = [
-                "time": .number(line.time), "level": .text("\(level)"),
-                "text": .text(line[text: 0]),
-            ]
-            items.append(responses.item(of: node, members))
+            let origin = Inline(responses.origin(node))
+            items.append(
+                LogLineBody(time: line.time, level: "\(level)", text: line[text: 0], origin: origin)
+            )
         }
-        return responses.response(["items": .list(items)])
+        return responses.list(items)
     }
 
-    static func configuration(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("node")
+    static func configuration(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterList<ConfigurationBody>
+    > {
         var responses = try await journals(.configuration, request)
         let files = try await journals(.certificates, request)
         responses.addMissingNodes(of: files)
         let items = responses.journals.map { node, entries in
             let certificates = files.journals.filter { $0.node == node }.flatMap(\.entries)
-            return responses.item(
-                of: node,
-                [
-                    "listeners": RunningOptions.json(.listeners, entries),
-                    "authentication": RunningOptions.json(.authentication, entries),
-                    "webhooks": RunningOptions.json(.webhooks, entries),
-                    "certificates": .list(certificates.map(certificate)),
-                ])
+            var body = RunningOptions.body(entries, of: responses.origin(node))
+            body.certificates = certificates.map(certificate)
+            return body
         }
-        return responses.response(["items": .list(items)])
+        return responses.list(items)
     }
 
-    private static func certificate(_ entry: JournalEntry) -> JSONValue {
-        [
-            "listener": .text(entry[text: 0]), "path": .text(entry[text: 1]),
-            "kind": .text(entry[text: 2]), "expiresAt": .number(entry.time),
-        ]
+    private static func certificate(_ entry: JournalEntry) -> CertificateBody {
+        CertificateBody(
+            listener: entry[text: 0], path: entry[text: 1], kind: entry[text: 2],
+            expiresAt: entry.time)
     }
 }

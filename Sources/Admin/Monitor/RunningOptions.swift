@@ -1,4 +1,4 @@
-import JSONCoding
+import APIModel
 import NodeServices
 import NodeSetup
 import Policy
@@ -81,26 +81,26 @@ struct RunningOptions: Sendable {
         }
     }
 
-    /// The value of a section in a response.
-    static func json(_ section: Section, _ all: [JournalEntry]) -> JSONValue {
-        let entries = all.filter { $0[text: 0] == section.rawValue }
-        guard section == .listeners else { return .list(entries.map(option)) }
-        let listeners = entries.filter { $0[text: 2] == "kind" }.map { kind -> JSONValue in
-            let own = entries.filter { $0[text: 1] == kind[text: 1] && $0 != kind }
-            let address = own.first { $0[text: 2] == "address" }
-            return [
-                "name": .text(kind[text: 1]), "kind": .text(kind[text: 3]),
-                "address": .text(address?[text: 3] ?? ""), "tls": .flag(kind[number: 1] == 1),
-                "options": .list(own.filter { $0 != address }.map(option)),
-            ]
+    /// A node's options in a response.
+    static func body(_ all: [JournalEntry], of origin: NodeOrigin) -> ConfigurationBody {
+        func entries(_ section: Section) -> [JournalEntry] {
+            all.filter { $0[text: 0] == section.rawValue }
         }
-        return .list(listeners)
+        let listeners = entries(.listeners).filter { $0[text: 2] == "kind" }.map { kind in
+            let own = entries(.listeners).filter { $0[text: 1] == kind[text: 1] && $0 != kind }
+            let address = own.first { $0[text: 2] == "address" }
+            return ListenerBody(
+                name: kind[text: 1], kind: kind[text: 3], address: address?[text: 3] ?? "",
+                tls: kind[number: 1] == 1, options: own.filter { $0 != address }.map(option))
+        }
+        return ConfigurationBody(
+            listeners: listeners, authentication: entries(.authentication).map(option),
+            webhooks: entries(.webhooks).map(option), origin: Inline(origin))
     }
 
-    private static func option(_ entry: JournalEntry) -> JSONValue {
-        [
-            "name": .text(entry[text: 2]), "value": .text(entry[text: 3]),
-            "description": .text(entry[text: 4]), "isDefault": .flag(entry[number: 0] == 1),
-        ]
+    private static func option(_ entry: JournalEntry) -> OptionBody {
+        OptionBody(
+            name: entry[text: 2], value: entry[text: 3], description: entry[text: 4],
+            isDefault: entry[number: 0] == 1)
     }
 }

@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import Policy
 
 /// The metrics of one sink or source in one interval, of a node or summed over nodes.
@@ -58,10 +58,10 @@ struct SinkSample {
         }
     }
 
-    var json: JSONValue {
-        let rates = zip(Self.outcomes, values).map { JSONMember($0, .decimal(Double($1) / 1_000)) }
-        return [
-            "rates": .object(rates), "gauges": ["backlog": .number(values[Self.outcomes.count])],
-        ]
+    func body(at time: UInt64) -> ConnectorSampleBody {
+        let rates = zip(Self.outcomes, values).map { ($0, Double($1) / 1_000) }
+        return ConnectorSampleBody(
+            time: time, rates: Dictionary(rates) { $1 },
+            gauges: ["backlog": values[Self.outcomes.count]])
     }
 }

@@ -1,4 +1,3 @@
-import JSONCoding
 import NodeAPI
 
 /// Takes the tenants' samples from the metrics, and shows them.
@@ -33,7 +32,4 @@ extension TenantSample {
         return Traffic.Counter.allCases.map { traffic[$0] } + [tenant.dropCount]
     }
 
-    var ratesJSON: JSONValue {
-        .object(zip(Self.rateNames, rates).map { JSONMember($0, .decimal(Double($1) / 1_000)) })
-    }
 }

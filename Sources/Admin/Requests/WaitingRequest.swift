@@ -1,3 +1,4 @@
+import APIModel
 import NIOCore
 import Policy
 import Queues

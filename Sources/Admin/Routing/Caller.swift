@@ -4,7 +4,7 @@ import Policy
 /// The identity and permissions of the sender of a request.
 struct Caller: Equatable, Sendable {
     /// How the caller was identified.
-    enum Source: String, Encodable, Sendable {
+    enum Source: String, Sendable {
         /// By a key in `admin.apiKeyFile`.
         case file
         /// By a key in the replicated configuration.

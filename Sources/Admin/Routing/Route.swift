@@ -27,16 +27,63 @@ package struct Route: Sendable {
     /// True if the route needs no API key. Such routes reveal only whether the node is serving.
     package private(set) var isOpen = false
     private(set) var isAudited: Bool
-    let handle: Handler
+    /// The names of the query parameters, or nil if the route ignores its query.
+    package private(set) var query: [String]?
+    /// The types of the bodies of the request and the response, for the OpenAPI document.
+    package private(set) var input, output: Any.Type?
+    private let handler: Handler
 
+    /// A route that is not in the OpenAPI document.
     init(_ method: String, _ path: String, role: APIRole, scope: Scope, _ handle: @escaping Handler)
     {
         self.method = method
         self.path = path
         self.role = role
         self.scope = scope
-        self.handle = handle
+        handler = handle
         isAudited = method != "GET"
+    }
+
+    /// `line` has the method, the path and the names of the query parameters, as in
+    /// `GET /api/v1/keys/{name}?tenant&limit`.
+    init<Reply>(
+        _ line: String, _ role: APIRole, _ scope: Scope,
+        _ handle: @escaping @Sendable (AdminRequest) async throws(Problem) -> Output<Reply>
+    ) {
+        let words = line.split { " ?&".contains($0) }.map(String.init)
+        self.init(words[0], words[1], role: role, scope: scope) { request throws(Problem) in
+            try await handle(request).response
+        }
+        query = Array(words[2...])
+        output = Reply.self
+    }
+
+    /// A route whose request has a body.
+    init<Body, Reply>(
+        _ line: String, _ role: APIRole, _ scope: Scope,
+        _ handle:
+            @escaping @Sendable (AdminRequest, Input<Body>) async throws(Problem) -> Output<Reply>
+    ) {
+        self.init(line, role, scope) {
+            (request: AdminRequest) async throws(Problem) -> Output<Reply> in
+            try await handle(request, Input(request: request))
+        }
+        input = Body.self
+    }
+
+    /// Rejects unknown query parameters first, because they are most likely typos.
+    func handle(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+        for (name, _) in request.target.query where query?.contains(name) == false {
+            throw .badRequest("queryInvalid", "unknown query parameter '\(name)'")
+        }
+        return try await handler(request)
+    }
+
+    /// This route for probes and scrapers, which may add parameters of their own.
+    var ignoringQuery: Route {
+        var route = self
+        route.query = nil
+        return route
     }
 
     /// This route as a query that needs a body. It has no audit event.
@@ -46,9 +93,9 @@ package struct Route: Sendable {
         return route
     }
 
-    /// A GET route that needs no API key.
-    static func open(_ path: String, _ handle: @escaping Handler) -> Route {
-        var route = Route("GET", path, role: .viewer, scope: .anyKey, handle)
+    /// This route without the need for an API key.
+    var open: Route {
+        var route = ignoringQuery
         route.isOpen = true
         return route
     }
@@ -62,7 +109,7 @@ package struct Route: Sendable {
     var isMetrics: Bool { path == "/metrics" || path == "/api/v1/cluster/metrics" }
 
     /// The roles that may call the route although they do not include `role`.
-    var limitedRoles: [APIRole] {
+    package var limitedRoles: [APIRole] {
         if path == "/api/v1/whoami" || path == "/api/v1/openapi.json" {
             return [.metrics, .publisher]
         }

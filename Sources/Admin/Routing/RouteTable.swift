@@ -1,15 +1,13 @@
 /// The routes of the HTTP API.
 ///
-/// To add a feature, add its list of routes here, describe them in a new file of
-/// `Resources/OpenAPI`, and name that file in `CResources.c`. A test checks that the routes and the
-/// OpenAPI document agree.
+/// To add a feature, add its list of routes here, describe them in a file of `Resources/OpenAPI`,
+/// and run `make docs`.
 package enum RouteTable {
     package static let routes: [Route] = features.flatMap { $0 }
 
     private static let features: [[Route]] = [
         HealthEndpoint.routes,
         MetricsEndpoint.routes,
-        OpenAPIEndpoint.routes,
         NodeEndpoint.routes,
         PublishEndpoint.routes,
         RetainedEndpoint.routes,

@@ -1,19 +1,15 @@
-import JSONCoding
+import APIModel
 import NodeAPI
 import Queues
 
 /// Endpoints that list and cancel delayed messages.
 enum DelayedEndpoint {
-    private struct Listing: Encodable {
-        let items: [QueuedMessageBody]
-        let total: Int?
-        let cursor: String?
-    }
 
     static let routes = [
-        Route("GET", "/api/v1/delayed", role: .viewer, scope: .tenant, list),
-        Route("DELETE", "/api/v1/delayed", role: .operator, scope: .tenant, cancelMany),
-        Route("DELETE", "/api/v1/delayed/{id}", role: .operator, scope: .tenant, cancel),
+        Route("GET /api/v1/delayed?tenant&topic&user&limit&cursor", .viewer, .tenant, list),
+        Route(
+            "DELETE /api/v1/delayed?tenant&topic&user&all&cursor", .operator, .tenant, cancelMany),
+        Route("DELETE /api/v1/delayed/{id}?tenant", .operator, .tenant, cancel),
     ]
 
     private static func run<Value: Sendable>(
@@ -51,8 +47,9 @@ enum DelayedEndpoint {
         return start
     }
 
-    private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "topic", "user", "limit", "cursor")
+    private static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        DelayedPageBody
+    > {
         let wanted = try selection(request)
         let limit = try request.limit()
         let start = try start(request)
@@ -65,29 +62,23 @@ enum DelayedEndpoint {
             body.address = $0.address
             return body
         }
-        return .json(
-            Listing(
-                items: items, total: wanted.isAll ? page.total : nil, cursor: page.next?.description
-            ))
+        let listed = Page(items, cursor: page.next?.description)
+        return .json(DelayedPageBody(listed, total: wanted.isAll ? page.total : nil))
     }
 
-    private static func cancelMany(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "topic", "user", "all", "cursor")
+    private static func cancelMany(_ request: AdminRequest) async throws(Problem) -> Output<
+        CancellationBody
+    > {
         let wanted = try selection(request)
         guard try wanted.isAll == (request.flag("all") == true) else {
             throw .badRequest("queryInvalid", "give 'topic' or 'user', or else all=true")
         }
         let start = try start(request)
         let (count, next) = try await run(request) { try $0.cancel(wanted, from: start) }
-        return .json(
-            JSONValue.fields([
-                "cancelled": .integer(count), "complete": .flag(next == nil),
-                "cursor": next.map { .text($0.description) },
-            ]))
+        return .json(CancellationBody(count, cursor: next?.description))
     }
 
-    private static func cancel(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func cancel(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let ids = [DelayedMessages.ID(request.parameters[0])].compactMap { $0 }
         guard try await run(request, { try $0.cancel(ids) }) == 1 else {
             throw .notFound("delayed message '\(request.parameters[0])'")

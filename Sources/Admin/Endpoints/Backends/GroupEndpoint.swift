@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 import Queues
@@ -11,10 +11,10 @@ enum GroupEndpoint {
     private static let one = "/api/v1/groups/{group}"
     static let routes =
         [
-            Route("GET", one, role: .viewer, scope: .tenant, show),
-            Route("PUT", one, role: .admin, scope: .tenant, put),
-            Route("DELETE", one, role: .admin, scope: .tenant, delete),
-            Route("POST", one + "/skip", role: .operator, scope: .tenant, skip),
+            Route("GET \(one)?tenant", .viewer, .tenant, show),
+            Route("PUT \(one)?tenant", .admin, .tenant, put),
+            Route("DELETE \(one)?tenant&purge", .admin, .tenant, delete),
+            Route("POST \(one)/skip?tenant&sequence", .operator, .tenant, skip),
         ] + letters.routes
 
     private static let letters = DeadLetterEndpoint(ownerPath: one, changeScope: .tenant) {
@@ -30,18 +30,18 @@ enum GroupEndpoint {
         return found
     }
 
-    private static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func show(_ request: AdminRequest) async throws(Problem) -> Output<
+        DeclaredGroupBody
+    > {
         let stored = try find(request)
         let status = try? await NodeChannel.run(on: request.client.adminGateway) {
             GroupStatus.read([stored.record.queue], $0)[0]
         }
-        let body = json(stored.record, stored.revision).adding(["status": status.map(json)])
+        let body = DeclaredGroupBody(stored.record, stored.revision, status: status)
         return .versioned(body, stored.revision)
     }
 
-    private static func skip(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "sequence")
+    private static func skip(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let record = try find(request).record
         let sequence = try request.number("sequence", 1...Int.max).map { UInt64($0) }
         do {
@@ -52,21 +52,21 @@ enum GroupEndpoint {
         return .nothing
     }
 
-    private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
-        try request.requireJSON()
+    private static func put(_ request: AdminRequest, _ input: Input<GroupDefinitionBody>)
+        async throws(Problem) -> Output<DeclaredGroupBody>
+    {
+        let json = try input.bytes()
         let tenant = try request.tenant()
         let record: StoredGroup
-        do { record = try StoredGroup(request.parameters[0], in: tenant, json: request.body) } catch
-        {
+        do { record = try StoredGroup(request.parameters[0], in: tenant, json: json) } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
         let (revision, isNew) = try await store(record, request)
-        return .versioned(json(record, revision), revision, status: isNew ? .created : .ok)
+        let body = DeclaredGroupBody(record, revision)
+        return .versioned(body, revision, status: isNew ? .created : .ok)
     }
 
-    private static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "purge")
+    private static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         var record = try find(request).record
         record.isDeleted = true
         _ = try await store(record, request)
@@ -86,39 +86,4 @@ enum GroupEndpoint {
         }
     }
 
-    private static func json(_ record: StoredGroup, _ revision: UInt64) -> JSONValue {
-        [
-            "name": .text(record.name), "tenant": .text(record.tenant.text),
-            "revision": .number(revision),
-            "subscription": .text(record.subscription),
-            "definition": definition(of: record),
-        ]
-    }
-
-    static func definition(of record: StoredGroup) -> JSONValue {
-        .fields([
-            "filter": .text(record.filter), "strategy": .text(record.strategy.description),
-            "keepWithoutMembers": .flag(record.keepsWithoutMembers),
-            "maxAge": record.age == .zero ? nil : .text(Units.text(duration: record.age)),
-            "queueBytes": record.queueBytes == 0
-                ? nil : .text(Units.text(bytes: record.queueBytes)),
-            "maxDeliveries": .nonZero(UInt64(record.deliveriesMax)),
-            "ackTimeout": record.acknowledgementTimeout == .zero
-                ? nil : .text(Units.text(duration: record.acknowledgementTimeout)),
-        ])
-    }
-
-    private static func json(_ status: GroupStatus) -> JSONValue {
-        let blocker = status.blocker.map { blocker -> JSONValue in
-            .fields([
-                "code": .text(blocker.kind.rawValue), "sequence": .number(blocker.sequence),
-                "topic": .text(blocker.topic.text), "deliveries": .integer(blocker.deliveries),
-                "text": .text(blocker.sentence), "member": blocker.member.map(JSONValue.text),
-            ])
-        }
-        return .fields([
-            "queuedMessages": .integer(status.messages),
-            "deadLetters": .integer(status.deadLetters), "blockedBy": blocker,
-        ])
-    }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import MQTT
 import NIOCore
@@ -10,7 +11,7 @@ import Sinks
 /// device may be on any node.
 enum RequestEndpoint {
     static let path = "/api/v1/request"
-    static let routes = [Route("POST", path, role: .operator, scope: .tenant, send)]
+    static let routes = [Route("POST \(path)", .operator, .tenant, send)]
 
     /// Long enough for a device that is online to reply.
     private static let timeoutSecondsDefault = 5.0
@@ -23,9 +24,10 @@ enum RequestEndpoint {
         let isGenerated: Bool
     }
 
-    private static func send(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let command = try Self.command(of: request)
+    private static func send(_ request: AdminRequest, _ input: Input<CommandBody>)
+        async throws(Problem) -> Output<QueuedMessageBody>
+    {
+        let command = try Self.command(input.decode(), request)
         request.audit.describe("topic \(command.publish.message.topic.text)")
         guard let waiting = request.waiting else { throw .busy }
         let registration = try waiting.subscribe(
@@ -62,9 +64,11 @@ enum RequestEndpoint {
         return start + .milliseconds(Int64(command.seconds * 1_000))
     }
 
-    private static func command(of request: AdminRequest) throws(Problem) -> Command {
-        var body = try request.decode(PublishBody.self)
-        let seconds = body.timeoutSeconds.take() ?? timeoutSecondsDefault
+    private static func command(_ given: CommandBody, _ request: AdminRequest) throws(Problem)
+        -> Command
+    {
+        let body = given.message.fields
+        let seconds = given.timeoutSeconds ?? timeoutSecondsDefault
         let timeoutSecondsMax = request.admin.requests.limits.timeoutSecondsMax
         guard seconds > 0, seconds <= timeoutSecondsMax else {
             throw .member(
@@ -96,7 +100,7 @@ enum RequestEndpoint {
             isGenerated: body.responseTopic == nil)
     }
 
-    private static func response(with message: SinkMessage) -> APIResponse {
+    private static func response(with message: SinkMessage) -> Output<QueuedMessageBody> {
         var reply = AdminMessage(topic: message.topic)
         reply.properties = AdminProperties(encoded: message.properties) ?? AdminProperties()
         reply.payload = message.payload

@@ -1,3 +1,4 @@
+import APIModel
 import Backups
 import Base
 import KV
@@ -9,9 +10,9 @@ import NodeServices
 /// writes a backup from the exports of all ranges.
 enum BackupEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/backup/exports", role: .admin, scope: .cluster, open),
-        Route("GET", "/api/v1/backup/exports/{export}", role: .admin, scope: .cluster, read),
-        Route("DELETE", "/api/v1/backup/exports/{export}", role: .admin, scope: .cluster, close),
+        Route("POST /api/v1/backup/exports", .admin, .cluster, open),
+        Route("GET /api/v1/backup/exports/{export}?offset", .admin, .cluster, read),
+        Route("DELETE /api/v1/backup/exports/{export}", .admin, .cluster, close),
     ]
 
     /// How long a request waits for a leader and its checkpoint, and for each of their responses.
@@ -22,21 +23,10 @@ enum BackupEndpoint {
     private static let responseBytes = 2 << 20
     private static let responseTime = Duration.seconds(2)
 
-    private struct Body: Decodable {
-        let store: String
-        let start: String?
-    }
-
-    private struct Export: Encodable {
-        let id, cluster: String
-        let clusterVersion: UInt8
-        let end: String?
-        let time, wallTime, term: UInt64
-    }
-
-    static func open(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(Body.self)
+    static func open(_ request: AdminRequest, _ input: Input<ExportRequestBody>)
+        async throws(Problem) -> Output<ExportBody>
+    {
+        let body = try input.decode()
         guard let store = RangeNotation.store(named: body.store),
             BackupManifest.stores.contains(store)
         else { throw .member("store", "system, inbox or retain") }
@@ -45,14 +35,7 @@ enum BackupEndpoint {
         }
         request.audit.describe("backup of \(store)")
         let export = try await open(store, at: start, request.client)
-        return .json(
-            Export(
-                id: "\(export.node.rawValue)-\(export.number)",
-                cluster: export.cluster, clusterVersion: export.clusterVersion.rawValue,
-                end: export.end.map { RangeNotation.text(of: $0) },
-                time: export.time.milliseconds, wallTime: request.wallTime.milliseconds,
-                term: export.term),
-            status: .created)
+        return .json(ExportBody(export, now: request.wallTime), status: .created)
     }
 
     private static func open(
@@ -86,8 +69,7 @@ enum BackupEndpoint {
     }
 
     /// The body is: is last u8 | CRC32C of the rest u32 | the next bytes of the export.
-    static func read(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("offset")
+    static func read(_ request: AdminRequest) async throws(Problem) -> Output<[UInt8]> {
         guard let offset = Int64(request.query("offset") ?? "0"), offset >= 0 else {
             throw .badRequest("queryInvalid", "'offset' must be the number of bytes read so far")
         }
@@ -102,11 +84,10 @@ enum BackupEndpoint {
         } while !isLast && bytes.count < responseBytes && NIODeadline.now() < end
         let checksum = withUnsafeBytes(of: Checksum.crc32c(bytes).bigEndian) { [UInt8]($0) }
         bytes.insert(contentsOf: [isLast ? 1 : 0] + checksum, at: 0)
-        return APIResponse(status: .ok, contentType: "application/octet-stream", body: bytes)
+        return .bytes(bytes, contentType: "application/octet-stream")
     }
 
-    static func close(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func close(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         _ = try await ask(request) { .close(export: $0) }
         return .nothing
     }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import FoundationEssentials
 import HTTPTypes
@@ -46,15 +47,14 @@ extension AdminRequest {
     }
 
     /// Responds with the page of records that the query selects.
-    func page<Record: StoredRecord>(
+    func page<Record: StoredRecord, Item>(
         of type: Record.Type, in scope: StoredConfiguration.Scope, limitMax: Int = .max,
-        _ view: (Versioned<Record>) -> some Encodable
-    ) throws(Problem) -> APIResponse {
+        _ view: (Versioned<Record>) -> Item
+    ) throws(Problem) -> Output<Page<Item>> {
         let (limit, cursor) = (min(try limit(), limitMax), try PageCursor(query("cursor")))
         let page = try storedConfiguration().page(
             of: type, in: scope, prefix: query("prefix") ?? "", cursor: cursor.inner, limit: limit)
-        let next = page.cursor.isEmpty ? nil : PageCursor(inner: page.cursor)
-        return .json(Page(page.items.map(view), cursor: next))
+        return .json(Page(page.items.map(view), cursor: PageCursor(next: page.cursor)?.text))
     }
 
     // MARK: Changes
@@ -142,7 +142,7 @@ extension AdminRequest {
     }
 
     /// Deletes a record that exists, under the request's condition.
-    func delete(_ key: StoredKey, _ subject: String) async throws(Problem) -> APIResponse {
+    func delete(_ key: StoredKey, _ subject: String) async throws(Problem) -> Output<Never> {
         let condition = try condition()
         guard condition != .absent else {
             throw .badRequest("conditionInvalid", "If-None-Match does not apply to DELETE")
@@ -155,9 +155,9 @@ extension AdminRequest {
     }
 
     /// Applies the batch of an import, which has no conditions.
-    func importBatch(_ batch: [StoredChange]) async throws(Problem) -> ImportSummary {
+    func importBatch(_ batch: [StoredChange]) async throws(Problem) -> ImportedBody {
         let existed = batch.isEmpty ? [] : try await change(batch)?.existed ?? []
-        return ImportSummary(created: existed.count { !$0 }, replaced: existed.count { $0 })
+        return ImportedBody(existed: existed)
     }
 }
 
@@ -168,19 +168,9 @@ struct AppliedChange {
     let existed: [Bool]
 
     /// The response for a batch with one record.
-    func response(_ view: some Encodable) -> APIResponse {
-        .versioned(view, revision, status: existed == [false] ? .created : .ok)
+    func response<Body: ResponseBody>(_ body: Body) -> Output<Body> {
+        .versioned(body, revision, status: existed == [false] ? .created : .ok)
     }
-}
-
-/// The response to an import.
-struct ImportSummary: Encodable {
-    let created: Int
-    let replaced: Int
-    /// Those of the replaced records that were equal already; nil for none.
-    var unchanged: Int?
-    var skipped: Int?
-    var warnings: [String]?
 }
 
 extension StoredChange {
@@ -192,17 +182,6 @@ extension StoredChange {
         } catch {
             throw .invalidRecord(error.description)
         }
-    }
-}
-
-extension APIResponse {
-    /// A record with its revision as the ETag.
-    static func versioned(
-        _ view: some Encodable, _ revision: UInt64?, status: HTTPResponse.Status = .ok
-    ) -> APIResponse {
-        var response = json(view, status: status)
-        if let revision { response.headers.append((name: .eTag, value: "\"\(revision)\"")) }
-        return response
     }
 }
 

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import HTTPTypes
 import NodeAPI
@@ -7,70 +8,38 @@ import Policy
 /// creates a key contains it.
 enum KeyEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/keys", role: .admin, scope: .tenant, list),
-        Route("POST", "/api/v1/keys", role: .admin, scope: .tenant, create),
-        Route("GET", "/api/v1/keys/{name}", role: .admin, scope: .tenant, show),
-        Route("DELETE", "/api/v1/keys/{name}", role: .admin, scope: .tenant, delete),
+        Route("GET /api/v1/keys?tenant&limit&cursor", .admin, .tenant, list),
+        Route("POST /api/v1/keys?tenant", .admin, .tenant, create),
+        Route("GET /api/v1/keys/{name}?tenant", .admin, .tenant, show),
+        Route("DELETE /api/v1/keys/{name}?tenant", .admin, .tenant, delete),
     ]
 
     private static let secretBytes = 32
-
-    private struct Body: Decodable {
-        var name: String
-        var role: APIRole
-        var tenant: String?
-        var sha256: String?
-        var durationSeconds, expiresAt: Int?
-    }
-
-    private struct View: Encodable {
-        let name: String
-        let role: APIRole
-        let tenant: String?
-        let createdAt: UInt64
-        let expiresAt, lastUsedAt: UInt64?
-        let expired: Bool?
-        let revision: UInt64
-        var key: String?
-        var warnings: [String]?
-
-        init(_ stored: StoredAPIKey, _ revision: UInt64) {
-            name = stored.name
-            role = stored.role
-            tenant = stored.tenant?.text
-            createdAt = stored.createdAt.milliseconds
-            expiresAt = stored.expiresAt?.milliseconds
-            lastUsedAt = stored.lastUsedAt?.milliseconds
-            expired = stored.isExpired(at: .current) ? true : nil
-            self.revision = revision
-        }
-    }
 
     private static func subject(_ name: String, _ tenant: TenantName?) -> String {
         "stored key '\(name)' of \(tenant.owner)"
     }
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "limit", "cursor")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<Page<KeyBody>> {
         let tenant = try request.tenantOrCluster()
         return try request.page(of: StoredAPIKey.self, in: tenant == nil ? .all : .only(tenant)) {
-            View($0.record, $0.revision)
+            KeyBody($0.record, $0.revision, now: .current)
         }
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<KeyBody> {
         let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
         guard let found = try request.storedConfiguration().apiKey(name, in: tenant) else {
             throw .notFound(subject(name, tenant))
         }
-        return .versioned(View(found.record, found.revision), found.revision)
+        return .versioned(KeyBody(found.record, found.revision, now: .current), found.revision)
     }
 
-    static func create(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func create(_ request: AdminRequest, _ input: Input<KeyRequestBody>)
+        async throws(Problem) -> Output<KeyBody>
+    {
         _ = try request.tenantOrCluster()
-        let body = try request.decode(Body.self)
+        let body = try input.decode()
         let tenant = try request.tenantOrCluster(inBody: body.tenant)
         try request.caller.requireAccess(ofKeyWith: body.role, tenant: tenant)
         let secret =
@@ -99,21 +68,20 @@ enum KeyEndpoint {
                 .conflict, "keyExists",
                 "\(subject(key.name, tenant)) exists; delete it or choose another name")
         }
-        var view = View(key, applied.revision)
+        var view = KeyBody(key, applied.revision, now: .current)
         view.key = body.sha256 == nil ? secret : nil
         if request.caller.source == .local {
             warnings.append(
                 "this node still serves requests from its own host without a key; set "
                     + "admin.apiKeyFile to require one")
         }
-        view.warnings = warnings.isEmpty ? nil : warnings
-        var response = applied.response(view)
-        response.headers.append((name: .cacheControl, value: "no-store"))
-        return response
+        view.warnings = warnings.nonEmpty
+        var output = applied.response(view)
+        output.response.headers.append((name: .cacheControl, value: "no-store"))
+        return output
     }
 
-    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let (name, tenant) = (request.parameters[0], try request.tenantOrCluster())
         guard TenantName(name) != nil else { throw .notFound(subject(name, tenant)) }
         return try await request.delete(.apiKey(name, in: tenant), subject(name, tenant))

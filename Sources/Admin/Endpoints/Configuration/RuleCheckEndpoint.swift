@@ -1,23 +1,19 @@
+import APIModel
 import Base
-import JSONCoding
 import Policy
 
 /// The endpoint that checks a draft of a rule set, and tries a client and a topic against it.
 /// Nothing is stored.
 enum RuleCheckEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/rules/check", role: .viewer, scope: .tenant, check).changingNothing
+        Route("POST /api/v1/rules/check?tenant", .viewer, .tenant, check).changingNothing
     ]
 
-    private struct Body: Decodable {
-        let text, format: String?
-        let `try`: RuleQuery.Body?
-    }
-
-    static func check(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func check(_ request: AdminRequest, _ input: Input<RuleCheckRequestBody>)
+        async throws(Problem) -> Output<RuleCheckBody>
+    {
         let tenant = try request.tenantOrCluster()
-        let (body, caller) = (try request.decode(Body.self), request.caller)
+        let (body, caller) = (try input.decode(), request.caller)
         if body.text != nil { try caller.require(role: .admin) }
         let format = try RuleEndpoint.format(body.format)
         let stored = try request.storedConfiguration().rules(of: tenant)
@@ -26,38 +22,34 @@ enum RuleCheckEndpoint {
             try RuleQuery(body, about: tenant, request)
         }
         let inspector = request.inspector
-        let result = try await SlowWork.run(for: caller) { () throws(Problem) -> JSONValue in
+        var result = try await SlowWork.run(for: caller) { () throws(Problem) -> RuleCheckBody in
             var table: AccessTable?
             do throws(Problem) {
                 if let draft { table = try RuleEndpoint.checkedTable(draft, caller) }
             } catch {
-                return [
-                    "valid": .flag(false), "error": located(error.detail), "warnings": .list([]),
-                ]
+                return RuleCheckBody(error: located(error.detail))
             }
             // A trial of the stored rules uses the compiled ones, and need not parse them again.
             let counted = draft == nil && question == nil ? try? stored?.record.table() : table
             let warnings = table.map {
                 inspector.warnings(about: $0, of: tenant, seesCluster: caller.tenant == nil)
             }
-            return .fields([
-                "valid": .flag(true), "ruleCount": counted.map { .integer($0.rules.count) },
-                "warnings": .list(warnings?.map(located) ?? []),
-                "trial": question?.answer(draft: table),
-            ])
+            var result = RuleCheckBody(error: nil)
+            result.ruleCount = counted?.rules.count
+            result.warnings = warnings?.map(located) ?? []
+            result.trial = question?.answer(draft: table)
+            return result
         }
-        return .json(result.adding(["revision": stored.map { .number($0.revision) }]))
+        result.revision = stored?.revision
+        return .json(result)
     }
 
     /// Takes the line out of a message of the form `rules:LINE: TEXT` or `rules: TEXT`.
-    private static func located(_ message: String) -> JSONValue {
-        guard message.hasPrefix("rules:") else { return ["text": .text(message)] }
+    private static func located(_ message: String) -> RuleRemarkBody {
+        guard message.hasPrefix("rules:") else { return RuleRemarkBody(line: nil, text: message) }
         let rest = message.dropFirst("rules:".count)
         let line = Int(rest.prefix { $0 != ":" })
         let text = String(rest.drop { $0 != " " }.dropFirst())
-        return .fields([
-            "line": line.map { .integer($0) },
-            "text": .text(line == nil ? "the text " + text : text),
-        ])
+        return RuleRemarkBody(line: line, text: line == nil ? "the text " + text : text)
     }
 }

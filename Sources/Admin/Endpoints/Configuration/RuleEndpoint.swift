@@ -1,56 +1,31 @@
+import APIModel
 import Policy
 
 /// Endpoints for the stored access rules of a tenant or of the whole cluster. A rule set is
 /// replaced as a whole, because the order of its rules matters.
 enum RuleEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/rules", role: .viewer, scope: .tenant, show),
-        Route("PUT", "/api/v1/rules", role: .admin, scope: .tenant, put),
-        Route("DELETE", "/api/v1/rules", role: .admin, scope: .tenant, delete),
-        Route("GET", "/api/v1/rules/sets", role: .viewer, scope: .cluster, list),
-        Route("GET", "/api/v1/rules/file", role: .viewer, scope: .cluster, showFile),
+        Route("GET /api/v1/rules?tenant", .viewer, .tenant, show),
+        Route("PUT /api/v1/rules?tenant", .admin, .tenant, put),
+        Route("DELETE /api/v1/rules?tenant", .admin, .tenant, delete),
+        Route("GET /api/v1/rules/sets?limit&cursor", .viewer, .cluster, list),
+        Route("GET /api/v1/rules/file", .viewer, .cluster, showFile),
     ]
 
     /// Bounds the memory of one page, because each rule set is decoded.
     private static let pageMax = 100
 
-    private struct PutBody: Decodable {
-        var text: String
-        var format: String?
-        var locked: Bool?
-    }
-
-    private struct View: Encodable {
-        let tenant: String?
-        let format: String
-        var text: String?
-        let byteCount: Int
-        let locked: Bool?
-        let revision: UInt64
-        var warnings: [String]?
-
-        init(_ rules: StoredRules, _ revision: UInt64) {
-            tenant = rules.tenant?.text
-            format = rules.format.rawValue
-            byteCount = rules.text.utf8.count
-            locked = rules.isLocked ? true : nil
-            self.revision = revision
-        }
-    }
-
     private static func subject(_ tenant: TenantName?) -> String {
         "the stored rule set of \(tenant.owner)"
     }
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("limit", "cursor")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<Page<RulesBody>> {
         return try request.page(of: StoredRules.self, in: .all, limitMax: pageMax) {
-            View($0.record, $0.revision)
+            RulesBody($0.record, $0.revision)
         }
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<RulesBody> {
         let tenant = try request.tenantOrCluster()
         let stored = try request.storedConfiguration()
         guard let found = stored.rules(of: tenant) else {
@@ -62,24 +37,24 @@ enum RuleEndpoint {
             let hint = places.isEmpty ? "" : "; see \(places)"
             throw Problem(.notFound, "notFound", "\(subject(tenant)) not found\(hint)")
         }
-        var view = View(found.record, found.revision)
+        var view = RulesBody(found.record, found.revision)
         view.text = found.record.text
         return .versioned(view, found.revision)
     }
 
-    static func showFile(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func showFile(_ request: AdminRequest) async throws(Problem) -> Output<RuleFileBody> {
         guard let rules = request.inspector.fileRules, let source = rules.source else {
             throw .notFound("the rule file (authorisation.file) of this node")
         }
         let text = String(decoding: SecretFile.utf8(source.text), as: UTF8.self)
-        return .json(["path": source.path, "format": rules.format.rawValue, "text": text])
+        return .json(RuleFileBody(path: source.path, format: rules.format.rawValue, text: text))
     }
 
-    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func put(_ request: AdminRequest, _ input: Input<RulesRequestBody>) async throws(Problem)
+        -> Output<RulesBody>
+    {
         let tenant = try request.tenantOrCluster()
-        let (body, condition) = (try request.decode(PutBody.self), try request.condition())
+        let (body, condition) = (try input.decode(), try request.condition())
         var rules = StoredRules(tenant: tenant, format: try format(body.format), text: body.text)
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
@@ -94,8 +69,8 @@ enum RuleEndpoint {
         guard let applied = try await request.change([put]) else {
             throw .conditionFailed(subject(tenant))
         }
-        var view = View(rules, applied.revision)
-        view.warnings = warnings.isEmpty ? nil : warnings
+        var view = RulesBody(rules, applied.revision)
+        view.warnings = warnings.nonEmpty
         return applied.response(view)
     }
 
@@ -132,8 +107,7 @@ enum RuleEndpoint {
                 + "overlapping filters with wildcards, or use a key that has no tenant")
     }
 
-    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let tenant = try request.tenantOrCluster()
         return try await request.delete(.rules(of: tenant), subject(tenant))
     }

@@ -1,16 +1,10 @@
+import APIModel
 import Base
-import JSONCoding
 import MQTT
 import Policy
 
 /// A client and a topic to try against the access rules.
 struct RuleQuery: Sendable {
-    struct Body: Decodable {
-        let topic: String
-        let client, user, tenant, address, listener: String?
-        let qos: Int?
-        let retain: Bool?
-    }
 
     /// Each rule is compared with the names, so they are shorter than MQTT allows.
     private static let nameBytesMax = 4_096
@@ -27,7 +21,9 @@ struct RuleQuery: Sendable {
     private var notes: [String]
 
     /// `owner` is the tenant of the draft, or nil for the cluster's rules.
-    init(_ body: Body, about owner: TenantName?, _ request: AdminRequest) throws(Problem) {
+    init(_ body: RuleCheckRequestBody.Query, about owner: TenantName?, _ request: AdminRequest)
+        throws(Problem)
+    {
         for (name, text) in [
             ("topic", body.topic), ("client", body.client), ("user", body.user),
             ("listener", body.listener),
@@ -72,31 +68,25 @@ struct RuleQuery: Sendable {
     }
 
     /// Slow for many rules.
-    func answer(draft: AccessTable?) -> JSONValue {
+    func answer(draft: AccessTable?) -> RuleCheckBody.Trial {
         var trial = current
         if let draft { trial.tables[set] = draft }
         var actions: [(name: String, action: TopicAction?)] = [("connect", nil)]
         if topic != nil { actions.append(("publish", .publish(retain: retain))) }
         actions.append(("subscribe", .subscribe))
-        let results = actions.map { name, action -> JSONValue in
+        let results = actions.map { name, action in
             let decision = decide(action, trial)
             let before = draft == nil ? decision : decide(action, current)
-            return .fields([
-                "action": .text(name), "allowed": .flag(decision.isAllowed),
-                "allowedNow": .flag(before.isAllowed), "partly": .flag(decision.isPartial),
-                "set": decision.set.map { .text($0.rawValue) },
-                "line": decision.isPartial ? nil : decision.line.map { .integer($0) },
-                "text": .text(Self.describe(decision, action)),
-            ])
+            return RuleCheckBody.Decision(
+                name, decision, isAllowedNow: before.isAllowed,
+                text: Self.describe(decision, action))
         }
         var notes = notes
         if client.listener == "", trial.tables.values.contains(where: \.namesListeners) {
             notes.append("No listener was given, so the rules with listener= were left out.")
         }
-        return [
-            "tenant": .text(client.tenant.text), "user": .text(client.user),
-            "notes": .list(notes.map { .text($0) }), "results": .list(results),
-        ]
+        return RuleCheckBody.Trial(
+            tenant: client.tenant.text, user: client.user, notes: notes, results: results)
     }
 
     /// A nil action is to connect.

@@ -1,10 +1,10 @@
-import JSONCoding
+import APIModel
 import Policy
 
 /// The endpoint that describes the tenant settings, for forms.
 enum SettingEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/tenant-settings", role: .viewer, scope: .anyKey, list)
+        Route("GET /api/v1/tenant-settings", .viewer, .anyKey, list)
     ]
 
     /// Each group with the numbers of its settings; see `SettingRow.number`.
@@ -25,41 +25,13 @@ enum SettingEndpoint {
         ("Without effect", [27, 28]),
     ]
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<SettingListBody> {
         let items = groups.flatMap { group in
-            group.numbers.compactMap(SettingTable.row(number:)).map { describe($0, in: group.name) }
+            group.numbers.compactMap(SettingTable.row(number:)).map {
+                SettingBody($0, in: group.name)
+            }
         }
-        let body: JSONValue = [
-            "groups": .list(groups.map { .text($0.name) }), "items": .list(items),
-        ]
-        return .json(body)
+        return .json(SettingListBody(groups: groups.map(\.name), items: items))
     }
 
-    private static func describe(_ row: SettingRow, in group: String) -> JSONValue {
-        let (type, choices, range): (String, [String], ClosedRange<Int>?) =
-            switch row.field {
-            case .flag: ("flag", ["true", "false"], nil)
-            case .optionalFlag: ("choice", ["auto", "true", "false"], nil)
-            case .number(_, let range, let unlimited):
-                ("number", unlimited == nil ? [] : ["unlimited"], range)
-            case .optionalNumber(_, let range): ("number", ["auto"], range)
-            case .policy: ("choice", SlowConsumerPolicy.allCases.map(\.name), nil)
-            case .text: ("text", [], nil)
-            }
-        let standard: JSONValue =
-            switch SettingJSON(row, row.defaultValue) {
-            case .flag(let flag): .flag(flag)
-            case .number(let number): .integer(number)
-            case .string(let text): .text(text)
-            }
-        return .fields([
-            "name": .text(row.name), "group": .text(group), "description": .text(row.meaning),
-            "type": .text(type), "unit": .nonEmpty(row.unit.rawValue), "default": standard,
-            "valid": .text(row.validText), "choices": .list(choices.map { .text($0) }),
-            "minimum": range.map { .integer($0.lowerBound) },
-            "maximum": range.flatMap { $0.upperBound == .max ? nil : .integer($0.upperBound) },
-            "applies": .text(row.effect.explanation),
-        ])
-    }
 }

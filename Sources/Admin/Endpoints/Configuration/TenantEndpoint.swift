@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 import Queues
@@ -8,79 +8,21 @@ import Queues
 /// them, because a tenant must not raise its own limits.
 enum TenantEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/tenants", role: .viewer, scope: .cluster, list),
-        Route("GET", "/api/v1/tenants/{name}", role: .viewer, scope: .tenant, show),
-        Route("PUT", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, put),
-        Route("PATCH", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, patch),
-        Route("DELETE", "/api/v1/tenants/{name}", role: .admin, scope: .cluster, delete),
+        Route("GET /api/v1/tenants?limit&cursor&rates", .viewer, .cluster, list),
+        Route("GET /api/v1/tenants/{name}", .viewer, .tenant, show),
+        Route("PUT /api/v1/tenants/{name}", .admin, .cluster, put),
+        Route("PATCH /api/v1/tenants/{name}", .admin, .cluster, patch),
+        Route("DELETE /api/v1/tenants/{name}?purge", .admin, .cluster, delete),
     ]
 
     /// How often PATCH reads and writes before it reports concurrent changes, and its first pause.
     private static let patchAttemptsMax = 20
     private static let patchPauseMilliseconds = 10
 
-    private struct PutBody: Decodable {
-        var settings: [String: SettingJSON]?
-    }
-
-    private struct PatchBody: Decodable {
-        var settings: [String: SettingJSON]?
-        var reset: [String]?
-    }
-
-    private struct View: Encodable {
-        let name: String
-        let settings: [String: SettingJSON]
-        var fileSettings, inheritedSettings, effectiveSettings: [String: SettingJSON]?
-        var source: String?
-        var connections: Int?
-        var rates: JSONValue?
-        let users: Int
-        let bans: Int
-        let keys: Int
-        let hasRules: Bool
-        let revision: UInt64?
-        var warnings: [String]?
-
-        init(
-            _ tenant: TenantName, _ overrides: TenantOverrides?, _ revision: UInt64?,
-            _ stored: StoredConfiguration
-        ) {
-            name = tenant.text
-            settings = SettingJSON.object(overrides?.listing ?? [])
-            users = stored.count(of: .user, in: .only(tenant))
-            bans = stored.count(of: .ban, in: .only(tenant))
-            keys = stored.count(of: .apiKey, in: .only(tenant))
-            hasRules = stored.count(of: .rules, in: .only(tenant)) > 0
-            self.revision = revision
-        }
-
-        init(_ tenant: TenantName, _ stored: StoredConfiguration) {
-            let found = stored.tenant(tenant)
-            self.init(tenant, found?.record.settings, found?.revision, stored)
-        }
-
-        mutating func addSource(_ tenant: TenantName, _ table: TenantTable) {
-            fileSettings = table.configuredOverrides(of: tenant).map {
-                SettingJSON.object($0.listing)
-            }
-            let other = tenant == .standard ? "builtIn" : "implicit"
-            source = revision != nil ? "store" : fileSettings != nil ? "file" : other
-        }
-
-        mutating func addAllSettings(_ tenant: TenantName, _ table: TenantTable) {
-            func object(_ settings: TenantSettings) -> [String: SettingJSON] {
-                SettingJSON.object(SettingTable.rows.map { ($0, $0.read(settings)) })
-            }
-            addSource(tenant, table)
-            inheritedSettings = object(table.inheritedSettings(for: tenant))
-            effectiveSettings = object(table.settings(for: tenant))
-        }
-    }
-
     /// Also lists the tenants that nobody has created, if they have a record or a client.
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("limit", "cursor", "rates")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterPage<TenantBody>
+    > {
         let (limit, cursor) = (try request.limit(), try PageCursor(request.query("cursor")))
         let start = Array(cursor.inner.prefix(TenantName.maximumByteCount)).text
         let stored = try request.storedConfiguration()
@@ -100,18 +42,17 @@ enum TenantEndpoint {
             .union(table.names.drop { $0.text < start }.prefix(limit + 1))
             .union(active.usage.keys).union(busy.compactMap { TenantName($0) }).sorted()
         let views = names.prefix(limit).map { name in
-            var view = View(name, stored)
+            var view = TenantBody(name, stored)
             view.addSource(name, table)
             view.connections = active.usage[name]?.connections ?? 0
-            view.rates = samples.map { TenantSample(of: name, in: $0).ratesJSON }
+            view.rates = samples.map { TenantRatesBody(TenantSample(of: name, in: $0)) }
             return view
         }
         let next = names.dropFirst(limit).first.map { PageCursor(inner: $0.bytes) }
-        return .json(Page(views, cursor: next, from: responses))
+        return .json(ClusterPage(views, cursor: next?.text, gaps: responses.gaps))
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<TenantBody> {
         let name = try request.tenant(named: request.parameters[0])
         let stored = try request.storedConfiguration()
         let table = request.configurationStore.tenants.snapshot(of: name)
@@ -123,15 +64,16 @@ enum TenantEndpoint {
         {
             throw .notFound("tenant '\(name)'")
         }
-        var view = View(name, stored)
+        var view = TenantBody(name, stored)
         view.addAllSettings(name, table)
         return .versioned(view, view.revision)
     }
 
-    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func put(_ request: AdminRequest, _ input: Input<TenantRequestBody>)
+        async throws(Problem) -> Output<TenantBody>
+    {
         let name = try request.tenant(named: request.parameters[0])
-        let body = try request.decode(PutBody.self)
+        let body = try input.decode()
         let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
         let applied = try await request.put(tenant, "tenant '\(name)'")
         return response(tenant, applied, body.settings, request)
@@ -139,10 +81,11 @@ enum TenantEndpoint {
 
     /// Writes the merged settings only if the record is unchanged since it was read, so concurrent
     /// changes of different settings all take effect.
-    static func patch(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func patch(_ request: AdminRequest, _ input: Input<TenantPatchBody>)
+        async throws(Problem) -> Output<TenantBody>
+    {
         let name = try request.tenant(named: request.parameters[0])
-        let (body, wanted) = (try request.decode(PatchBody.self), try request.condition())
+        let (body, wanted) = (try input.decode(), try request.condition())
         for attempt in 1...patchAttemptsMax {
             let found = try request.storedConfiguration().tenant(name)
             let tenant = try edited(
@@ -206,12 +149,12 @@ enum TenantEndpoint {
     private static func response(
         _ tenant: StoredTenant, _ applied: AppliedChange, _ values: [String: SettingJSON]?,
         _ request: AdminRequest
-    ) -> APIResponse {
+    ) -> Output<TenantBody> {
         let store = request.configurationStore
-        var view = View(tenant.name, tenant.settings, applied.revision, store.snapshot)
+        var view = TenantBody(tenant.name, tenant.settings, applied.revision, store.snapshot)
         view.addAllSettings(tenant.name, store.tenants.snapshot(of: tenant.name))
         let warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
-        view.warnings = warnings.isEmpty ? nil : warnings
+        view.warnings = warnings.nonEmpty
         return applied.response(view)
     }
 
@@ -229,8 +172,7 @@ enum TenantEndpoint {
 
     /// Leftover users and keys would gain access to a later tenant of the same name, so a tenant is
     /// deleted only together with them.
-    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("purge")
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let name = try request.tenant(named: request.parameters[0])
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let subject = "stored tenant '\(name)'"
@@ -240,7 +182,7 @@ enum TenantEndpoint {
                 .conflict, "tenantNotEmpty",
                 "tenant '\(name)' has the \(left); delete that first")
         }
-        let view = View(name, try request.storedConfiguration())
+        let view = TenantBody(name, try request.storedConfiguration())
         guard view.users + view.bans + view.keys > 0 || view.hasRules else {
             return try await request.delete(.tenant(name), subject)
         }

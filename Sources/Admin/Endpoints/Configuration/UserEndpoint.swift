@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 import Policy
 
@@ -6,85 +7,23 @@ import Policy
 /// A generated secret is only in the response that creates it.
 enum UserEndpoint {
     static let routes = [
-        Route("GET", "/api/v1/users", role: .viewer, scope: .tenant, list),
-        Route("GET", "/api/v1/users/{name}", role: .viewer, scope: .tenant, show),
-        Route("PUT", "/api/v1/users/{name}", role: .admin, scope: .tenant, put),
-        Route("DELETE", "/api/v1/users/{name}", role: .admin, scope: .tenant, delete),
-        Route("POST", "/api/v1/import/users", role: .admin, scope: .tenant, importUsers),
-        Route("POST", "/api/v1/export/users", role: .admin, scope: .cluster, export),
+        Route("GET /api/v1/users?tenant&allTenants&prefix&limit&cursor", .viewer, .tenant, list),
+        Route("GET /api/v1/users/{name}?tenant", .viewer, .tenant, show),
+        Route("PUT /api/v1/users/{name}?tenant", .admin, .tenant, put),
+        Route("DELETE /api/v1/users/{name}?tenant", .admin, .tenant, delete),
+        Route("POST /api/v1/import/users?tenant", .admin, .tenant, importUsers),
+        Route("POST /api/v1/export/users?tenant&limit&cursor", .admin, .cluster, export),
     ]
 
     /// The most passwords that one import hashes, so that it ends within the request timeout.
     private static let importPasswordsMax = 100
     private static let warningsMax = 20
 
-    private struct PutBody: Decodable {
-        var password: String?
-        var passwordHash: String?
-        var generate: Bool?
-        var algorithm: String?
-        var tenant: String?
-    }
-
-    private struct ImportBody: Decodable {
-        struct User: Decodable {
-            var name: String
-            var tenant: String?
-            var password: String?
-            var passwordHash: String?
-            var generate: Bool?
-        }
-
-        var users: [User]
-        var keepExisting: Bool?
-    }
-
-    private struct ImportView: Encodable {
-        struct Secret: Encodable {
-            let name: String
-            let tenant: String
-            let secret: String
-        }
-
-        let created: Int
-        let replaced: Int
-        let unchanged, skipped: Int?
-        let secrets: [Secret]?
-        let warnings: [String]?
-    }
-
     /// A checked user of an import.
     private struct ImportItem {
         let user: StoredUser
         let change: StoredChange
-        let secret: ImportView.Secret?
-    }
-
-    private struct View: Encodable {
-        let name: String
-        let tenant: String
-        let algorithm: String
-        let revision: UInt64
-        var secret: String?
-        var warnings: [String]?
-
-        init(_ user: StoredUser, _ revision: UInt64) {
-            name = user.name
-            tenant = user.tenant.text
-            algorithm =
-                switch user.password {
-                case .scrypt: "scrypt"
-                case .pbkdf2: "pbkdf2"
-                case .scram: "scram"
-                case .mosquitto: "mosquitto"
-                case .sha512: "sha512"
-                case .argon2id: "argon2id"
-                case .bcrypt: "bcrypt"
-                case .salted: "salted"
-                case .secret: "secret"
-                }
-            self.revision = revision
-        }
+        let secret: ImportedBody.Secret?
     }
 
     private static func subject(_ name: String, _ tenant: TenantName) -> String {
@@ -102,21 +41,21 @@ enum UserEndpoint {
         return name
     }
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "allTenants", "prefix", "limit", "cursor")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<Page<UserBody>> {
         let isAll = try request.wantsAllTenants(without: "prefix")
         return try request.page(of: StoredUser.self, in: isAll ? .all : .only(request.tenant())) {
-            View($0.record, $0.revision)
+            UserBody($0.record, $0.revision)
         }
     }
 
     /// As with a backup, only the cluster's administrator gets the hashes, and that is audited.
-    static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "limit", "cursor")
+    static func export(_ request: AdminRequest) async throws(Problem) -> Output<
+        Page<ExportedUserBody>
+    > {
         let tenant = try request.tenantOrCluster()
         request.audit.describe("password hashes of \(tenant.owner)")
         return try request.page(of: StoredUser.self, in: tenant.map { .only($0) } ?? .all) {
-            exported($0.record)
+            ExportedUserBody($0.record)
         }
     }
 
@@ -128,21 +67,21 @@ enum UserEndpoint {
         ]
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<UserBody> {
         let (name, tenant) = (request.parameters[0], try request.tenant())
         guard let found = try request.storedConfiguration().user(name, in: tenant) else {
             throw .notFound(subject(name, tenant))
         }
-        var view = View(found.record, found.revision)
+        var view = UserBody(found.record, found.revision)
         view.warnings = warnings([found.record], request)
         return .versioned(view, found.revision)
     }
 
-    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func put(_ request: AdminRequest, _ input: Input<UserRequestBody>) async throws(Problem)
+        -> Output<UserBody>
+    {
         let standard = try request.tenant()
-        let (name, body) = (request.parameters[0], try request.decode(PutBody.self))
+        let (name, body) = (request.parameters[0], try input.decode())
         let tenant = try request.tenantOrCluster(inBody: body.tenant) ?? standard
         guard let algorithm = PasswordEntry.Algorithm(rawValue: body.algorithm ?? "scrypt") else {
             throw .member("algorithm", "one of scrypt, pbkdf2, scram")
@@ -156,23 +95,23 @@ enum UserEndpoint {
             algorithm: algorithm, request)
         let user = StoredUser(tenant: tenant, name: name, password: credential.entry)
         let applied = try await request.put(user, subject(name, tenant))
-        var view = View(user, applied.revision)
+        var view = UserBody(user, applied.revision)
         view.secret = credential.secret
         view.warnings = warnings([user], request)
         return applied.response(view)
     }
 
-    static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let tenant = try request.tenant()
         let name = try existingName(request, tenant)
         return try await request.delete(.user(name, in: tenant), subject(name, tenant))
     }
 
-    static func importUsers(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    static func importUsers(_ request: AdminRequest, _ input: Input<UserImportBody>)
+        async throws(Problem) -> Output<ImportedBody>
+    {
         let standard = try request.tenant()
-        let body = try request.decode(ImportBody.self)
+        let body = try input.decode()
         var items = try await checkedItems(body, standard, request)
         if body.keepExisting == true {
             let stored = try request.storedConfiguration()
@@ -191,16 +130,16 @@ enum UserEndpoint {
                 .conflict, "conditionFailed",
                 "another request has just created one of the users; nothing was imported; retry")
         }
-        return .json(
-            ImportView(
-                created: existed.count { !$0 }, replaced: existed.count { $0 },
-                unchanged: unchanged == 0 ? nil : unchanged,
-                skipped: body.keepExisting == true ? body.users.count - items.count : nil,
-                secrets: secrets.isEmpty ? nil : secrets, warnings: warnings(users, request)))
+        var summary = ImportedBody(existed: existed)
+        summary.unchanged = unchanged.nonZero
+        summary.skipped = body.keepExisting == true ? body.users.count - items.count : nil
+        summary.secrets = secrets.nonEmpty
+        summary.warnings = warnings(users, request)
+        return .json(summary)
     }
 
     private static func checkedItems(
-        _ body: ImportBody, _ standard: TenantName, _ request: AdminRequest
+        _ body: UserImportBody, _ standard: TenantName, _ request: AdminRequest
     ) async throws(Problem) -> [ImportItem] {
         let items = body.users
         try Problem.checkImportSize("users", items.count)
@@ -225,7 +164,7 @@ enum UserEndpoint {
                     throw .invalidRecord("\(subject(item.name, tenant)) is in the list twice")
                 }
                 let secret = credential.secret.map {
-                    ImportView.Secret(name: item.name, tenant: tenant.text, secret: $0)
+                    ImportedBody.Secret(name: item.name, tenant: tenant.text, secret: $0)
                 }
                 checked.append(ImportItem(user: user, change: change, secret: secret))
             } catch {

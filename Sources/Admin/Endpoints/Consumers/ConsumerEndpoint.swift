@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 import Queues
@@ -7,7 +7,11 @@ import Queues
 /// The endpoint that lists groups, sinks, stream readers and the sessions with the largest
 /// backlogs. It reads all kinds at the same time, and each twice, which gives the rates.
 enum ConsumerEndpoint {
-    static let routes = [Route("GET", "/api/v1/consumers", role: .viewer, scope: .tenant, list)]
+    static let routes = [
+        Route(
+            "GET /api/v1/consumers?tenant&allTenants&kind&name&stream&limit", .viewer, .tenant, list
+        )
+    ]
 
     /// Where consumers are found.
     private enum Source: CaseIterable {
@@ -26,8 +30,7 @@ enum ConsumerEndpoint {
     /// A group's record has a client ID of one more byte than its name.
     private static let nameBytesMax = Int(UInt16.max) - 1
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "allTenants", "kind", "name", "stream", "limit")
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<ConsumerListBody> {
         let selection = try selection(request)
         let kind = try kind(request)
         let sources = Source.allCases.filter { kind == nil || kind == $0.kind }
@@ -37,11 +40,7 @@ enum ConsumerEndpoint {
         var list = ConsumerList()
         for part in parts { list.add(part) }
         list.trim(to: selection.limit)
-        return .json(
-            JSONValue.fields([
-                "items": .list(list.consumers.map(json)), "truncated": .flag(list.isTruncated),
-                "warnings": .list(list.warnings.map(JSONValue.text)),
-            ]))
+        return .json(ConsumerListBody(list))
     }
 
     private static func selection(_ request: AdminRequest) throws(Problem) -> ConsumerSelection {
@@ -95,27 +94,4 @@ enum ConsumerEndpoint {
         }
     }
 
-    private static func json(_ consumer: Consumer) -> JSONValue {
-        let id = consumer.id
-        let blocker = consumer.blocker.map { blocker in
-            JSONValue.fields([
-                "code": .text(blocker.code.rawValue), "text": .text(blocker.text),
-                "sequence": blocker.sequence.map(JSONValue.number),
-                "member": blocker.member.map(JSONValue.text),
-            ])
-        }
-        return .fields([
-            "kind": .text(id.kind.rawValue), "tenant": .text(id.tenant.text),
-            "name": .text(id.name), "group": consumer.declaredName.map(JSONValue.text),
-            "stream": id.stream.map(JSONValue.text), "filter": id.filter.map(JSONValue.text),
-            "backlog": consumer.backlog.map(JSONValue.integer),
-            "backlogBytes": consumer.backlogBytes.map(JSONValue.integer),
-            "lag": consumer.lag.map(JSONValue.integer),
-            "oldestAgeSeconds": consumer.oldestAgeSeconds.map(JSONValue.integer),
-            "rate": consumer.rate.map(JSONValue.decimal),
-            "deadLetters": consumer.deadLetters.map(JSONValue.integer),
-            "retentionPercent": consumer.retentionPercent.map(JSONValue.integer),
-            "blockedBy": blocker,
-        ])
-    }
 }

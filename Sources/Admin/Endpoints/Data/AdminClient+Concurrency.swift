@@ -75,9 +75,7 @@ extension AdminClient {
     func cursor(
         after previous: NodeID?, _ search: AdminSearch
     ) async throws(Problem) -> PageCursor? {
-        guard case .nodes(let nodes) = try await queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
+        let nodes = try await self.nodes()
         let next = nodes.first { node in
             let isLater = previous.map { $0 < node.node } ?? true
             return isLater && node.state != .down && (search.node ?? node.node) == node.node

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import HTTPTypes
 import MQTT
@@ -8,23 +9,26 @@ import NodeServices
 /// Endpoints that publish many messages, and that publish with an idempotency key.
 enum BatchEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/publish/batch", role: .operator, scope: .tenant, publishBatch),
-        Route("PUT", "/api/v1/messages/{idempotencyKey}", role: .operator, scope: .tenant, put),
+        Route("POST /api/v1/publish/batch", .operator, .tenant, publishBatch),
+        Route("PUT /api/v1/messages/{idempotencyKey}", .operator, .tenant, put),
     ]
 
-    static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let publish = try AdminPublish(try request.decode(PublishBody.self), request)
+    static func put(_ request: AdminRequest, _ input: Input<PublishBody>) async throws(Problem)
+        -> Output<KeyedOutcomeBody>
+    {
+        let publish = try AdminPublish(try input.decode(), request)
         let key = try key(request.parameters[0])
         request.audit.describe("topic \(publish.message.topic.text)")
-        return .json(try await publishOnce(publish, key: key, request.client))
+        let outcome = try await publishOnce(publish, key: key, request.client)
+        return .json(KeyedOutcomeBody(outcome: outcome))
     }
 
     /// Nothing is published unless the whole body is well-formed and the caller may publish in all
     /// its tenants. After that, each message succeeds or fails by itself.
-    static func publishBatch(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(BatchBody.self)
+    static func publishBatch(_ request: AdminRequest, _ input: Input<BatchBody>)
+        async throws(Problem) -> Output<BatchResultBody>
+    {
+        let body = try input.decode()
         guard (1...DataLimits.itemsMax).contains(body.messages.count) else {
             throw .member("messages", "a list of 1 to \(DataLimits.itemsMax) messages")
         }
@@ -46,7 +50,7 @@ enum BatchEndpoint {
         results += publishes[results.count...].map { _ in PublishResult(late) }
         let failed = results.count { $0.error != nil }
         request.audit.describe("\(results.count) messages, \(failed) failed")
-        return .json(BatchResult(results: results, failed: failed))
+        return .json(BatchResultBody(results: results, failed: failed))
     }
 
     /// Returns the key in the `Idempotency-Key` header or in the body, if there is one.
@@ -105,7 +109,8 @@ enum BatchEndpoint {
             do throws(Problem) {
                 // A caller's key cannot contain the zero byte.
                 let key = batchKey + [0] + Array(String(index).utf8)
-                return try await publishOnce(publishes[index], key: key, client)
+                return PublishResult(
+                    outcome: try await publishOnce(publishes[index], key: key, client))
             } catch {
                 return PublishResult(error)
             }
@@ -115,7 +120,7 @@ enum BatchEndpoint {
     /// Stores the message with its key, and waits until the fan-out is complete.
     static func publishOnce(
         _ publish: AdminPublish, key: [UInt8], _ client: AdminClient
-    ) async throws(Problem) -> PublishResult {
+    ) async throws(Problem) -> String {
         let target = AdminGateway.Target.any(BucketHash.hash(key))
         let stored = try await client.data(
             .publishOnce(publish, key: key, fingerprint: publish.message.fingerprint), target)
@@ -134,7 +139,7 @@ enum BatchEndpoint {
             // The message is stored, so no failure from here on means that it had no effect.
             let state = await client.ask(.data(.publishState(publish.tenant, key: key)), target)
             if state == .data(.keyed(.complete)) {
-                return PublishResult(outcome: stored == .keyed(.stored) ? "accepted" : "duplicate")
+                return stored == .keyed(.stored) ? "accepted" : "duplicate"
             }
             if state == .data(.keyed(.queueFull)) {
                 throw Problem(ReasonCode.quotaExceeded, isRetained: false)
@@ -146,11 +151,8 @@ enum BatchEndpoint {
     }
 }
 
-private struct BatchBody: Decodable {
-    let messages: [PublishBody]
-    let idempotencyKey: String?
-
-    func publishes(_ request: AdminRequest) throws(Problem) -> [AdminPublish] {
+extension BatchBody {
+    fileprivate func publishes(_ request: AdminRequest) throws(Problem) -> [AdminPublish] {
         var publishes: [AdminPublish] = []
         for (index, message) in messages.enumerated() {
             do throws(Problem) {
@@ -165,24 +167,8 @@ private struct BatchBody: Decodable {
     }
 }
 
-/// The outcome of one message, or its error.
-struct PublishResult: Encodable, Sendable {
-    fileprivate struct Failure: Encodable {
-        let status: Int
-        let code, detail: String
+extension PublishResult {
+    fileprivate init(_ problem: Problem) {
+        self.init(status: problem.status.code, code: problem.code, detail: problem.detail)
     }
-
-    private var outcome: String?
-    fileprivate var error: Failure?
-
-    init(outcome: String) { self.outcome = outcome }
-
-    init(_ problem: Problem) {
-        error = Failure(status: problem.status.code, code: problem.code, detail: problem.detail)
-    }
-}
-
-private struct BatchResult: Encodable {
-    let results: [PublishResult]
-    let failed: Int
 }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NIOCore
 import NodeAPI
@@ -8,23 +9,25 @@ import NodeAPI
 /// which the caller repeats it. Repeating any part of the work is harmless.
 enum BulkEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/disconnect", role: .operator, scope: .tenant, disconnect),
-        Route("POST", "/api/v1/expire/sessions", role: .operator, scope: .tenant, expireSessions),
-        Route("POST", "/api/v1/expire/retained", role: .operator, scope: .tenant, expireRetained),
+        Route("POST /api/v1/disconnect", .operator, .tenant, disconnect),
+        Route("POST /api/v1/expire/sessions", .operator, .tenant, expireSessions),
+        Route("POST /api/v1/expire/retained", .operator, .tenant, expireRetained),
     ]
 
-    static func expireSessions(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(SessionExpiryBody.self)
+    static func expireSessions(_ request: AdminRequest, _ input: Input<SessionExpiryBody>)
+        async throws(Problem) -> Output<BulkProgressBody>
+    {
+        let body = try input.decode()
         let list = AdminList(tenant: try request.tenant(named: body.tenant))
         return try await expire(list, body.cursor, request, "idle for \(body.idleSeconds) s") {
             .expireSessions($0, idleSeconds: body.idleSeconds)
         }
     }
 
-    static func expireRetained(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(RetainedExpiryBody.self)
+    static func expireRetained(_ request: AdminRequest, _ input: Input<RetainedExpiryBody>)
+        async throws(Problem) -> Output<BulkProgressBody>
+    {
+        let body = try input.decode()
         var list = AdminList(tenant: try request.tenant(named: body.tenant))
         list.pattern = Array((body.filter ?? "#").utf8)
         guard list.pattern.count <= UInt16.max else { throw Problem(.filterInvalid) }
@@ -37,7 +40,7 @@ enum BulkEndpoint {
     private static func expire(
         _ list: AdminList, _ cursor: String?, _ request: AdminRequest, _ subject: String,
         _ step: (AdminList) -> DataRequest
-    ) async throws(Problem) -> APIResponse {
+    ) async throws(Problem) -> Output<BulkProgressBody> {
         var list = list
         list.cursor = try PageCursor(cursor).inner
         var total = 0
@@ -49,14 +52,15 @@ enum BulkEndpoint {
             total += count
             list.cursor = next
         } while !list.cursor.isEmpty && NIODeadline.now() < end
-        return .json(BulkProgress(total, PageCursor(next: list.cursor)))
+        return .json(BulkProgressBody(total, cursor: PageCursor(next: list.cursor)?.text))
     }
 
     // MARK: Disconnect
 
-    static func disconnect(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let body = try request.decode(DisconnectBody.self)
+    static func disconnect(_ request: AdminRequest, _ input: Input<DisconnectBody>)
+        async throws(Problem) -> Output<BulkProgressBody>
+    {
+        let body = try input.decode()
         var list = AdminList(tenant: try request.tenant(named: body.tenant))
         try body.checkSelection()
         let redirect = try body.redirect()
@@ -71,7 +75,7 @@ enum BulkEndpoint {
                 try await disconnect(name, redirect, client)
             }
             total = closed.count { $0 }
-            return .json(BulkProgress(total, nil))
+            return .json(BulkProgressBody(total, cursor: nil))
         }
         let node = try await body.node?.resolve(client)
         try list.select(
@@ -91,7 +95,7 @@ enum BulkEndpoint {
             }
             cursor = try await client.cursor(after: position.node, list.search)
         }
-        return .json(BulkProgress(total, cursor))
+        return .json(BulkProgressBody(total, cursor: cursor?.text))
     }
 
     /// Returns false if the client is not connected.
@@ -111,21 +115,7 @@ enum BulkEndpoint {
     }
 }
 
-private struct SessionExpiryBody: Decodable {
-    let tenant, cursor: String?
-    let idleSeconds: UInt32
-}
-
-private struct RetainedExpiryBody: Decodable {
-    let tenant, filter, cursor: String?
-    let ageSeconds: UInt32
-}
-
-private struct DisconnectBody: Decodable {
-    let tenant, prefix, user, address, serverReference, cursor: String?
-    let clientIDs: [String]?
-    let node: NodeReference?
-    let all, permanent: Bool?
+extension DisconnectBody {
 
     /// The selected clients, for the audit event.
     var selection: String {
@@ -163,17 +153,5 @@ private struct DisconnectBody: Decodable {
             let redirect = AdminRedirect(isPermanent: permanent == true, reference: serverReference)
         else { throw .member("serverReference", "at most 65,535 bytes without control characters") }
         return redirect
-    }
-}
-
-private struct BulkProgress: Encodable {
-    let count: Int
-    let isComplete: Bool
-    let cursor: String?
-
-    init(_ count: Int, _ next: PageCursor?) {
-        self.count = count
-        isComplete = next == nil
-        cursor = next?.text
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NodeAPI
 
@@ -6,6 +7,9 @@ import NodeAPI
 /// Persistent sessions come first, from the ranges, and then the transient sessions of each node in
 /// turn. A search by address visits only the nodes, because the ranges do not know addresses.
 struct SessionSearch: Sendable {
+    static let parameters =
+        "tenant&prefix&online&user&address&node&filter&topic&limit&cursor&client&details&allTenants"
+
     var list: AdminList
     var start: PageCursor
     /// If it is known, the search skips the nodes and ranges where the tenant has nothing.
@@ -14,9 +18,6 @@ struct SessionSearch: Sendable {
 
     /// Reads the conditions, the limit and the cursor from the query string.
     init(_ request: AdminRequest) async throws(Problem) {
-        try request.allowQuery(
-            "tenant", "prefix", "online", "user", "address", "node", "filter", "topic", "limit",
-            "cursor", "client", "allTenants", "details")
         list = AdminList(tenant: try request.tenant())
         let reference = request.query("node").map { NodeReference($0) }
         let node = try await reference?.resolve(request.client, code: "queryInvalid")

@@ -71,9 +71,7 @@ extension AdminClient {
     private func recipients(
         of request: DiagnosticRequest, only wanted: NodeID?
     ) async throws(Problem) -> (ClusterResponses, [WorkerAddress]) {
-        guard case .nodes(let members) = try await queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
+        let members = try await self.nodes()
         var responses = ClusterResponses(nodes: members.filter { $0.node == wanted ?? $0.node })
         if let wanted, responses.nodes.isEmpty {
             throw .badRequest("queryInvalid", "no node has the ID \(wanted.rawValue)")

@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 
@@ -34,22 +34,13 @@ struct ClusterResponses: Sendable {
         outdated.formUnion(other.outdated)
     }
 
-    // MARK: JSON
+    var gaps: NodeGaps { NodeGaps(unreachable: unreachable, outdated: outdated) }
 
-    /// An object of `members`, with the ID and the name of the node that it is about.
-    func item(of node: NodeID?, _ members: KeyValuePairs<String, JSONValue?>) -> JSONValue {
-        JSONValue.fields(members).adding([
-            "node": node.map { .number($0.rawValue) },
-            "nodeName": node.flatMap(name(of:)).map { .text($0) },
-        ])
+    func origin(_ node: NodeID) -> NodeOrigin {
+        NodeOrigin(node: node.rawValue, nodeName: name(of: node))
     }
 
-    /// An object of `members`, with the nodes whose part is missing.
-    func response(_ members: KeyValuePairs<String, JSONValue?>) -> APIResponse {
-        .json(
-            JSONValue.fields(members).adding([
-                "unreachableNodes": .list(unreachable.sorted().map { .number($0) }),
-                "outdatedNodes": .list(outdated.sorted().map { .number($0) }),
-            ]))
+    func list<Item>(_ items: [Item]) -> Output<ClusterList<Item>> {
+        .json(ClusterList(items, gaps: gaps))
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import MQTT
 import NodeAPI

@@ -1,3 +1,4 @@
+import APIModel
 import NodeAPI
 import Policy
 import Queues

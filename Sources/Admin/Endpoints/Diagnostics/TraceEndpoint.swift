@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NodeAPI
 import Policy
@@ -6,69 +7,16 @@ import Policy
 /// go to any node.
 enum TraceEndpoint {
     static let routes = [
-        Route("POST", "/api/v1/traces", role: .viewer, scope: .tenant, start),
-        Route("GET", "/api/v1/traces/{id}", role: .viewer, scope: .tenant, read),
-        Route("DELETE", "/api/v1/traces/{id}", role: .viewer, scope: .tenant, stop),
+        Route("POST /api/v1/traces?tenant", .viewer, .tenant, start),
+        Route("GET /api/v1/traces/{id}?tenant", .viewer, .tenant, read),
+        Route("DELETE /api/v1/traces/{id}?tenant", .viewer, .tenant, stop),
     ]
 
-    private struct StartBody: Decodable {
-        let client, topic, address: String?
-        let seconds, rate: Int?
-        let payloads, messages: Bool?
-    }
-
-    private struct StartedBody: Encodable {
-        let id: String
-        let seconds: UInt16
-        let unreachableNodes, outdatedNodes: [UInt64]
-    }
-
-    private struct RecordsBody: Encodable {
-        var records: [RecordBody] = []
-        var skipped = 0
-        var finished = true
-        var unreachableNodes: [UInt64] = []
-        var outdatedNodes: [UInt64] = []
-    }
-
-    private struct RecordBody: Encodable {
-        let time, node: UInt64
-        let direction, type, clientID, peer, detail: String
-        let nodeName, topic, payload, payloadBase64: String?
-        let qos, payloadBytes, count: Int?
-        let retain, truncated: Bool?
-
-        init(_ record: TraceRecord, _ node: NodeID, name: String?) {
-            nodeName = name
-            time = record.milliseconds
-            self.node = node.rawValue
-            direction =
-                switch record.direction {
-                case .inbound: "in"
-                case .outbound: "out"
-                case .event: "event"
-                }
-            type = record.type
-            clientID = CredentialMask.apply(to: record.clientID)
-            peer = record.peer
-            detail = CredentialMask.apply(to: record.detail)
-            topic = record.topic.isEmpty ? nil : CredentialMask.apply(to: record.topic)
-            // Every release writes these fields into the detail of a PUBLISH.
-            let words = record.type == "PUBLISH" ? record.detail.split(separator: " ") : []
-            let numbers = ["qos=", "bytes=", "count="].map { name in
-                words.first { $0.hasPrefix(name) }.flatMap { Int($0.dropFirst(name.count)) }
-            }
-            (qos, payloadBytes, count) = (numbers[0], numbers[1], numbers[2])
-            retain = numbers[0] == nil ? nil : words.contains("retain")
-            let preview = record.payload.map { PayloadPreview($0, of: numbers[1] ?? 0) }
-            (payload, payloadBase64) = (preview?.text, preview?.base64)
-            truncated = preview?.truncated
-        }
-    }
-
-    static func start(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func start(_ request: AdminRequest, _ input: Input<TraceRequestBody>)
+        async throws(Problem) -> Output<TraceBody>
+    {
         let name = try name(SecureRandom.uint64(), request)
-        let wanted = try request.decode(StartBody.self)
+        let wanted = try input.decode()
         let options = try options(wanted)
         if options.hasPayloads { try request.caller.require(role: .operator) }
         let responses = try await request.client.askEveryWorker(
@@ -80,40 +28,37 @@ enum TraceEndpoint {
                     + "\(DiagnosticLimits.tracesMax) in all can run; stop one or wait until it ends"
             )
         }
-        let body = StartedBody(
-            id: String(name.id, radix: 16), seconds: options.seconds,
-            unreachableNodes: responses.unreachable.sorted(),
-            outdatedNodes: responses.outdated.sorted())
+        let body = TraceBody(
+            id: String(name.id, radix: 16), seconds: options.seconds, gaps: Inline(responses.gaps))
         return .json(body, status: .created)
     }
 
-    static func read(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func read(_ request: AdminRequest) async throws(Problem) -> Output<TraceRecordsBody> {
         let responses = try await ask(DiagnosticRequest.readTrace, request)
-        var (body, missing) = (RecordsBody(), responses.unreachable)
+        var (body, missing) = (TraceRecordsBody(), responses.unreachable)
         for (node, outcome) in responses.outcomes {
             guard case .records(let batch) = outcome else {
                 missing.insert(node.rawValue)
                 continue
             }
             let name = responses.name(of: node)
-            body.records += batch.records.map { RecordBody($0, node, name: name) }
+            body.records += batch.records.map { TraceRecordBody($0, node, name: name) }
             body.skipped += batch.skipped
             body.finished = body.finished && batch.isFinished
         }
         // The sort is stable, so the records of one worker keep their order.
         body.records.sort { $0.time < $1.time }
+        var outdated: Set<UInt64> = []
         if missing != responses.unreachable {
             // Older releases do not run watches.
             let older = try? await request.client.nodes(olderThan: .isolation).map(\.rawValue)
-            body.outdatedNodes = missing.subtracting(responses.unreachable).intersection(
-                older ?? []
-            ).sorted()
+            outdated = missing.subtracting(responses.unreachable).intersection(older ?? [])
         }
-        body.unreachableNodes = missing.subtracting(body.outdatedNodes).sorted()
+        body.gaps = Inline(NodeGaps(unreachable: missing.subtracting(outdated), outdated: outdated))
         return .json(body)
     }
 
-    static func stop(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func stop(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         _ = try await ask(DiagnosticRequest.stopTrace, request)
         return .nothing
     }
@@ -134,14 +79,13 @@ enum TraceEndpoint {
     }
 
     private static func name(_ id: UInt64, _ request: AdminRequest) throws(Problem) -> TraceName {
-        try request.allowQuery("tenant")
         return TraceName(
             id: id, tenant: try request.tenant(),
             mayReadPayloads: request.caller.role.includes(.operator),
             maySeeAllTenants: request.caller.tenant == nil)
     }
 
-    private static func options(_ body: StartBody) throws(Problem) -> TraceOptions {
+    private static func options(_ body: TraceRequestBody) throws(Problem) -> TraceOptions {
         guard body.client ?? body.topic ?? body.address != nil else {
             throw Problem(
                 .unprocessableContent, "selectorMissing",

@@ -1,12 +1,12 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 
 /// The endpoint that explains whether a client can connect or would receive a message, and what was
 /// dropped.
 enum WhyEndpoint {
-    static let routes = [Route("GET", "/api/v1/why", role: .viewer, scope: .tenant, explain)]
+    static let routes = [Route("GET /api/v1/why?\(WhyQuery.parameters)", .viewer, .tenant, explain)]
 
     /// How long a drop casts doubt on the next message of its topic.
     private static let doubtMinutes: UInt64 = 10
@@ -15,32 +15,18 @@ enum WhyEndpoint {
         .noLocal, .sessionClosed, .retainRefused, .willSuppressed,
     ]
 
-    private struct Body: Encodable {
-        let tenant, clientID, topic: String
-        let subscription: SubscriptionBody?
-        var verdict = "", summary = ""
-        var qos: UInt8?
-        var size: Int?
-        var assumption: String?
-        var findings: [JSONValue] = [], drops: [JSONValue] = [], refusals: [JSONValue] = []
-        var unreachableNodes: [UInt64] = [], outdatedNodes: [UInt64] = []
-    }
-
-    static func explain(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func explain(_ request: AdminRequest) async throws(Problem) -> Output<ExplanationBody> {
         let query = try WhyQuery(request)
         var prediction = DeliveryPrediction(query, request)
         try await prediction.run()
         var (findings, missing) = (prediction.findings, ClusterResponses())
-        var body = Body(
-            tenant: query.receiver.tenant.text, clientID: query.receiver.clientID.text,
-            topic: query.topic.text,
-            subscription: prediction.subscription.map { SubscriptionBody($0) })
+        var body = ExplanationBody(query.receiver, topic: query.topic, prediction.subscription)
         if query.sink == nil {
             let diagnosis = try await ConnectDiagnosis(query, prediction.session, request)
             findings += diagnosis.findings
             missing = diagnosis.responses
             body.refusals = missing.refusals.prefix(DiagnosticLimits.dropsShown).map {
-                missing.item($0, of: $1)
+                RefusalBody($0, of: missing.origin($1))
             }
         }
         if query.topic.isEmpty {
@@ -59,11 +45,8 @@ enum WhyEndpoint {
             (body.qos, body.size) = (query.qos.rawValue, query.payloadBytes)
             body.assumption = query.assumption
         }
-        body.findings = findings.map {
-            ["code": .text($0.code), "effect": .text("\($0.effect)"), "text": .text($0.text)]
-        }
-        body.unreachableNodes = missing.unreachable.sorted()
-        body.outdatedNodes = missing.outdated.sorted()
+        body.findings = findings.map(FindingBody.init)
+        body.gaps = Inline(missing.gaps)
         return .json(body)
     }
 
@@ -101,9 +84,9 @@ enum WhyEndpoint {
         return [Finding("recentDrops", .mayPrevent, text)]
     }
 
-    private static func drops(_ responses: ClusterResponses) -> [JSONValue] {
+    private static func drops(_ responses: ClusterResponses) -> [RecentDropBody] {
         responses.drops.sorted { $0.drop.isMoreRelevant(than: $1.drop) }
             .prefix(DiagnosticLimits.dropsShown).sorted { $0.drop.lastAt > $1.drop.lastAt }
-            .map { responses.item($0, of: $1) }
+            .map { RecentDropBody($0, of: responses.origin($1)) }
     }
 }

@@ -6,6 +6,7 @@ import Queues
 
 /// The imagined message of a `why` request.
 struct WhyQuery: Sendable {
+    static let parameters = "tenant&client&sink&topic&qos&size&publisher&user&address"
     private static let payloadSizes = 0...268_435_455
 
     /// For a sink, the name under which the drops of the topic's partition are recorded.
@@ -27,8 +28,6 @@ struct WhyQuery: Sendable {
     }
 
     init(_ request: AdminRequest) throws(Problem) {
-        try request.allowQuery(
-            "tenant", "client", "sink", "topic", "qos", "size", "publisher", "user", "address")
         user = try Self.name("user", request)?.text
         address = request.query("address").flatMap { IPAddress($0) }
         if address == nil, request.query("address") != nil {

@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import MQTT
 import NodeAPI
 import Queues
@@ -8,18 +8,8 @@ import Sinks
 
 /// Skipping a message, and trying a definition on a sample message.
 extension SinkEndpoint {
-    private struct Sample: Decodable {
-        let topic: String
-        let payload, clientID: String?
-        let qos: UInt8?
-        let retain: Bool?
-        let userProperties: [UserPropertyBody]?
-        /// The JSON text of a definition to try instead of the stored one.
-        let definition: String?
-    }
 
-    func skip(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("partition")
+    func skip(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let stored = try find(request.parameters[0], request)
         let last = stored.record.partitions - 1
         let partition = try request.number("partition", 0...last)
@@ -30,9 +20,10 @@ extension SinkEndpoint {
         return .nothing
     }
 
-    func test(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
-        let sample = try request.decode(Sample.self)
+    func test(_ request: AdminRequest, _ input: Input<SinkSampleBody>) async throws(Problem)
+        -> Output<SinkPreviewBody>
+    {
+        let sample = try input.decode()
         var message = SinkMessage(
             topic: Array(sample.topic.utf8), payload: Array((sample.payload ?? "").utf8))
         var search = AdminSearch()
@@ -49,8 +40,7 @@ extension SinkEndpoint {
             }
             message.appendUserProperty(name: name, value: value)
         }
-        let body = try previewed(sample.definition, request).sink?.preview(message) ?? []
-        return APIResponse(status: .ok, contentType: "application/json", body: body)
+        return .bytes(try previewed(sample.definition, request).sink?.preview(message) ?? [])
     }
 
     /// The given definition as it would run, or else the stored one.

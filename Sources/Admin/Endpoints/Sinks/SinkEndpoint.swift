@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import HTTPTypes
 import JSONCoding
@@ -22,18 +23,18 @@ struct SinkEndpoint {
         }
         let common =
             [
-                Route("GET", "/api/v1/\(role)s", role: .viewer, scope: .tenant, list),
-                Route("GET", one, role: .viewer, scope: .tenant, show),
-                Route("PUT", one, role: .admin, scope: .cluster, put),
-                Route("DELETE", one, role: .admin, scope: .cluster, delete),
-                Route("POST", one + "/pause", role: .operator, scope: .cluster, pause),
-                Route("POST", one + "/resume", role: .operator, scope: .cluster, resume),
-                Route("GET", one + "/history", role: .viewer, scope: .tenant, history),
+                Route("GET /api/v1/\(role)s?tenant", .viewer, .tenant, list),
+                Route("GET \(one)?tenant", .viewer, .tenant, show),
+                Route("PUT \(one)?pause", .admin, .cluster, put),
+                Route("DELETE \(one)?purge", .admin, .cluster, delete),
+                Route("POST \(one)/pause", .operator, .cluster, pause),
+                Route("POST \(one)/resume", .operator, .cluster, resume),
+                Route("GET \(one)/history?tenant&since", .viewer, .tenant, history),
             ] + letters.routes
         guard role == .sink else { return common }
         return common + [
-            Route("POST", one + "/skip", role: .admin, scope: .cluster, skip),
-            Route("POST", one + "/test", role: .admin, scope: .cluster, test),
+            Route("POST \(one)/skip?partition", .admin, .cluster, skip),
+            Route("POST \(one)/test", .admin, .cluster, test),
         ]
     }
 
@@ -66,48 +67,59 @@ struct SinkEndpoint {
         }
     }
 
-    private func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private func body(_ status: ConnectorStatus, _ request: AdminRequest) -> ConnectorStatusBody {
+        var body = ConnectorStatusBody(
+            status, in: request.configurationStore.snapshot, now: request.wallTime)
+        if request.caller.tenant == nil, request.caller.role == .admin {
+            body.definition = try? JSONReader.decode(status.record.definition)
+        }
+        return body
+    }
+
+    private func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ItemList<ConnectorStatusBody>
+    > {
         let tenant = try request.tenantOrCluster()
         let stored = try request.storedConfiguration().connectors.filter {
             $0.record.role == role && (tenant == nil || tenant == $0.record.tenant)
         }
         let statuses = stored.isEmpty ? [] : try await run(request) { try $0.status(of: stored) }
-        return .json(["items": .list(statuses.map { $0.json(for: request) })] as JSONValue)
+        return .json(ItemList(items: statuses.map { body($0, request) }))
     }
 
-    private func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private func show(_ request: AdminRequest) async throws(Problem) -> Output<ConnectorStatusBody>
+    {
         let stored = try find(request.parameters[0], request)
         let status = try await run(request) { try $0.status(of: [stored])[0] }
-        return .versioned(status.json(for: request), status.revision)
+        return .versioned(body(status, request), status.revision)
     }
 
-    private func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "since")
+    private func history(_ request: AdminRequest) async throws(Problem) -> Output<
+        HistoryBody<ConnectorSampleBody>
+    > {
         let key = SinkSample.key(
             role: role.rawValue, name: try find(request.parameters[0], request).record.name)
-        return try await MonitorEndpoint.history(.sinkSamples, request) { entries in
-            entries.reduce(into: SinkSample()) { $0.add($1, key: key) }.json
+        return try await MonitorEndpoint.history({ .journal(.sinkSamples, from: $0) }, request) {
+            $1.reduce(into: SinkSample()) { $0.add($1, key: key) }.body(at: $0)
         }
     }
 
-    private func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("pause")
-        try request.requireJSON()
+    private func put(_ request: AdminRequest, _ input: Input<ConnectorDefinitionBody>)
+        async throws(Problem) -> Output<ConnectorStatusBody>
+    {
+        let json = try input.bytes()
         let pauses = try request.flag("pause") == true
-        let (definition, condition) = (try parse(request.body, request), try request.condition())
+        let (definition, condition) = (try parse(json, request), try request.condition())
         request.audit.note(definition.record(number: 0).tenant)
         request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
         let (status, isNew) = try await run(request) {
             try $0.put(definition, pauses: pauses, if: condition)
         }
         return .versioned(
-            status.json(for: request), status.revision, status: isNew ? .created : .ok)
+            body(status, request), status.revision, status: isNew ? .created : .ok)
     }
 
-    private func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("purge")
+    private func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         try await run(request) {
             try $0.delete(request.parameters[0], purges: purges, if: condition)
@@ -115,20 +127,22 @@ struct SinkEndpoint {
         return .nothing
     }
 
-    private func pause(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    private func pause(_ request: AdminRequest) async throws(Problem) -> Output<ConnectorStatusBody>
+    {
         try await setPaused(true, request)
     }
 
-    private func resume(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    private func resume(_ request: AdminRequest) async throws(Problem) -> Output<
+        ConnectorStatusBody
+    > {
         try await setPaused(false, request)
     }
 
     private func setPaused(_ isPaused: Bool, _ request: AdminRequest) async throws(Problem)
-        -> APIResponse
+        -> Output<ConnectorStatusBody>
     {
-        try request.allowQuery()
         let status = try await run(request) { try $0.setPaused(isPaused, request.parameters[0]) }
-        return .versioned(status.json(for: request), status.revision)
+        return .versioned(body(status, request), status.revision)
     }
 }
 

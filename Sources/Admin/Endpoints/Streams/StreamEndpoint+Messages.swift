@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import MQTT
 import NodeAPI
 import Policy
@@ -13,8 +13,9 @@ extension StreamEndpoint {
     /// Longer than any stream, and small enough to convert to an integer.
     private static let stepMillisecondsMax = 1e15
 
-    static func messages(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter", "start", "until", "order", "limit", "cursor")
+    static func messages(_ request: AdminRequest) async throws(Problem) -> Output<
+        StreamMessagePageBody
+    > {
         var query = try query(request)
         guard [nil, "oldest", "newest"].contains(request.query("order")) else {
             throw invalid("order", "oldest or newest")
@@ -24,20 +25,19 @@ extension StreamEndpoint {
         let record = try find(request).record
         let page = try await run(request) { [query] in
             var search = try StreamSearch(query, in: record, $0)
-            var items: [JSONValue] = []
+            var items: [StreamMessageBody] = []
             var bytes = 0
             while items.count < query.messagesMax, bytes < pageBytes, let found = try search.next()
             {
-                items.append(json(found))
+                items.append(StreamMessageBody(found))
                 bytes += found.message.byteCount
             }
-            return json(items, search)
+            return StreamMessagePageBody(items: items, gap: search.hasGap, cursor: search.cursor)
         }
         return .json(page)
     }
 
-    static func series(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter", "field", "start", "until", "step", "cursor")
+    static func series(_ request: AdminRequest) async throws(Problem) -> Output<StreamSeriesBody> {
         var query = try query(request)
         let start = (request.query("start") ?? "1h").trimmingPrefix("since=")
         guard let since = WallTime(moment: String(start), now: request.wallTime) else {
@@ -54,7 +54,7 @@ extension StreamEndpoint {
                 min(max((Units.duration($0) ?? .zero) / .milliseconds(1), 0), stepMillisecondsMax))
         }
         let record = try find(request).record
-        let page = try await run(request) { [query] administration -> JSONValue? in
+        let page = try await run(request) { [query] administration -> StreamSeriesBody? in
             var search = try StreamSearch(query, in: record, administration)
             guard var series = StreamSeries(search.times, step: step) else { return nil }
             while let message = try search.next()?.message {
@@ -62,9 +62,7 @@ extension StreamEndpoint {
                     series.add(value, at: message.time.milliseconds)
                 }
             }
-            return json(series.points.map(json), search).adding([
-                "stepMilliseconds": .number(series.step)
-            ])
+            return StreamSeriesBody(series, search)
         }
         guard let page else {
             throw invalid(
@@ -100,40 +98,4 @@ extension StreamEndpoint {
         .badRequest("queryInvalid", "'\(name)' must be \(valid)")
     }
 
-    private static func json(_ items: [JSONValue], _ search: StreamSearch) -> JSONValue {
-        .fields([
-            "items": .list(items), "gap": .flag(search.hasGap),
-            "cursor": search.cursor.map { .text($0) },
-        ])
-    }
-
-    private static func json(_ point: StreamSeries.Point) -> JSONValue {
-        [
-            "time": .number(point.time), "count": .integer(point.count),
-            "min": .decimal(point.minimum),
-            "max": .decimal(point.maximum), "sum": .decimal(point.sum),
-            "mean": .decimal(point.sum / Double(point.count)),
-        ]
-    }
-
-    private static func json(_ found: StreamSearch.Found) -> JSONValue {
-        let message = found.message
-        let text = String(validating: message.payload, as: UTF8.self)
-        let properties = AdminProperties(encoded: message.properties)
-        let pairs = (properties?.userProperties ?? []).map { pair -> JSONValue in
-            ["name": .text(pair.name.text), "value": .text(pair.value.text)]
-        }
-        return .fields([
-            "position": .text(found.position), "publishedAt": JSONValue(message.time),
-            "topic": .text(message.topic.text),
-            "publisher": .text(message.clientID.text), "qos": .integer(Int(message.qos.rawValue)),
-            "retain": .flag(message.retain),
-            text == nil ? "payloadBase64" : "payload": .text(text ?? message.payload.base64),
-            "payloadBytes": .integer(message.payload.count),
-            "userProperties": pairs.isEmpty ? nil : .list(pairs),
-            "contentType": properties?.contentType.map { .text($0.text) },
-            "responseTopic": properties?.responseTopic.map { .text($0.text) },
-            "correlationDataBase64": properties?.correlationData.map { .text($0.base64) },
-        ])
-    }
 }

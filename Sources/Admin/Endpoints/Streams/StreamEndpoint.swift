@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import MQTT
 import NodeAPI
 import Policy
@@ -9,22 +9,19 @@ import Sinks
 
 /// Endpoints for the streams of a tenant.
 enum StreamEndpoint {
-    private struct Purge: Decodable {
-        let before: JSONValue?
-        let filter, cursor: String?
-    }
 
     /// A stream shows this many readers, with the largest lag first.
     private static let readersMax = 100
     private static let one = "/api/v1/streams/{name}"
+    private static let search = "tenant&filter&start&until&cursor"
     static let routes = [
-        Route("GET", "/api/v1/streams", role: .viewer, scope: .tenant, list),
-        Route("GET", one, role: .viewer, scope: .tenant, show),
-        Route("PUT", one, role: .admin, scope: .tenant, put),
-        Route("DELETE", one, role: .admin, scope: .tenant, delete),
-        Route("GET", one + "/messages", role: .viewer, scope: .tenant, messages),
-        Route("GET", one + "/series", role: .viewer, scope: .tenant, series),
-        Route("POST", one + "/purge", role: .operator, scope: .tenant, purge),
+        Route("GET /api/v1/streams?tenant&topic", .viewer, .tenant, list),
+        Route("GET \(one)?tenant", .viewer, .tenant, show),
+        Route("PUT \(one)?tenant", .admin, .tenant, put),
+        Route("DELETE \(one)?tenant", .admin, .tenant, delete),
+        Route("GET \(one)/messages?\(search)&order&limit", .viewer, .tenant, messages),
+        Route("GET \(one)/series?\(search)&field&step", .viewer, .tenant, series),
+        Route("POST \(one)/purge?tenant", .operator, .tenant, purge),
     ]
 
     static func find(_ request: AdminRequest) throws(Problem) -> Versioned<StoredStream> {
@@ -46,8 +43,9 @@ enum StreamEndpoint {
         }
     }
 
-    private static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "topic")
+    private static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ItemList<StreamBody>
+    > {
         let scope: StoredConfiguration.Scope =
             try request.tenantOrCluster().map { .only($0) } ?? .all
         let topic = request.query("topic").map { Array($0.utf8) }
@@ -55,11 +53,10 @@ enum StreamEndpoint {
             topic.map($0.record.keeps) ?? true
         }
         let statuses = stored.isEmpty ? [] : try await run(request) { $0.status(of: stored) }
-        return .json(["items": .list(statuses.map(json))] as JSONValue)
+        return .json(ItemList(items: statuses.map(StreamBody.init)))
     }
 
-    private static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func show(_ request: AdminRequest) async throws(Problem) -> Output<StreamBody> {
         let stored = try find(request)
         let (status, readers) = try await run(request) {
             (
@@ -67,17 +64,17 @@ enum StreamEndpoint {
                 $0.readers(in: stored.record.tenant, of: stored.record.name)
             )
         }
-        let shown = readers.items.prefix(readersMax).map { json(reader: $0) }
-        let body = json(status).adding([
-            "readers": .list(shown), "readerCount": .integer(readers.items.count),
-            "readersComplete": .flag(readers.isComplete),
-        ])
+        var body = StreamBody(status)
+        body.readers = readers.items.prefix(readersMax).map(StreamReaderBody.init)
+        body.readerCount = readers.items.count
+        body.readersComplete = readers.isComplete
         return .versioned(body, stored.revision)
     }
 
-    private static func put(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
-        try request.requireJSON()
+    private static func put(_ request: AdminRequest, _ input: Input<StreamDefinitionBody>)
+        async throws(Problem) -> Output<StreamBody>
+    {
+        let json = try input.bytes()
         let tenant = try request.tenant()
         let condition = try request.condition()
         let existing = request.configurationStore.snapshot.stream(
@@ -86,7 +83,7 @@ enum StreamEndpoint {
         do {
             record = try StoredStream(
                 request.parameters[0], in: tenant, number: SecureRandom.uint64() >> 16,
-                json: request.body, partitions: existing?.partitions)
+                json: json, partitions: existing?.partitions)
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
@@ -97,8 +94,8 @@ enum StreamEndpoint {
                 .awaitInterimFilters(for: record)
             return result
         }
-        let warning = await diskWarning(for: record, request.client)
-        let body = json(status).adding(["warnings": warning.map { .list([.text($0)]) }])
+        var body = StreamBody(status)
+        body.warnings = await diskWarning(for: record, request.client).map { [$0] }
         return .versioned(body, status.revision, status: isNew ? .created : .ok)
     }
 
@@ -125,8 +122,7 @@ enum StreamEndpoint {
             || (request.admin.keyTable.entries ?? []).contains { ($0.tenant ?? tenant) != tenant }
     }
 
-    private static func delete(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let record = try find(request).record
         let condition = try request.condition()
         try await run(request) {
@@ -138,10 +134,11 @@ enum StreamEndpoint {
         return .nothing
     }
 
-    private static func purge(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func purge(_ request: AdminRequest, _ input: Input<StreamPurgeBody>)
+        async throws(Problem) -> Output<StreamBody>
+    {
         let stored = try find(request)
-        let body = try request.decode(Purge.self)
+        let body = try input.decode()
         let before = body.before ?? (body.filter == nil ? "" : "now")
         let text = before.text ?? before.integer.map(String.init) ?? ""
         let time = WallTime(moment: text, now: request.wallTime)
@@ -159,54 +156,13 @@ enum StreamEndpoint {
                 $0.status(of: [stored])[0]
             )
         }
-        let result = json(status).adding([
-            "purged": filter == nil ? nil : .number(outcome.erased),
-            "cursor": outcome.next.map { .text($0.description) },
-        ])
+        var result = StreamBody(status)
+        result.purged = filter == nil ? nil : outcome.erased
+        result.cursor = outcome.next?.description
         return .versioned(result, stored.revision)
     }
 
     static let momentForms =
         "an age such as 15m, a date such as 2026-12-27T09:30:00Z, or milliseconds since 1970"
 
-    private static func json(reader: StreamReaderStatus) -> JSONValue {
-        .fields([
-            "kind": .text(reader.kind.rawValue), "name": .text(reader.name),
-            "filter": .text(reader.filter), "connected": .flag(reader.isConnected),
-            "backlog": reader.backlog.map { .number($0) }, "lag": reader.lag.map { .number($0) },
-            "oldestAt": reader.oldestAt.map { .number($0.milliseconds) },
-            "gap": .flag(reader.hasGap),
-        ])
-    }
-
-    static func definition(of record: StoredStream) -> JSONValue {
-        [
-            "topics": .list(record.topics.map(JSONValue.text)), "key": .text(record.keyText),
-            "partitions": .integer(record.partitions),
-            "keep": [
-                "age": .text(Units.text(duration: record.age)),
-                "bytes": .text(Units.text(bytes: record.bytes)),
-            ],
-        ]
-    }
-
-    private static func json(_ status: StreamStatus) -> JSONValue {
-        let record = status.record
-        let partitions = status.partitions.map {
-            JSONValue.fields([
-                "partition": .integer($0.number), "firstOffset": .number($0.first),
-                "nextOffset": .number($0.end),
-                "messages": .number($0.messages), "bytes": .number($0.bytes),
-                "oldestAt": $0.oldestAt.map { .number($0) },
-            ])
-        }
-        return .fields([
-            "name": .text(record.name), "tenant": .text(record.tenant.text),
-            "revision": .number(status.revision),
-            "state": .text(status.state.rawValue), "definition": definition(of: record),
-            "messages": .number(status.messages),
-            "bytes": .number(status.bytes), "oldestAt": status.oldestAt.map { .number($0) },
-            "partitions": .list(partitions),
-        ])
-    }
 }

@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Queues
 
@@ -7,12 +7,16 @@ import Queues
 ///
 /// Each round scans one part of every worker's connections, and keeps only the best so far.
 enum RankingEndpoint {
-    static let routes = [Route("GET", "/api/v1/traffic", role: .viewer, scope: .tenant, list)]
+    static let routes = [
+        Route("GET /api/v1/traffic?tenant&allTenants&limit&sort&rate", .viewer, .tenant, list)
+    ]
 
     /// `rate` is in thousandths per second, and nil in a ranking by totals.
     private typealias Entry = (node: NodeID, client: RankingPage.Client, rate: UInt64?)
 
-    static func list(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterList<RankedClientBody>
+    > {
         let query = try query(request)
         if try request.flag("rate") == true { return try await byRate(query, request.client) }
         var best: [Entry] = []
@@ -28,12 +32,12 @@ enum RankingEndpoint {
             let entries: [Entry] = page.clients.map { (node, $0, nil) }
             best = top(best + entries, query)
         }
-        return responses.response(["items": .list(best.map(json))])
+        return responses.list(best.map { RankedClientBody($0.client, on: $0.node, rate: $0.rate) })
     }
 
     /// Scans twice; see `TrafficBaseline`.
     private static func byRate(_ query: RankingQuery, _ client: AdminClient)
-        async throws(Problem) -> APIResponse
+        async throws(Problem) -> Output<ClusterList<RankedClientBody>>
     {
         let memory = BaselineMemory()
         defer { withExtendedLifetime(memory) {} }
@@ -60,7 +64,7 @@ enum RankingEndpoint {
                 best = top(best + entries, query)
             }
         }
-        return responses.response(["items": .list(best.map(json))])
+        return responses.list(best.map { RankedClientBody($0.client, on: $0.node, rate: $0.rate) })
     }
 
     private static func top(_ entries: [Entry], _ query: RankingQuery) -> [Entry] {
@@ -71,7 +75,6 @@ enum RankingEndpoint {
     }
 
     private static func query(_ request: AdminRequest) throws(Problem) -> RankingQuery {
-        try request.allowQuery("tenant", "allTenants", "sort", "rate", "limit")
         let sort = request.query("sort") ?? "messagesIn"
         guard let counter = Traffic.Counter.allCases.first(where: { "\($0)" == sort }) else {
             throw .badRequest(
@@ -82,17 +85,4 @@ enum RankingEndpoint {
             limit: try request.limit())
     }
 
-    private static func json(_ entry: Entry) -> JSONValue {
-        let client = entry.client
-        return client.traffic.json.adding([
-            "tenant": .text(client.tenant), "clientID": .text(client.clientID),
-            "user": .text(client.user), "connectedAt": .number(client.connectedAt),
-            "node": .number(entry.node.rawValue),
-            "rate": entry.rate.map { .decimal((Double($0) / 100).rounded() / 10) },
-        ])
-    }
-}
-
-extension Traffic {
-    var json: JSONValue { .object(Counter.allCases.map { JSONMember("\($0)", .number(self[$0])) }) }
 }

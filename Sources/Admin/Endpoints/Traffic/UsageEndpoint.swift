@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import NodeAPI
 import Policy
 
@@ -9,12 +9,11 @@ enum UsageEndpoint {
     private static let recentIntervals: UInt64 = 3
 
     static let routes = [
-        Route("GET", "/api/v1/tenants/{name}/usage", role: .viewer, scope: .tenant, usage),
-        Route("GET", "/api/v1/tenants/{name}/history", role: .viewer, scope: .tenant, history),
+        Route("GET /api/v1/tenants/{name}/usage", .viewer, .tenant, usage),
+        Route("GET /api/v1/tenants/{name}/history?since", .viewer, .tenant, history),
     ]
 
-    static func usage(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery()
+    static func usage(_ request: AdminRequest) async throws(Problem) -> Output<TenantUsageBody> {
         let name = try request.tenant(named: request.parameters[0])
         var responses = try await request.client.askEveryWorker(.tenantMetrics(name))
         let samples = try await request.client.askEveryNode(
@@ -28,30 +27,29 @@ enum UsageEndpoint {
             nodes[node] = part
         }
         let settings = request.configurationStore.tenants.settings(for: name)
-        let records = quota(
+        let records = TenantUsageBody.Quota(
             "TotalStoredRecordBytes",
             used: UInt64(try request.storedConfiguration().memoryBytes(of: name)),
             limit: UInt64(settings.totalStoredRecordBytes))
         let streams = try request.storedConfiguration().streams(in: .only(name)).map(\.record)
-        let reserved = quota(
+        let reserved = TenantUsageBody.Quota(
             "TotalStreamBytes",
             used: streams.reduce(0) { $0 + UInt64($1.isDeleted ? 0 : $1.bytes) },
             limit: UInt64(settings.totalStreamBytes))
-        return responses.response([
-            "tenant": .text(name.text),
-            "connections": .number(nodes.values.reduce(0) { $0 &+ $1.connections }),
-            "totals": total.traffic.json.adding(["dropped": .number(total.dropCount)]),
-            "rates": TenantSample(of: name, in: samples.newestEntries).ratesJSON,
-            "quotas": .list(fullest(nodes.values.flatMap(\.quotas)) + [records, reserved]),
-        ])
+        let body = TenantUsageBody(
+            total, connections: nodes.values.reduce(0) { $0 &+ $1.connections },
+            rates: TenantSample(of: name, in: samples.newestEntries),
+            quotas: fullest(nodes.values.flatMap(\.quotas)) + [records, reserved],
+            gaps: responses.gaps)
+        return .json(body)
     }
 
-    static func history(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("since")
+    static func history(_ request: AdminRequest) async throws(Problem) -> Output<
+        HistoryBody<TenantSampleBody>
+    > {
         let name = try request.tenant(named: request.parameters[0])
         return try await MonitorEndpoint.history({ .tenantHistory(name, from: $0) }, request) {
-            let sum = TenantSample(of: name, in: $0)
-            return ["rates": sum.ratesJSON, "gauges": ["connections": .number(sum.connections)]]
+            TenantSampleBody(TenantSample(of: name, in: $1), at: $0)
         }
     }
 
@@ -62,17 +60,14 @@ enum UsageEndpoint {
     }
 
     /// Each node enforces a quota by its own count, so the node that is nearest to it matters.
-    private static func fullest(_ quotas: [MetricsSnapshot.Quota]) -> [JSONValue] {
+    private static func fullest(_ quotas: [MetricsSnapshot.Quota]) -> [TenantUsageBody.Quota] {
         func rank(_ quota: MetricsSnapshot.Quota) -> (Double, UInt64) {
             (quota.limit == 0 ? -1 : Double(quota.used) / Double(quota.limit), quota.used)
         }
         return ResourceType.allCases.compactMap { resource in
             quotas.filter { $0.resource == resource }.max { rank($0) < rank($1) }
-                .map { quota(resource.name, used: $0.used, limit: $0.limit) }
+                .map { TenantUsageBody.Quota(resource.name, used: $0.used, limit: $0.limit) }
         }
     }
 
-    private static func quota(_ name: String, used: UInt64, limit: UInt64) -> JSONValue {
-        .fields(["name": .text(name), "used": .number(used), "limit": .nonZero(limit)])
-    }
 }

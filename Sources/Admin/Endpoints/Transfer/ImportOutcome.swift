@@ -1,4 +1,4 @@
-import JSONCoding
+import APIModel
 
 /// What an import did with one item. Each item succeeds or fails by itself.
 enum ImportOutcome: Equatable, Sendable {
@@ -11,17 +11,14 @@ enum ImportOutcome: Equatable, Sendable {
         self = .failed("\(subject): \(problem.detail)")
     }
 
-    static func response(_ outcomes: [ImportOutcome]) -> APIResponse {
-        func count(_ kinds: ImportOutcome...) -> JSONValue {
-            .integer(outcomes.count(where: kinds.contains))
-        }
-        var failures: [JSONValue] = []
-        for case .failed(let reason) in outcomes { failures.append(.text(reason)) }
-        let body: JSONValue = [
-            "created": count(.created), "replaced": count(.replaced, .unchanged),
-            "unchanged": count(.unchanged), "skipped": count(.skipped),
-            "failures": .list(failures),
-        ]
+    static func response(_ outcomes: [ImportOutcome]) -> Output<ImportOutcomeBody> {
+        func count(_ kinds: ImportOutcome...) -> Int { outcomes.count(where: kinds.contains) }
+        var body = ImportOutcomeBody()
+        body.created = count(.created)
+        body.replaced = count(.replaced, .unchanged)
+        body.unchanged = count(.unchanged)
+        body.skipped = count(.skipped)
+        for case .failed(let reason) in outcomes { body.failures.append(reason) }
         return .json(body)
     }
 }

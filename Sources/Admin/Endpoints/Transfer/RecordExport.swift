@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import JSONCoding
 import NodeAPI
@@ -9,7 +10,8 @@ import Policy
 /// The switches over `StoredKind` make a new kind fail to compile until it is exported.
 enum RecordExport {
     static let routes = [
-        Route("POST", "/api/v1/export/records", role: .admin, scope: .cluster, export)
+        Route(
+            "POST /api/v1/export/records?except&limit&cursor&constraints", .admin, .cluster, export)
     ]
 
     /// A page ends once its records have this many bytes, because rule sets can be large.
@@ -24,8 +26,9 @@ enum RecordExport {
     }
 
     /// A cursor is the key of the next record, which begins with its kind.
-    private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("except", "limit", "cursor", "constraints")
+    private static func export(_ request: AdminRequest) async throws(Problem) -> Output<
+        RecordPageBody
+    > {
         let (limit, omitted) = (try request.limit(), try omittedKinds(request))
         let wantsConstraints = try request.flag("constraints") == true
         var cursor = try PageCursor(request.query("cursor")).inner
@@ -38,7 +41,9 @@ enum RecordExport {
         var (items, count, byteCount) = ([JSONValue](), 0, 0)
         while let kind = StoredKind(rawValue: cursor[0]) {
             guard count < limit, byteCount < pageBytesMax else {
-                return .json(Page(items, cursor: PageCursor(inner: cursor)))
+                return .json(
+                    RecordPageBody(
+                        items: items, cursor: PageCursor(inner: cursor).text, constraints: nil))
             }
             guard !omitted.isSuperset(of: names(of: kind)) else {
                 cursor = [kind.rawValue + 1]
@@ -52,9 +57,8 @@ enum RecordExport {
             byteCount += step.byteCount
             cursor = step.cursor.isEmpty ? [kind.rawValue + 1] : step.cursor
         }
-        guard wantsConstraints else { return .json(Page(items, cursor: nil)) }
-        let constraints = try await RecordConstraints.json(request)
-        return .json(["items": .list(items), "constraints": constraints] as JSONValue)
+        let constraints = wantsConstraints ? try await RecordConstraints(request) : nil
+        return .json(RecordPageBody(items: items, cursor: nil, constraints: constraints))
     }
 
     /// This node's view may be old. Once it confirms an empty batch, it is current.
@@ -159,7 +163,7 @@ enum RecordExport {
         guard !record.isDeleted else { return nil }
         return .fields([
             "name": .text(record.name), "tenant": .text(record.tenant.text),
-            "definition": StreamEndpoint.definition(of: record),
+            "definition": StreamDefinitionBody(record).jsonValue,
         ])
     }
 
@@ -167,7 +171,7 @@ enum RecordExport {
         guard !record.isDeleted else { return nil }
         return .fields([
             "name": .text(record.name), "tenant": .text(record.tenant.text),
-            "definition": GroupEndpoint.definition(of: record),
+            "definition": GroupDefinitionBody(record).jsonValue,
         ])
     }
 }

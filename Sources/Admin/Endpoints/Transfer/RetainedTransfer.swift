@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NodeAPI
 import Policy
@@ -9,17 +10,14 @@ enum RetainedTransfer {
     private static let bytesPerControlMin = 4
 
     static let routes = [
-        Route("GET", "/api/v1/export/retained", role: .viewer, scope: .tenant, export),
-        Route("POST", "/api/v1/import/retained", role: .operator, scope: .tenant, importAll),
+        Route("GET /api/v1/export/retained?tenant&filter&limit&cursor", .viewer, .tenant, export),
+        Route("POST /api/v1/import/retained?tenant&keepExisting", .operator, .tenant, importAll),
     ]
 
-    private struct ImportBody: Decodable {
-        let retained: [PublishBody]
-    }
-
     /// A page is the response of one range, which bounds its bytes.
-    private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "filter", "limit", "cursor")
+    private static func export(_ request: AdminRequest) async throws(Problem) -> Output<
+        Page<RetainedMessageBody>
+    > {
         let list = try RetainedEndpoint.selection(request)
         let client = request.client
         guard case .retained(let page, let cursor) = try await client.data(.retained(list)) else {
@@ -28,9 +26,9 @@ enum RetainedTransfer {
         let found = try await client.map(page) { item throws(Problem) in
             try await find(item.topic, list.tenant, client)
         }
-        var items: [RetainedDetail] = []
+        var items: [RetainedMessageBody] = []
         for case (let message, let expiresAt)? in found {
-            var item = RetainedDetail(message, expiresAt: expiresAt)
+            var item = RetainedMessageBody(message, expiresAt: expiresAt)
             let controls = message.payload.count(where: { $0 < 0x20 })
             if controls > message.payload.count / bytesPerControlMin {
                 item.payload = nil
@@ -38,7 +36,7 @@ enum RetainedTransfer {
             }
             items.append(item)
         }
-        return .json(Page(items, cursor: PageCursor(next: cursor)))
+        return .json(Page(items, cursor: PageCursor(next: cursor)?.text))
     }
 
     private static func find(_ topic: [UInt8], _ tenant: TenantName, _ client: AdminClient)
@@ -51,12 +49,13 @@ enum RetainedTransfer {
         return nil
     }
 
-    private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "keepExisting")
+    private static func importAll(_ request: AdminRequest, _ input: Input<RetainedImportBody>)
+        async throws(Problem) -> Output<ImportOutcomeBody>
+    {
         let tenant = try request.tenant()
         let client = request.client
         let keepsExisting = try request.flag("keepExisting") == true
-        let items = try request.decode(ImportBody.self).retained
+        let items = try input.decode().retained
         try Problem.checkImportSize("retained", items.count)
         var publishes: [AdminPublish] = []
         var topics: Set<[UInt8]> = []

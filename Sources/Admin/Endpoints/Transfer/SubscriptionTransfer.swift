@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import NodeAPI
 import Policy
@@ -6,20 +7,9 @@ import Policy
 /// creates the sessions whose clients have not connected yet.
 enum SubscriptionTransfer {
     static let routes = [
-        Route("GET", "/api/v1/export/subscriptions", role: .viewer, scope: .tenant, export),
-        Route("POST", "/api/v1/import/subscriptions", role: .operator, scope: .tenant, importAll),
+        Route("GET /api/v1/export/subscriptions?tenant&limit&cursor", .viewer, .tenant, export),
+        Route("POST /api/v1/import/subscriptions?tenant", .operator, .tenant, importAll),
     ]
-
-    /// A subscription with its session.
-    private struct Item: Codable {
-        let clientID, user: String
-        let sessionExpiryInterval: Int?
-        let subscription: SubscriptionBody
-    }
-
-    private struct ImportBody: Decodable {
-        let subscriptions: [Item]
-    }
 
     /// The checked items of one client.
     private struct Wanted {
@@ -28,7 +18,7 @@ enum SubscriptionTransfer {
         let expirySeconds: UInt32
         var subscriptions: [AdminSubscription] = []
 
-        init(_ item: Item, in tenant: TenantName) throws(Problem) {
+        init(_ item: SessionSubscriptionBody, in tenant: TenantName) throws(Problem) {
             name = AdminSessionName(tenant: tenant, clientID: Array(item.clientID.utf8))
             user = Array(item.user.utf8)
             guard (1...0xFFFF).contains(name.clientID.count), !name.clientID.contains(0) else {
@@ -45,8 +35,9 @@ enum SubscriptionTransfer {
     }
 
     /// A page is the response of one range, with the subscriptions that it has cut off.
-    private static func export(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant", "limit", "cursor")
+    private static func export(_ request: AdminRequest) async throws(Problem) -> Output<
+        Page<SessionSubscriptionBody>
+    > {
         var list = AdminList(tenant: try request.tenant())
         list.limit = try request.limit()
         list.cursor = try PageCursor(request.query("cursor")).inner
@@ -56,20 +47,17 @@ enum SubscriptionTransfer {
             case .sessionPage(let page) = try await request.client.queryOrThrow(
                 .storedSessions(list))
         else { throw Problem(.unavailable) }
-        var items: [Item] = []
+        var items: [SessionSubscriptionBody] = []
         // A replay has a position, and only a client can start one.
         let hasReplays =
             request.configurationStore.snapshot.count(of: .stream, in: .only(list.tenant)) > 0
         for session in page.sessions where session.expirySeconds > 0 {
             let all = try await subscriptions(of: session, list.tenant, request.client)
             items += all.filter { !hasReplays || ParsedTopic(replay: $0.filter) == nil }.map {
-                Item(
-                    clientID: session.clientID.text, user: session.user.text,
-                    sessionExpiryInterval: Int(session.expirySeconds),
-                    subscription: SubscriptionBody($0))
+                SessionSubscriptionBody($0, of: session)
             }
         }
-        return .json(Page(items, cursor: PageCursor(next: page.cursor)))
+        return .json(Page(items, cursor: PageCursor(next: page.cursor)?.text))
     }
 
     private static func subscriptions(
@@ -89,11 +77,12 @@ enum SubscriptionTransfer {
         return found
     }
 
-    private static func importAll(_ request: AdminRequest) async throws(Problem) -> APIResponse {
-        try request.allowQuery("tenant")
+    private static func importAll(_ request: AdminRequest, _ input: Input<SubscriptionImportBody>)
+        async throws(Problem) -> Output<ImportOutcomeBody>
+    {
         let tenant = try request.tenant()
         let client = request.client
-        let items = try request.decode(ImportBody.self).subscriptions
+        let items = try input.decode().subscriptions
         try Problem.checkImportSize("subscriptions", items.count)
         var sessions: [Wanted] = []
         for (index, item) in items.enumerated() {

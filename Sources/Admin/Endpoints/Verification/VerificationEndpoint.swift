@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import KV
 import NIOCore
@@ -9,22 +10,21 @@ enum VerificationEndpoint {
     private static let path = "/api/v1/cluster/ranges/{range}/verification"
 
     static let routes = [
-        Route("POST", path, role: .operator, scope: .cluster, begin),
-        Route("GET", path, role: .viewer, scope: .cluster, show),
+        Route("POST \(path)", .operator, .cluster, begin),
+        Route("GET \(path)", .viewer, .cluster, show),
     ]
 
-    static func begin(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func begin(_ request: AdminRequest) async throws(Problem) -> Output<VerificationBody> {
         .json(try await verification(request, begins: true), status: .accepted)
     }
 
-    static func show(_ request: AdminRequest) async throws(Problem) -> APIResponse {
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<VerificationBody> {
         .json(try await verification(request, begins: false))
     }
 
     private static func verification(
         _ request: AdminRequest, begins: Bool
-    ) async throws(Problem) -> Verification {
-        try request.allowQuery()
+    ) async throws(Problem) -> VerificationBody {
         let range = try await RangeEndpoint.range(of: request).id
         let name = RangeNotation.text(of: range)
         switch try await request.client.verification(of: range, begins: begins) {
@@ -34,41 +34,14 @@ enum VerificationEndpoint {
         case .unsupported:
             throw Problem(
                 .conflict, "memoryStorage", "a node with storage: memory has no files to verify")
-        case .notVerified: return Verification(range: name, state: "none")
+        case .notVerified: return VerificationBody(range: name, state: "none")
         case .running(let startedAt):
-            return Verification(range: name, state: "running", startedAt: startedAt.milliseconds)
+            return VerificationBody(
+                range: name, state: "running", startedAt: startedAt.milliseconds)
         case .finished(let report):
-            return Verification(
-                range: name, state: "\(report.outcome)", startedAt: report.startedAt.milliseconds,
-                logIndex: report.logIndex,
-                replicas: report.replicas.map { Verification.Replica($0, in: report) })
+            return VerificationBody(range: name, report)
         }
     }
-}
-
-private struct Verification: Encodable {
-    struct Replica: Encodable {
-        let node: UInt64
-        let isVoter: Bool
-        let finding: String
-        var checksum: String?
-        var rows: UInt64?
-
-        init(_ replica: VerificationReport.Replica, in report: VerificationReport) {
-            node = replica.node.rawValue
-            isVoter = replica.isVoter
-            finding = "\(report.finding(of: replica))"
-            guard case .checksum(let sum, let count) = replica.result else { return }
-            let digits = String(sum, radix: 16)
-            checksum = String(repeating: "0", count: 16 - digits.count) + digits
-            rows = count
-        }
-    }
-
-    let range, state: String
-    var startedAt: UInt64?
-    var logIndex: UInt64?
-    var replicas: [Replica] = []
 }
 
 extension AdminClient {

@@ -1,36 +1,11 @@
+import APIModel
 import Base
 
-/// A node as a request names it: by its ID or by its `node.name`. A name is never a number.
-enum NodeReference: Decodable, Equatable, Sendable, CustomStringConvertible {
-    case id(UInt64)
-    case name(String)
-
-    init(_ text: String) { self = UInt64(text).map(Self.id) ?? .name(text) }
-
-    init(from decoder: any Decoder) throws {
-        let value = try decoder.singleValueContainer()
-        if let id = try? value.decode(UInt64.self) {
-            self = .id(id)
-        } else if let text = try? value.decode(String.self) {
-            self.init(text)
-        } else {
-            throw Problem.member(Problem.name(decoder.codingPath), "a node ID or name")
-        }
-    }
-
-    var description: String {
-        switch self {
-        case .id(let id): String(id)
-        case .name(let name): name
-        }
-    }
-
+extension NodeReference {
     /// Returns the node's ID, or nil if no node has the name. An ID is returned unchecked.
     func find(_ client: AdminClient) async throws(Problem) -> NodeID? {
         if case .id(let id) = self { return NodeID(id) }
-        guard case .nodes(let nodes) = try await client.queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
+        let nodes = try await client.nodes()
         let found = nodes.filter { !$0.name.isEmpty && self == .name($0.name) }.map(\.node)
         guard found.count < 2 else {
             let ids = found.map { String($0.rawValue) }.joined(separator: ", ")

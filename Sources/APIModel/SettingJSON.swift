@@ -2,12 +2,12 @@ import Policy
 
 /// The value of a tenant setting in JSON: a Boolean, an integer, or text in the syntax of the
 /// configuration file.
-enum SettingJSON: Codable {
+package enum SettingJSON: Codable, Sendable {
     case flag(Bool)
     case number(Int)
     case string(String)
 
-    init(_ row: SettingRow, _ value: SettingValue) {
+    package init(_ row: SettingRow, _ value: SettingValue) {
         let text = row.text(value)
         if case .text = value {
             self = .string(text)
@@ -16,13 +16,14 @@ enum SettingJSON: Codable {
         }
     }
 
-    static func object(_ values: [(row: SettingRow, value: SettingValue)]) -> [String: SettingJSON]
+    package static func object(_ values: [(row: SettingRow, value: SettingValue)]) -> [String:
+        SettingJSON]
     {
         Dictionary(values.map { ($0.row.name, SettingJSON($0.row, $0.value)) }) { $1 }
     }
 
     /// The value in the syntax of the configuration file.
-    var text: String {
+    package var text: String {
         switch self {
         case .flag(let flag): String(flag)
         case .number(let number): String(number)
@@ -30,21 +31,18 @@ enum SettingJSON: Codable {
         }
     }
 
-    init(from decoder: any Decoder) throws {
+    package init(from decoder: any Decoder) throws {
         let value = try decoder.singleValueContainer()
         if let flag = try? value.decode(Bool.self) {
             self = .flag(flag)
         } else if let number = try? value.decode(Int.self) {
             self = .number(number)
-        } else if let text = try? value.decode(String.self) {
-            self = .string(text)
         } else {
-            throw Problem.member(
-                Problem.name(decoder.codingPath), "true, false, an integer or a string")
+            self = .string(try value.decode(String.self))
         }
     }
 
-    func encode(to encoder: any Encoder) throws {
+    package func encode(to encoder: any Encoder) throws {
         var value = encoder.singleValueContainer()
         switch self {
         case .flag(let flag): try value.encode(flag)

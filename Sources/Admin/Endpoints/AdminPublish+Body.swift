@@ -1,22 +1,7 @@
+import APIModel
 import Base
 import MQTT
 import NodeAPI
-
-/// A message to publish, as a request body describes it.
-struct PublishBody: Decodable {
-    let tenant, topic, payload, payloadBase64: String?
-    let qos, messageExpiryInterval, payloadFormatIndicator: Int?
-    let retain: Bool?
-    let contentType, responseTopic, correlationDataBase64: String?
-    let userProperties: [UserPropertyBody]?
-    /// Only `RequestEndpoint` takes this.
-    var timeoutSeconds: Double?
-}
-
-/// An MQTT 5 user property in a request or response.
-struct UserPropertyBody: Codable {
-    let name, value: String?
-}
 
 extension AdminPublish {
     /// Validates `body`, and that the caller of `request` may publish in its tenant.

@@ -1,0 +1,55 @@
+import JSONCoding
+import Policy
+
+/// A stored ban.
+package struct BanBody: ResponseBody {
+    /// The connections for which the broker has made a ban.
+    package struct Flapping: ResponseBody {
+        package let user: String
+        package let address: String?
+    }
+
+    package var client, user, address, network: String?
+    package let tenant: String?
+    package let expiresAt: UInt64?
+    package let reason: String?
+    package let locked: Bool?
+    package let flapping: Flapping?
+    package let revision: UInt64
+    package var warnings: [String]?
+
+    package init(_ ban: StoredBan, _ revision: UInt64) {
+        switch ban.target {
+        case .client(let name): client = name
+        case .user(let name): user = name
+        case .network(let banned) where banned.prefixCount == 128: address = "\(banned.address)"
+        case .network(let banned): network = banned.description
+        }
+        tenant = ban.tenant?.text
+        expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
+        reason = ban.reason.isEmpty ? nil : ban.reason
+        locked = ban.isLocked ? true : nil
+        flapping = ban.origin.map { Flapping(user: $0.user, address: $0.address.nonEmpty) }
+        self.revision = revision
+    }
+}
+
+/// A ban to store.
+package struct BanRequestBody: Decodable {
+    package var client, user, address, network, tenant, reason: String?
+    package var durationSeconds, expiresAt: Int?
+    package var locked: Bool?
+
+    /// Takes the target from a query.
+    package init(query: (String) -> String?) {
+        client = query("client")
+        user = query("user")
+        address = query("address")
+        network = query("network")
+    }
+}
+
+/// Bans to store.
+package struct BanImportBody: Decodable {
+    package var bans: [BanRequestBody]
+}

@@ -1,0 +1,35 @@
+import APIModel
+import HTTPTypes
+
+/// The response of a handler. Its type names the body for the OpenAPI document, and is `Never` for
+/// a response without one.
+struct Output<Body>: Sendable {
+    var response: APIResponse
+}
+
+extension Output where Body: Encodable {
+    static func json(_ body: Body, status: HTTPResponse.Status = .ok) -> Self {
+        Self(response: .json(body, status: status))
+    }
+
+    /// A record with its revision as the ETag.
+    static func versioned(_ body: Body, _ revision: UInt64?, status: HTTPResponse.Status = .ok)
+        -> Self
+    {
+        var output = json(body, status: status)
+        if let revision { output.response.headers.append((name: .eTag, value: "\"\(revision)\"")) }
+        return output
+    }
+}
+
+extension Output where Body == Never {
+    static var nothing: Self { Self(response: APIResponse(status: .noContent)) }
+    static var accepted: Self { Self(response: APIResponse(status: .accepted)) }
+}
+
+extension Output {
+    /// A body that is encoded already.
+    static func bytes(_ body: [UInt8], contentType: String = "application/json") -> Self {
+        Self(response: APIResponse(status: .ok, contentType: contentType, body: body))
+    }
+}
