@@ -79,10 +79,12 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
 	tsc --project $(CONSOLE_FILES)
 
-docs: build ## regenerate the pages on commands, routes, configuration, metrics and conformance
-	$(GENERATE_LISTS)
+# The list of routes comes from the OpenAPI document in the broker, so the broker is built after that document.
+docs: deps ## regenerate the OpenAPI document, the console's types and the manual's lists
 	$(BUILD_TESTS)
-	APUS_WRITE_DOCS=1 $(RUN_TESTS) --filter 'Tidy|OptionTests|MonitoringPageTests'
+	APUS_WRITE_DOCS=1 $(RUN_TESTS) --filter 'Tidy|OptionTests|MonitoringPageTests|GeneratedFilesTests'
+	$(MAKE) build
+	$(GENERATE_LISTS)
 
 docs-check: build ## check that the lists of commands and routes are current
 	$(GENERATE_LISTS) --check

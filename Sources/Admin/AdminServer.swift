@@ -1,4 +1,5 @@
 import Base
+import CResources
 import EventLoops
 import Glibc
 import HTTPTypes
@@ -66,8 +67,11 @@ package final class AdminServer {
     /// The bound address, including the port that the kernel chose.
     package let address: String
 
-    /// The OpenAPI document.
-    package static var openAPI: [UInt8] { OpenAPIDocument.bytes }
+    /// The OpenAPI document, which `make docs` generates.
+    package static var openAPI: [UInt8] {
+        let resource = apus_openapi_document()
+        return Array(UnsafeBufferPointer(start: resource.bytes, count: resource.count))
+    }
 
     /// Binds the address and starts serving. Blocks until the port is open.
     package init(

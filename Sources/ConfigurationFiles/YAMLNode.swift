@@ -1,23 +1,23 @@
 /// A value of a YAML document. An alias is the node of its anchor, so nodes can be shared, but
 /// never form a cycle.
-final class YAMLNode {
+package final class YAMLNode {
     /// A text as it was written, without a type.
-    struct Scalar {
-        let text: String
+    package struct Scalar {
+        package let text: String
         /// Whether it has no quotes and is not a block.
-        let isPlain: Bool
+        package let isPlain: Bool
 
         var isMergeKey: Bool { isPlain && text == "<<" }
     }
 
     /// The three kinds of node.
-    enum Content {
+    package enum Content {
         case scalar(Scalar)
         case sequence([YAMLNode])
         case mapping([(key: YAMLNode, value: YAMLNode)])
     }
 
-    let content: Content
+    package let content: Content
     /// Where the node begins, counted from 1.
     let line: Int
     /// The levels of sequences and mappings in the node, with its aliases expanded.
@@ -35,5 +35,5 @@ final class YAMLNode {
             }
     }
 
-    var scalar: Scalar? { if case .scalar(let scalar) = content { scalar } else { nil } }
+    package var scalar: Scalar? { if case .scalar(let scalar) = content { scalar } else { nil } }
 }

@@ -4,9 +4,9 @@ import CYAML
 /// ignored, because an option's type decides how its value is read.
 ///
 /// No node is deeper than `depthMax`, even through aliases, so code may recurse over the result.
-struct YAMLParser {
+package struct YAMLParser {
     /// Why a text is refused. Lines count from 1.
-    struct Failure: Error {
+    package struct Failure: Error {
         let line: Int
         let problem: String
     }
@@ -27,7 +27,7 @@ struct YAMLParser {
     private var anchors: [String: YAMLNode] = [:]
 
     /// Returns nil if the text has no document. `text` must not be empty.
-    static func parse(_ text: String) throws(Failure) -> YAMLNode? {
+    package static func parse(_ text: String) throws(Failure) -> YAMLNode? {
         let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
         defer { parser.deallocate() }
         guard yaml_parser_initialize(parser) == 1 else { throw outOfMemory }

@@ -10,8 +10,8 @@ typedef struct {
     size_t count;
 } apus_resource;
 
-/// The fragments of the OpenAPI document. Each one is followed by a zero byte.
-apus_resource apus_openapi_fragments(void);
+/// The OpenAPI document.
+apus_resource apus_openapi_document(void);
 
 /// An embedded text file. Both strings end with a zero byte.
 typedef struct {

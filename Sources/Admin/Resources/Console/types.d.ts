@@ -36,244 +36,96 @@ interface PageContext {
   reload: () => void;
 }
 
-// The parts of the API's responses that the console reads. ../OpenAPI describes them.
+// The console's names for the responses of the API. `make docs` generates the namespace `API`.
 
-type Role = "viewer" | "operator" | "admin" | "metrics" | "publisher";
-interface Caller {
-  name?: string; source: "file" | "store" | "local"; role: Role; tenant?: string;
-  tenantFromUsername: boolean;
-}
+type Role = API.Caller["role"];
+type Caller = API.Caller;
 /** The nodes whose part of a response is missing. */
-interface Gaps { unreachableNodes?: number[]; outdatedNodes?: number[] }
-interface FromNode { node?: number; nodeName?: string }
+type Gaps = Pick<API.SessionPage, "unreachableNodes" | "outdatedNodes">;
+type FromNode = Pick<API.Alert, "node" | "nodeName">;
 interface ListPage<Item> extends Gaps { items: Item[]; cursor?: string }
 
 type Figures = Record<string, number>;
-interface Metrics { values: Figures; drops: Figures }
-interface ClusterMetrics { total: Metrics; silent: number[] }
-/** The metrics of one interval. Rates and drops are per second. */
-interface Sample {
-  time: number; partial: boolean; gauges: Figures; rates: Figures; drops: Figures;
-  p50: Figures; p99: Figures; sinks?: Figures;
-}
-interface SampleList extends Gaps { time: number; samples: Sample[] }
-interface Resources extends FromNode {
-  memoryUsedBytes: number; memoryLimitBytes?: number; diskFreeBytes?: number;
-  diskSizeBytes?: number; uptimeSeconds?: number;
-}
-interface Alert extends FromNode {
-  name: string; severity: "warning" | "critical"; summary: string; action: string; tenant?: string;
-  since?: number; consumer?: { kind: string; name?: string; stream?: string };
-}
-interface LogLine extends FromNode { time: number; level: string; text: string }
-interface NodeOption { name: string; value: string; isDefault: boolean; description: string }
-interface Listener {
-  name: string; kind: string; address: string; tls: boolean; options: NodeOption[];
-}
-interface Certificate { listener: string; path: string; kind: string; expiresAt: number }
-interface NodeConfiguration {
-  listeners: Listener[]; certificates: Certificate[]; authentication: NodeOption[];
-  webhooks: NodeOption[];
-}
-interface RangeExport {
-  id: string; cluster: string; clusterVersion: number; end?: string; time: number; term: number;
-  wallTime?: number;
-}
+type Metrics = API.MetricValues;
+type ClusterMetrics = API.ClusterMetrics;
+type Sample = API.MetricsSample;
+type SampleList = Pick<API.History, "time" | "samples"> & Gaps;
+type Resources = API.Resources;
+type Alert = API.Alert;
+type LogLine = API.LogLine;
+type NodeOption = API.Option;
+type Listener = API.Listener;
+type Certificate = API.Certificate;
+type NodeConfiguration = API.Configuration;
+type RangeExport = API.Export;
 
-interface ClusterNode {
-  id: number; name: string; address: string; version: string; state: "up" | "down" | "leaving";
-  isReachable: boolean; isDrained: boolean; clients: number; rangesLed: number; rangesVoted: number;
-  isExcluded: boolean; isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean;
-  isJoining: boolean; role: "full" | "front" | "store"; zone: string;
-  isUnfit: boolean; unfitReason: string; isRecovering: boolean;
-}
-interface NodeList {
-  zones: { name: string; nodes: number[]; mayFail: boolean }[];
-  nodes: ClusterNode[]; toleratedFailures: number; brokenLinks: { from: number; to: number }[];
-}
-interface RebalancedNode extends FromNode {
-  clientsBefore: number; clients: number; target: number; isShedding: boolean;
-}
-interface Rebalance {
-  state: "running" | "completed" | "stopped" | "incomplete"; detail: string; startedAt: number;
-  endedAt?: number; planned: number; disconnected: number; atRisk: number; nodes: RebalancedNode[];
-}
-interface KeyRange {
-  id: string; store: string; leader?: number; voters: number[]; livingVoters: number;
-  hasMajority: boolean; bytes?: number; load?: number;
-}
-interface LoopLoad { node: number; utilizationPercent: number }
-interface BalancerDecision {
-  decidedAt: number; action: string; range: string; node: number; loop: number;
-  targetNode?: number; targetLoop?: number; reason: string; outcome: string;
-}
-interface Balancer { isPaused: boolean; loops: LoopLoad[]; decisions: BalancerDecision[] }
+type ClusterNode = API.Node;
+/** The DOM has this name too, so it cannot be an alias. */
+interface NodeList extends API.NodeList {}
+/** A rebalance that has started. */
+type Rebalance = Required<API.Rebalance> & { state: Exclude<API.Rebalance["state"], "none"> };
+type RebalancedNode = Rebalance["nodes"][number];
+type KeyRange = API.Range;
+type LoopLoad = API.LoopLoad;
+type BalancerDecision = API.BalancerDecision;
+type Balancer = API.Balancer;
 
-interface Session {
-  clientID: string; user: string; online: boolean; stored: boolean; hasWill: boolean; node?: number;
-  subscriptionCount: number; queuedMessages: number; queuedBytes: number;
-  sessionExpiryInterval?: number; expiresAt?: number; disconnectedAt?: number;
-  tenant?: string; connection?: Connection;
-}
-interface Connection {
-  peer: string; listener: string; protocolVersion: string; webSocket: boolean; keepAlive: number;
-  connectedAt: number; inFlight: number; receiveMaximum: number; node: number;
-}
-interface Subscription { filter: string; qos: number; noLocal: boolean; retainAsPublished: boolean }
-interface Will {
-  topic: string; qos: number; retain: boolean; payloadBytes: number; delaySeconds: number;
-}
-interface Traffic { messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number }
-interface RankedClient extends Traffic {
-  tenant: string; clientID: string; user: string; connectedAt: number; rate?: number;
-}
-interface SessionDetail extends Session {
-  will?: Will; traffic?: Traffic; subscriptions: Subscription[];
-}
-interface Group {
-  name: string; ordered: boolean; members: number; onlineMembers: number; inFlight: number;
-  queuedMessages: number; queuedBytes: number; group: string; filter: string; strategy?: string;
-}
-interface Blocker { code: string; text: string; sequence?: number; member?: string }
-interface Consumer {
-  kind: "group" | "sink" | "reader" | "session"; tenant: string; name: string; group?: string;
-  stream?: string; filter?: string; backlog?: number; backlogBytes?: number; rate?: number;
-  oldestAgeSeconds?: number; deadLetters?: number; retentionPercent?: number; blockedBy?: Blocker;
-}
-interface ConsumerList { items: Consumer[]; truncated: boolean; warnings: string[] }
+type Session = API.Session;
+type Connection = API.Connection;
+type Subscription = API.Subscription;
+type Will = NonNullable<SessionDetail["will"]>;
+type Traffic = API.ConnectionTraffic;
+type RankedClient = API.RankedClient;
+type SessionDetail = API.SessionDetail;
+type Group = API.Group;
+type Blocker = Omit<NonNullable<Consumer["blockedBy"]>, "code"> & { code: string };
+type Consumer = API.Consumer;
+type ConsumerList = API.ConsumerList;
 
-interface Payload { payload?: string; payloadBase64?: string; payloadBytes?: number }
-interface Message extends Payload {
-  topic: string; qos: number; publisher: string; publishedAt?: number; expiresAt?: number;
-  contentType?: string; responseTopic?: string;
-  userProperties?: { name: string; value: string }[];
-}
-interface RetainedTopic extends Payload { topic: string; qos: number; publishedAt?: number }
+type Payload = Pick<API.RetainedTopic, "payload" | "payloadBase64" | "payloadBytes">;
+/** A retained, queued or stored message. */
+type Message = API.RetainedMessage & Payload;
+type RetainedTopic = API.RetainedTopic & { qos: number };
 /** A watched or retained message. It is the last of `count` that were seen on its topic. */
-interface TopicMessage extends Payload {
-  topic?: string; time?: number; qos?: number; retain?: boolean; clientID?: string; count?: number;
-  truncated?: boolean;
-}
+type TopicMessage = Partial<TraceRecord>;
 
-type Settings = Record<string, string | number | boolean>;
-interface Tenant {
-  name: string; users: number; bans: number; keys: number; hasRules: boolean; connections?: number;
-  source: "store" | "file" | "builtIn" | "implicit"; settings: Settings; fileSettings?: Settings;
-  rates?: Traffic;
-}
-interface Quota { name: string; used: number; limit?: number }
-interface TenantUsage extends Gaps {
-  tenant: string; connections: number; rates: Figures; totals: Figures; quotas: Quota[];
-}
-interface TenantDetail extends Tenant { effectiveSettings: Settings; inheritedSettings: Settings }
-interface Setting {
-  name: string; group: string; description: string; type: "flag" | "number" | "choice" | "text";
-  unit?: string; default: Settings[string]; valid: string; choices: string[]; applies: string;
-}
-interface User { tenant: string; name: string; algorithm: string; revision: number }
-interface APIKey {
-  name: string; role: Role; tenant?: string; createdAt: number; expiresAt?: number;
-  expired?: boolean; lastUsedAt?: number;
-}
-interface RuleSet {
-  tenant?: string; text: string; format: string; byteCount: number; locked?: boolean;
-  revision: number;
-}
-interface RuleFile { path: string; format: string; text: string }
-interface RuleRemark { line?: number; text: string }
-interface RuleDecision {
-  action: string; allowed: boolean; allowedNow: boolean; partly: boolean; text: string;
-}
-interface RuleCheck {
-  valid: boolean; error?: RuleRemark; warnings: RuleRemark[]; ruleCount?: number;
-  trial?: { tenant: string; notes: string[]; results: RuleDecision[] };
-}
+type Settings = Record<string, Setting["default"]>;
+type Tenant = Omit<API.Tenant, "settings" | "fileSettings"> & {
+  source: NonNullable<API.Tenant["source"]>; settings: Settings; fileSettings?: Settings;
+};
+type Quota = TenantUsage["quotas"][number];
+type TenantUsage = API.TenantUsage & { rates: Figures; totals: Figures };
+type TenantDetail = Tenant & { effectiveSettings: Settings; inheritedSettings: Settings };
+type Setting = API.Setting;
+type User = API.User;
+type APIKey = API.Key;
+type RuleSet = API.Rules & { text: string };
+type RuleFile = API.RuleFile;
+type RuleRemark = API.RuleRemark;
+type RuleDecision = NonNullable<RuleCheck["trial"]>["results"][number];
+type RuleCheck = API.RuleCheck;
 type BanKind = "client" | "user" | "address" | "network";
-interface Ban extends Partial<Record<BanKind, string>> {
-  tenant?: string; expiresAt?: number; reason?: string; locked?: boolean;
-}
+type Ban = API.Ban;
 
-interface Finding {
-  code: string; effect: "none" | "delays" | "mayPrevent" | "prevents"; text: string;
-}
+type Finding = API.Finding;
+type RecentDrop = API.RecentDrop;
+type Refusal = API.Refusal;
 /** Something that happened to a client `count` times. */
-interface Incident extends FromNode {
-  tenant?: string; clientID?: string; reason: string; count: number; lastAt: number;
-}
-interface RecentDrop extends Incident {
-  role: "subscriber" | "publisher"; topic?: string; text: string;
-}
-interface Refusal extends Incident { user?: string; peer: string; listener: string }
-interface Explanation extends Gaps {
-  verdict: "delivered" | "queued" | "possible" | "notDelivered"
-    | "connected" | "notConnected" | "refused" | "banned" | "unknown";
-  topic: string; summary: string; assumption?: string; findings: Finding[]; drops: RecentDrop[];
-  refusals: Refusal[];
-}
-interface TraceRecord extends TopicMessage {
-  time: number; node: number; direction: "in" | "out" | "event"; type: string; clientID: string;
-  peer: string; topic?: string; detail: string;
-}
-interface TraceRecords extends Gaps { records: TraceRecord[]; skipped: number; finished: boolean }
+type Incident = RecentDrop | Refusal;
+type Explanation = API.Explanation & { refusals: Refusal[] };
+type TraceRecord = API.TraceRecord;
+type TraceRecords = API.TraceRecords;
 
 type ConnectorRole = "sink" | "source";
-
 /** The state of a sink or source, or of one of its partitions. */
-interface ConnectorProgress {
-  state: string;
-  backlog: number;
-  oldestAgeSeconds: number;
-  delivered: number;
-  lastError?: string;
-  lastErrorAt?: number;
-}
+type ConnectorProgress = Omit<ConnectorPartition, "partition" | "owner">;
+type ConnectorPartition = API.ConnectorPartition;
+type ConnectorStatus = API.ConnectorStatus;
+type DeadLetter = API.DeadLetter & { publishedAt: number };
 
-interface ConnectorPartition extends ConnectorProgress {
-  partition: number;
-  owner?: string;
-}
-
-interface ConnectorStatus extends ConnectorProgress {
-  name: string;
-  tenant: string;
-  kind: string;
-  summary: string;
-  topics: string[];
-  revision: number;
-  paused: boolean;
-  deadLetters: number;
-  partitions: ConnectorPartition[];
-  definition?: object;
-  warnings?: string[];
-}
-
-interface DeadLetter extends Payload {
-  id: string;
-  topic: string;
-  publishedAt: number;
-  reason: string;
-}
-
-interface StreamSize {
-  messages: number;
-  bytes: number;
-  oldestAt?: number;
-}
-
-interface Stream extends StreamSize {
-  name: string;
-  tenant: string;
-  revision: number;
-  state: string;
-  definition: {
-    topics: string[]; key: string; partitions: number; keep: { age: string; bytes: string };
-  };
-  partitions: (StreamSize & { partition: number })[];
-  readers?: StreamReader[];
-  readersComplete?: boolean;
-}
-
-interface StreamReader {
-  kind: string; name: string; filter: string; connected: boolean; backlog?: number; lag?: number;
-  oldestAt?: number; gap: boolean;
-}
+type StreamSize = Pick<Stream, "messages" | "bytes" | "oldestAt">;
+/** A response has every part of the definition, which a request may leave out. */
+type Stream = API.Stream & {
+  definition: { key: string; partitions: number; keep: { age: string; bytes: string } };
+};
+type StreamReader = API.StreamReader;
