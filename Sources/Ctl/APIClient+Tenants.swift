@@ -1,3 +1,4 @@
+import APIModel
 import Base
 
 /// Any name is a valid tenant, so a mistyped one would otherwise go unnoticed.
@@ -23,7 +24,9 @@ extension APIClient {
     /// The end of a sentence that suggests another tenant with a similar name.
     func question(about tenant: String) -> String? {
         let path = APIPath("tenants").with(["limit": "\(Self.comparedTenantsMax)"])
-        let names = ((try? send(.get, path).items("items")) ?? []).map { $0.cell("name") }
+        let names = ((try? send(.get, path).items(of: TenantBody.self)) ?? []).map {
+            $0.cell(\.name)
+        }
         return EditDistance.closest(to: tenant, in: names.filter { $0 != tenant })
             .map { "; did you mean '\($0)'?" }
     }

@@ -1,3 +1,4 @@
+import APIModel
 import CommandLines
 import Integrations
 import JSONCoding
@@ -87,16 +88,17 @@ struct APIClient {
         return try transport.sendAndWait(exchange).mapError { failure($0, isQuery: isQuery) }.get()
     }
 
-    private func failure(_ status: Int, _ problem: JSONValue?) -> CtlError {
+    private func failure(_ status: Int, _ json: JSONValue?) -> CtlError {
+        let problem = json?.view(ProblemBody.self)
         if status == 401 {
-            if problem?["code"] == "keyExpired", let detail = problem?["detail"]?.text {
+            if problem?.code == "keyExpired", let detail = problem?.detail {
                 return CtlError(.unauthorized, detail)
             }
             let fault = key == nil ? "an API key is required" : "the API key was rejected"
             let hint = key == nil ? InstalledKey.hint : ""
             return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint)
         }
-        guard let detail = problem?["detail"]?.text, let code = problem?["code"]?.text else {
+        guard let detail = problem?.detail, let code = problem?.code else {
             let hint = status == 400 && !address.usesTLS ? " If it uses TLS, use https://." : ""
             return CtlError(
                 .unavailable,

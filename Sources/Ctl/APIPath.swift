@@ -1,3 +1,4 @@
+import APIModel
 import Integrations
 import JSONCoding
 
@@ -35,7 +36,11 @@ struct APIPath {
 
 extension APIClient {
     /// Whether the API key is not limited to a tenant. A node would log a request that it refuses.
-    var seesWholeCluster: Bool { (try? send(.get, "whoami")).map { $0["tenant"] == nil } ?? false }
+    var seesWholeCluster: Bool { (try? caller()).map { $0.tenant == nil } ?? false }
+
+    func caller() throws(CtlError) -> JSONView<CallerBody> {
+        try send(.get, "whoami").view(CallerBody.self)
+    }
 
     /// Reads the state before a change, to report whether the change had an effect. Returns nil if
     /// the node responds with an error. The change must be sent in any case, because the node's

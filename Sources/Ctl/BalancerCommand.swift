@@ -1,6 +1,5 @@
+import APIModel
 import ArgumentParser
-import FoundationEssentials
-import JSONCoding
 
 /// `apus ctl balancer`: shows and controls automatic splits and moves in the whole cluster.
 struct BalancerCommand: ParsableCommand {
@@ -11,12 +10,12 @@ struct BalancerCommand: ParsableCommand {
     private static func setPaused(_ isPaused: Bool, _ client: APIClient) throws(CtlError)
         -> CtlReport
     {
-        let before = try client.current(APIPath("cluster", "balancer"))
+        let before = try client.current(APIPath("cluster", "balancer"))?.view(BalancerBody.self)
         try client.send(isPaused ? .post : .delete, "cluster/balancer/pause")
         return CtlReport(
             json: ["isPaused": .flag(isPaused)],
             text: "The balancer is \(isPaused ? "paused" : "not paused").",
-            isUnchanged: before?["isPaused"]?.flag == isPaused)
+            isUnchanged: before?.isPaused == isPaused)
     }
 
     /// `apus ctl balancer status`.
@@ -27,13 +26,13 @@ struct BalancerCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.get, "cluster/balancer")
-            let isPaused = response["isPaused"]?.flag == true
+            let response = try client.send(.get, "cluster/balancer").view(BalancerBody.self)
+            let isPaused = response.isPaused == true
             let named = NodeNames(client).apply(to: response)
-            let loops = try named.items("loops").map {
-                ["node", "loop", "utilizationPercent", "rangesLed", "load"].map($0.cell)
+            let loops = try named.list(\.loops).map {
+                $0.cells(\.node, \.loop, \.utilizationPercent, \.rangesLed, \.load)
             }
-            let decisions = try named.items("decisions").map(Self.row(of:))
+            let decisions = try named.list(\.decisions).map(Self.row(of:))
             let head = [
                 "TIME", "ACTION", "RANGE", "FROM", "TO", "LOAD", "BYTES", "OUTCOME", "REASON",
             ]
@@ -45,15 +44,14 @@ struct BalancerCommand: ParsableCommand {
             return CtlReport(json: response, text: parts.joined(separator: "\n\n"))
         }
 
-        private static func row(of decision: JSONValue) -> [String] {
-            let seconds = TimeInterval((decision["decidedAt"]?.integer ?? 0) / 1_000)
-            let places = [["node", "loop"], ["targetNode", "targetLoop"]].map { fields in
-                decision.cell(fields[0])
-                    + (decision[fields[1]] == nil ? "" : "/" + decision.cell(fields[1]))
+        private static func row(of decision: JSONView<BalancerDecisionBody>) -> [String] {
+            let places = [
+                decision.cells(\.node, \.loop), decision.cells(\.targetNode, \.targetLoop),
+            ].map {
+                $0[1] == "-" ? $0[0] : $0.joined(separator: "/")
             }
-            let time = Date(timeIntervalSince1970: seconds).formatted(.iso8601)
-            return [time, decision.cell("action"), decision.cell("range")] + places
-                + ["load", "bytes", "outcome", "reason"].map(decision.cell)
+            return decision.cells(\.decidedAt, \.action, \.range) + places
+                + decision.cells(\.load, \.bytes, \.outcome, \.reason)
         }
     }
 

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Base
 import CommandLines
@@ -24,10 +25,11 @@ struct BansCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let report = try page.list(client, scope.add(to: APIPath("bans")), [:])
-            let rows = try report.json.items("items").map { ban in
-                let kind = Kind.allCases.map(\.rawValue).first { ban[$0] != nil } ?? "-"
-                return [kind] + [kind, "tenant", "expiresAt", "reason", "locked"].map(ban.cell)
+            let report = try page.fetch(client, scope.add(to: APIPath("bans")))
+            let rows = try report.json.items(of: BanBody.self).map { ban in
+                let kind = Kind.allCases.map(\.rawValue).first { ban.json[$0] != nil } ?? "-"
+                return [kind, ban.json.cell(kind)]
+                    + ban.cells(\.tenant, \.expiresAt, \.reason, \.locked)
             }
             let table = CtlReport.table(
                 [["KIND", "NAME", "TENANT", "EXPIRES", "REASON", "LOCKED"]] + rows)
@@ -56,13 +58,13 @@ struct BansCommand: ParsableCommand {
                 throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
             }
             let warnings = try client.warnings(ifUnknown: scope.tenant)
-            let body = JSONValue.fields([
-                kind.rawValue: .text(name), "durationSeconds": duration?.json,
-                "reason": reason.json,
-            ])
-            let (ban, status) = try client.exchange(
+            let body = JSONValue.body(
+                BanRequestBody.self, [\.durationSeconds: duration?.json, \.reason: reason.json]
+            ).setting(kind.rawValue, to: .text(name))
+            let (json, status) = try client.exchange(
                 .post, scope.add(to: APIPath("bans")).text, body: body)
-            let end = ban["expiresAt"] == nil ? "" : " until " + ban.cell("expiresAt")
+            let ban = json.view(BanBody.self)
+            let end = ban.expiresAt == nil ? "" : " until " + ban.cell(\.expiresAt)
             let note = status == 200 ? " It was already banned; this ban replaces that one." : ""
             return CtlReport(
                 json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note,
@@ -116,10 +118,13 @@ struct BansCommand: ParsableCommand {
                 case .network(let network): (.network, "\(network)")
                 }
             let end = ban.until == .distantFuture ? nil : Int(clamping: ban.until.milliseconds)
-            return .fields([
-                kind.rawValue: .text(name), "tenant": ban.tenant.map { .text($0.text) },
-                "expiresAt": end.map(JSONValue.integer),
-            ])
+            return .body(
+                BanRequestBody.self,
+                [
+                    \.tenant: ban.tenant.map { .text($0.text) },
+                    \.expiresAt: end.map(JSONValue.integer),
+                ]
+            ).setting(kind.rawValue, to: .text(name))
         }
     }
 }

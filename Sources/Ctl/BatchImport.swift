@@ -32,7 +32,7 @@ struct BatchImport {
 
     func run(_ client: APIClient, tenant: String?) throws(CtlError) -> CtlReport {
         var totals = ImportTotals(warnings: warnings)
-        totals.add(["skipped": .integer(skipped)])
+        totals.skipped = skipped
         let notes = try client.warnings(ifUnknown: tenant)
         let path = APIPath("import", kind).with([
             "tenant": tenant, "keepExisting": keepsExisting ? "true" : nil,

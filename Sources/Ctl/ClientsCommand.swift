@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import JSONCoding
@@ -47,10 +48,10 @@ struct ClientsCommand: ParsableCommand {
             var report = try fetch(tenant.add(to: path), client)
             guard !options.json else { return report }
             let names = NodeNames.ifAllowed(client)
-            let rows = try names.apply(to: report.json).items("items").map { session in
-                let connection = session["connection"] ?? .null
+            let rows = try names.apply(to: report.json).items(of: SessionBody.self).map { session in
+                let connection = session.connection ?? JSONView(json: .null)
                 return Self.columns.map { session.cell($0.value) }
-                    + ["peer", "connectedAt"].map(connection.cell)
+                    + connection.cells(\.peer, \.connectedAt)
             }
             let table =
                 [Self.columns.map(\.key) + ["ADDRESS", "CONNECTED"]]
@@ -59,21 +60,21 @@ struct ClientsCommand: ParsableCommand {
             return report
         }
 
-        private static var columns: CtlReport.Columns {
+        private static var columns: JSONView<SessionBody>.Columns {
             [
-                "TENANT": "tenant", "CLIENT": "clientID", "USER": "user", "ONLINE": "online",
-                "PERSISTENT": "stored", "SUBSCRIPTIONS": "subscriptionCount",
-                "QUEUED": "queuedMessages", "NODE": "node", "EXPIRES": "expiresAt",
+                "TENANT": \.tenant, "CLIENT": \.clientID, "USER": \.user, "ONLINE": \.online,
+                "PERSISTENT": \.stored, "SUBSCRIPTIONS": \.subscriptionCount,
+                "QUEUED": \.queuedMessages, "NODE": \.node, "EXPIRES": \.expiresAt,
             ]
         }
 
         private func fetch(_ path: APIPath, _ client: APIClient) throws(CtlError) -> CtlReport {
             do {
-                return try page.list(client, path.with(["details": "true"]), [:])
+                return try page.fetch(client, path.with(["details": "true"]))
             } catch {
                 // A node of an earlier release refuses the parameter.
                 guard error.status == 400 else { throw error }
-                return try page.list(client, path, [:])
+                return try page.fetch(client, path)
             }
         }
     }
@@ -83,16 +84,22 @@ struct ClientsCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the clients with the most traffic, since they connected or right now.")
 
-        private static let totalColumns: CtlReport.Columns = [
-            "TENANT": "tenant", "CLIENT": "clientID", "USER": "user",
-            "MESSAGES-IN": "messagesIn", "MESSAGES-OUT": "messagesOut",
-            "BYTES-IN": "bytesIn", "BYTES-OUT": "bytesOut", "NODE": "node",
-            "CONNECTED": "connectedAt",
-        ]
-        private static let rateColumns: CtlReport.Columns = [
-            "TENANT": "tenant", "CLIENT": "clientID", "USER": "user", "PER-SECOND": "rate",
-            "NODE": "node", "CONNECTED": "connectedAt",
-        ]
+        private static var totalColumns: JSONView<RankedClientBody>.Columns {
+            [
+                "TENANT": \.tenant, "CLIENT": \.clientID, "USER": \.user,
+                "MESSAGES-IN": \.traffic.fields.messagesIn,
+                "MESSAGES-OUT": \.traffic.fields.messagesOut,
+                "BYTES-IN": \.traffic.fields.bytesIn, "BYTES-OUT": \.traffic.fields.bytesOut,
+                "NODE": \.node,
+                "CONNECTED": \.connectedAt,
+            ]
+        }
+        private static var rateColumns: JSONView<RankedClientBody>.Columns {
+            [
+                "TENANT": \.tenant, "CLIENT": \.clientID, "USER": \.user, "PER-SECOND": \.rate,
+                "NODE": \.node, "CONNECTED": \.connectedAt,
+            ]
+        }
 
         @Flag(help: "Sort by how fast the counter rises now. It is measured for one second.")
         var rate = false
@@ -106,12 +113,14 @@ struct ClientsCommand: ParsableCommand {
                 "sort": ranking.sort.rawValue, "limit": "\(ranking.limit)",
                 "rate": rate ? "true" : nil,
             ])
-            let response = try client.send(.get, tenant.add(to: path))
+            let response = try client.send(.get, tenant.add(to: path)).view(
+                ClusterList<RankedClientBody>.self)
             let named = NodeNames.ifAllowed(client).apply(to: response)
             let table = CtlReport.table(
-                try named.items("items"), rate ? Self.rateColumns : Self.totalColumns)
+                try named.list(\.items), rate ? Self.rateColumns : Self.totalColumns)
             let unknown = try client.warnings(ifUnknown: tenant.one.tenant)
-            return CtlReport(json: response, text: table, notes: unknown + named.missingTraffic)
+            return CtlReport(
+                json: response, text: table, notes: unknown + named.gaps.missingTraffic)
         }
     }
 
@@ -124,18 +133,19 @@ struct ClientsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try find(client)
+            let response = try find(client).view(SessionDetailBody.self)
             let names = NodeNames.ifAllowed(client)
             let found = names.apply(to: response)
-            let subscriptions = try found.items("subscriptions")
+            let subscriptions = try found.list(\.subscriptions)
             let parts: [String?] = [
-                found.details(without: ["connection", "subscriptions", "traffic", "will"]),
-                found["connection"]?.details() ?? "Not connected.",
-                found["traffic"]?.details(),
-                found["will"].map { "Will:\n" + $0.details() },
+                found.details(
+                    without: \.session.fields.connection, \.subscriptions, \.traffic, \.will),
+                found.session.connection?.details() ?? "Not connected.",
+                found.traffic?.details(),
+                found.will.map { "Will:\n" + $0.details() },
                 subscriptions.isEmpty
                     ? "No subscriptions."
-                    : CtlReport.table(subscriptions, ["FILTER": "filter", "QOS": "qos"]),
+                    : CtlReport.table(subscriptions, ["FILTER": \.filter, "QOS": \.qos]),
             ]
             return CtlReport(
                 json: response, text: parts.compactMap { $0 }.joined(separator: "\n\n"))
@@ -160,10 +170,10 @@ struct ClientsCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the messages that wait for a client, without removing them.")
 
-        static var columns: CtlReport.Columns {
+        static var columns: JSONView<QueuedMessageBody>.Columns {
             [
-                "PUBLISHED": "publishedAt", "PUBLISHER": "publisher", "QOS": "qos",
-                "BYTES": "payloadBytes", "TOPIC": "topic",
+                "PUBLISHED": \.publishedAt, "PUBLISHER": \.publisher, "QOS": \.qos,
+                "BYTES": \.payloadBytes, "TOPIC": \.topic,
             ]
         }
 
@@ -172,7 +182,7 @@ struct ClientsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try page.list(client, session.path("queue"), Self.columns)
+            try page.list(QueuedMessageBody.self, client, session.path("queue"), Self.columns)
         }
     }
 
@@ -197,16 +207,18 @@ struct ClientsCommand: ParsableCommand {
             guard selection.prefix != "", selection.user != "" else {
                 throw CtlError(.usage, "--prefix and --user cannot be empty")
             }
-            let body = JSONValue.fields([
-                "clientIDs": clientIDs.isEmpty ? nil : .list(clientIDs.map(JSONValue.text)),
-                "prefix": selection.prefix.json, "user": selection.user.json,
-                "address": selection.address.json, "node": selection.node.json,
-                "all": all ? .flag(true) : nil, "serverReference": redirect.json,
-                "tenant": tenant.tenant.json,
-            ])
+            let body = JSONValue.body(
+                DisconnectBody.self,
+                [
+                    \.clientIDs: clientIDs.isEmpty ? nil : .list(clientIDs.map(JSONValue.text)),
+                    \.prefix: selection.prefix.json, \.user: selection.user.json,
+                    \.address: selection.address.json, \.node: selection.node.json,
+                    \.all: all ? .flag(true) : nil, \.serverReference: redirect.json,
+                    \.tenant: tenant.tenant.json,
+                ])
             let report = try client.repeatUntilComplete(
                 "disconnect", body, label: "Disconnected clients")
-            try checkAllNamed(disconnected: report.json["count"]?.integer ?? 0)
+            try checkAllNamed(disconnected: report.json.view(BulkProgressBody.self).count ?? 0)
             return report
         }
 
@@ -253,7 +265,9 @@ struct ClientsCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.repeatUntilComplete(
                 "expire/sessions",
-                .fields(["idleSeconds": idle.deletionAge("--idle"), "tenant": tenant.tenant.json]),
+                .body(
+                    SessionExpiryBody.self,
+                    [\.idleSeconds: idle.deletionAge("--idle"), \.tenant: tenant.tenant.json]),
                 label: "Deleted sessions")
         }
     }
@@ -266,14 +280,15 @@ extension APIClient {
     ) throws(CtlError) -> CtlReport {
         var (count, continuation) = (0, [JSONMember]())
         repeat {
-            let progress: JSONValue
+            let progress: JSONView<BulkProgressBody>
             do throws(CtlError) {
                 progress = try send(.post, path, body: .object((body.members ?? []) + continuation))
+                    .view(BulkProgressBody.self)
             } catch {
                 throw count == 0 ? error : CtlError(error.kind, "\(error.text); \(count) are done")
             }
-            count += progress["count"]?.integer ?? 0
-            continuation = progress["cursor"].map { [JSONMember("cursor", $0)] } ?? []
+            count += progress.count ?? 0
+            continuation = progress.cursor.map { [JSONMember("cursor", .text($0))] } ?? []
         } while !continuation.isEmpty
         return CtlReport(
             json: ["count": .integer(count)], text: "\(label): \(count).", isUnchanged: count == 0)

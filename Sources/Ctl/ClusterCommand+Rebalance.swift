@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Base
 import CommandLines
@@ -65,88 +66,96 @@ extension ClusterCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             if stop {
-                let wasRunning = Self.isRunning(try client.send(.get, Self.path))
-                let run = try client.send(.delete, Self.path)
+                let wasRunning = Self.isRunning(
+                    try client.send(.get, Self.path).view(RebalanceBody.self))
+                let run = try client.send(.delete, Self.path).view(RebalanceBody.self)
                 if wasRunning { return try Self.report(run, client) }
                 return CtlReport(json: run, text: "No rebalance is running.", isUnchanged: true)
             }
-            let body = JSONValue.fields([
-                "rate": rate.map(JSONValue.integer), "delaySeconds": delay?.json,
-                "tolerancePercent": tolerance.map(JSONValue.integer), "lossless": .flag(lossless),
-            ])
+            let body = JSONValue.body(
+                RebalanceRequestBody.self,
+                [
+                    \.rate: rate.map(JSONValue.integer), \.delaySeconds: delay?.json,
+                    \.tolerancePercent: tolerance.map(JSONValue.integer),
+                    \.lossless: .flag(lossless),
+                ])
             var run = try client.send(status ? .get : .post, Self.path, body: status ? nil : body)
+                .view(RebalanceBody.self)
             guard waiting.wait || status else {
                 let text = "The rebalance has started; see 'apus ctl cluster rebalance --status'."
                 return CtlReport(json: run, text: text)
             }
-            if waiting.wait, run["startedAt"] != nil { run = try waitForEnd(client) }
+            if waiting.wait, run.startedAt != nil { run = try waitForEnd(client) }
             var report = try Self.report(run, client)
-            report.isUnchanged = !status && run["disconnected"]?.integer == 0
+            report.isUnchanged = !status && run.disconnected == 0
             return report
         }
 
         /// Shows the progress on standard error. Throws unless the rebalance completes.
-        private func waitForEnd(_ client: APIClient) throws(CtlError) -> JSONValue {
-            var run = JSONValue.null
+        private func waitForEnd(_ client: APIClient) throws(CtlError) -> JSONView<RebalanceBody> {
+            var run = JSONView<RebalanceBody>(json: .null)
             var shown = (detail: "", twentieths: 0)
             var heardAt = Clocks.boot
             try waiting.poll { () throws(CtlError) in
                 do throws(CtlError) {
-                    run = try client.send(.get, Self.path)
+                    run = try client.send(.get, Self.path).view(RebalanceBody.self)
                 } catch {
                     guard Clocks.boot >= heardAt + Self.silenceMax else { throw error }
-                    run = .null
+                    run = JSONView(json: .null)
                     return nil
                 }
                 heardAt = Clocks.boot
                 guard Self.isRunning(run) else { return nil }
-                let done = run["disconnected"]?.integer ?? 0
-                let step = (run.cell("detail"), done * 20 / max(run["planned"]?.integer ?? 0, 1))
+                let done = run.disconnected ?? 0
+                let step = (run.cell(\.detail), done * 20 / max(run.planned ?? 0, 1))
                 if step != shown { Terminal.printError(Self.summary(run)) }
                 shown = step
                 return Self.summary(run) + " Follow it with --status --wait."
             }
-            guard run != .null else {
+            guard run.json != .null else {
                 throw CtlError(
                     .outcomeUnknown,
                     "the node has stopped responding; the others continue the rebalance, so use "
                         + "--status --wait with the --url of another node")
             }
-            guard run["startedAt"] != nil else {
+            guard run.startedAt != nil else {
                 throw CtlError(.refused, "all nodes have restarted; start the rebalance again")
             }
-            guard run["state"]?.text == "completed" else {
+            guard run.state == "completed" else {
                 throw CtlError(.refused, Self.summary(run))
             }
             return run
         }
 
-        private static func isRunning(_ run: JSONValue) -> Bool { run["state"]?.text == "running" }
+        private static func isRunning(_ run: JSONView<RebalanceBody>) -> Bool {
+            run.state == "running"
+        }
 
-        private static func summary(_ run: JSONValue) -> String {
-            var text = run.cell("detail")
-            if run["planned"]?.integer != 0 {
-                text += " Disconnected: \(run.cell("disconnected")) of \(run.cell("planned"))."
+        private static func summary(_ run: JSONView<RebalanceBody>) -> String {
+            var text = run.cell(\.detail)
+            if run.planned != 0 {
+                text += " Disconnected: \(run.cell(\.disconnected)) of \(run.cell(\.planned))."
             }
-            if run["atRisk"]?.integer != 0 {
-                text += " Clean sessions that may have missed messages: \(run.cell("atRisk"))."
+            if run.atRisk != 0 {
+                text += " Clean sessions that may have missed messages: \(run.cell(\.atRisk))."
             }
             return text
         }
 
-        private static func report(_ run: JSONValue, _ client: APIClient) throws(CtlError)
+        private static func report(_ run: JSONView<RebalanceBody>, _ client: APIClient)
+            throws(CtlError)
             -> CtlReport
         {
-            guard run["startedAt"] != nil else {
+            guard run.startedAt != nil else {
                 return CtlReport(json: run, text: "No rebalance has run since the cluster started.")
             }
             let table = CtlReport.table(
-                try NodeNames(client).apply(to: run).items("nodes"),
+                NodeNames(client).apply(to: run).nodes ?? [],
                 [
-                    "NODE": "node", "BEFORE": "clientsBefore", "CLIENTS": "clients",
-                    "TARGET": "target", "SHEDDING": "isShedding",
+                    "NODE": \.node, "BEFORE": \.clientsBefore, "CLIENTS": \.clients,
+                    "TARGET": \.target, "SHEDDING": \.isShedding,
                 ])
-            let state = "The rebalance of \(run.cell("startedAt")) is \(run.cell("state")). "
+            let state = "The rebalance of \(run.cell(\.startedAt)) is \(run.cell(\.state)). "
             return CtlReport(json: run, text: table + "\n\n" + state + summary(run))
         }
     }

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 extension ClusterCommand {
     /// `apus ctl cluster replicas`.
@@ -20,11 +20,12 @@ extension ClusterCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)
             var stores = try list(client)
-            let isUnchanged = voters != nil && stores.first?["voters"]?.integer == voters
+            let isUnchanged = voters != nil && stores.first?.voters == voters
             if let voters {
                 guard let store else { throw CtlError(.usage, "--voters requires --store") }
                 try client.send(
-                    .put, "cluster/replicas/" + store, body: ["voters": .integer(voters)])
+                    .put, "cluster/replicas/" + store,
+                    body: .body(VotersRequestBody.self, [\.voters: .integer(voters)]))
                 guard waiting.wait || isUnchanged else {
                     return CtlReport(
                         json: ["store": .text(store), "voters": .integer(voters)],
@@ -38,27 +39,30 @@ extension ClusterCommand {
                     return stores.compactMap(obstacle).first
                 }
             }
-            let rows = stores.map { ["store", "voters", "ranges", "rangesComplete"].map($0.cell) }
+            let rows = stores.map { $0.cells(\.store, \.voters, \.ranges, \.rangesComplete) }
             return CtlReport(
-                json: ["stores": .list(stores)],
+                json: ["stores": .list(stores.map(\.json))],
                 text: CtlReport.table([["STORE", "VOTERS", "RANGES", "COMPLETE"]] + rows),
                 isUnchanged: isUnchanged)
         }
 
-        private func list(_ client: APIClient) throws(CtlError) -> [JSONValue] {
-            try client.send(.get, "cluster/replicas").items("stores").filter {
-                store == nil || $0["store"]?.text == store
-            }
+        private func list(_ client: APIClient) throws(CtlError) -> [JSONView<
+            ReplicaCountsBody.Store
+        >] {
+            try client.send(.get, "cluster/replicas").view(ReplicaCountsBody.self).list(\.stores)
+                .filter {
+                    store == nil || $0.store == store
+                }
         }
 
-        private func obstacle(_ counts: JSONValue) -> String? {
-            let name = counts.cell("store")
-            if let voters, counts["voters"]?.integer != voters {
-                return "the node reports \(counts.cell("voters")) desired voters for \(name)"
+        private func obstacle(_ counts: JSONView<ReplicaCountsBody.Store>) -> String? {
+            let name = counts.cell(\.store)
+            if let voters, counts.voters != voters {
+                return "the node reports \(counts.cell(\.voters)) desired voters for \(name)"
             }
-            if counts["rangesComplete"] == counts["ranges"] { return nil }
-            return "\(counts.cell("rangesComplete")) of \(counts.cell("ranges")) ranges of \(name) "
-                + "have \(counts.cell("voters")) voters"
+            if counts.rangesComplete == counts.ranges { return nil }
+            return "\(counts.cell(\.rangesComplete)) of \(counts.cell(\.ranges)) ranges of \(name) "
+                + "have \(counts.cell(\.voters)) voters"
         }
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 
 extension ClusterCommand {
@@ -9,15 +10,16 @@ extension ClusterCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.get, "cluster/version")
+            let response = try client.send(.get, "cluster/version").view(ClusterVersionBody.self)
             let head = ["ID", "RELEASE", "OLDEST", "NEWEST", "CURRENT", "NAME"]
-            let fields = ["id", "release", "oldestVersion", "newestVersion", "isCurrent", "name"]
-            let rows = try response.items("nodes").map { fields.map($0.cell) }
-            let target = response.cell("targetVersion")
-            var summary = "The active cluster version is \(response.cell("activeVersion"))."
-            if response["canFinalize"]?.flag == true {
+            let rows = try response.list(\.nodes).map {
+                $0.cells(\.id, \.release, \.oldestVersion, \.newestVersion, \.isCurrent, \.name)
+            }
+            let target = response.cell(\.targetVersion)
+            var summary = "The active cluster version is \(response.cell(\.activeVersion))."
+            if response.canFinalize == true {
                 summary += " 'apus ctl cluster finalize' raises it to \(target)."
-            } else if response["targetVersion"] != response["activeVersion"] {
+            } else if response.targetVersion != response.activeVersion {
                 summary += " Version \(target) needs every node to be up and upgraded."
             }
             return CtlReport(
@@ -37,16 +39,17 @@ extension ClusterCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.post, "cluster/finalize")
-            let isUnchanged = response["previousVersion"] == response["activeVersion"]
+            let response = try client.send(.post, "cluster/finalize").view(
+                FinalizedUpgradeBody.self)
+            let isUnchanged = response.previousVersion == response.activeVersion
             let word = isUnchanged ? "already" : "now"
             let repair =
-                response["isRepairing"]?.flag == true
+                response.isRepairing == true
                 ? " Routes and queues are still being repaired after an earlier recovery; repeat "
                     + "this command to wait for that." : ""
             return CtlReport(
                 json: response,
-                text: "The active cluster version is \(word) \(response.cell("activeVersion"))."
+                text: "The active cluster version is \(word) \(response.cell(\.activeVersion))."
                     + repair,
                 isUnchanged: isUnchanged)
         }

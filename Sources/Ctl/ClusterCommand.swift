@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import NodeSetup
@@ -19,37 +20,37 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.get, "cluster/nodes")
-            let nodes = try response.items("nodes")
-            let hasRoles = nodes.contains { $0["role"] == "front" || $0["role"] == "store" }
+            let response = try client.send(.get, "cluster/nodes").view(NodeListBody.self)
+            let nodes = try response.list(\.nodes)
+            let hasRoles = nodes.contains { $0.role == "front" || $0.role == "store" }
             var head = [
                 "ID", "STATE", "ADDRESS", "CLIENTS", "LEADS", "VOTES", "FOLLOWS", "VERSION",
             ]
             head += hasRoles ? ["ROLE", "NAME"] : ["NAME"]
-            var fields = ["rangesLed", "rangesVoted", "rangesFollowed", "version"]
-            fields += hasRoles ? ["role", "name"] : ["name"]
             let rows: [[String]] = nodes.map { node in
-                let isSilent = node["state"] == "down" || node["isReachable"]?.flag == false
-                let clients = isSilent ? "-" : node.cell("clients")
-                return [node.cell("id"), Self.state(of: node), node.cell("address"), clients]
-                    + fields.map(node.cell)
+                let isSilent = node.state == "down" || node.isReachable == false
+                let clients = isSilent ? "-" : node.cell(\.clients)
+                return [node.cell(\.id), Self.state(of: node), node.cell(\.address), clients]
+                    + node.cells(\.rangesLed, \.rangesVoted, \.rangesFollowed, \.version)
+                    + (hasRoles ? node.cells(\.role, \.name) : node.cells(\.name))
             }
-            let ranges = try client.send(.get, "cluster/ranges").items("ranges")
-            let lost = ranges.count { $0["hasMajority"]?.flag == false }
-            let count = response.cell("toleratedFailures")
+            let ranges = try client.send(.get, "cluster/ranges").view(RangeListBody.self).list(
+                \.ranges)
+            let lost = ranges.count { $0.hasMajority == false }
+            let count = response.cell(\.toleratedFailures)
             var summary = "The cluster tolerates \(count) \(count == "1" ? "failure" : "failures")."
             if lost > 0 { summary += " Ranges without a majority: \(lost) of \(ranges.count)." }
             summary += Self.zoneLines(response, nodes)
-            let running = nodes.filter { $0["isReachable"]?.flag != false }
-            if running.allSatisfy({ $0["role"] == "store" }) {
+            let running = nodes.filter { $0.isReachable != false }
+            if running.allSatisfy({ $0.role == "store" }) {
                 summary += "\nNo node accepts clients: start one with cluster.role front or full."
             }
-            if running.count > 1, running.allSatisfy({ $0["isExcluded"]?.flag == true }) {
+            if running.count > 1, running.allSatisfy({ $0.isExcluded == true }) {
                 summary += "\nNo node serves clients: no majority of the nodes is fully connected."
             }
             // A node of an earlier release does not list broken links.
-            for link in (try? response.items("brokenLinks")) ?? [] {
-                let ends = [link.cell("from"), link.cell("to")].map { id in
+            for link in response.brokenLinks ?? [] {
+                let ends = [link.cell(\.from), link.cell(\.to)].map { id in
                     rows.first { $0[0] == id }.map { "\(id) (\($0[2]))" } ?? id
                 }
                 summary += "\nBroken link: from \(ends[0]) to \(ends[1])."
@@ -59,33 +60,35 @@ struct ClusterCommand: ParsableCommand {
         }
 
         /// A node of an earlier release lists no zones.
-        private static func zoneLines(_ response: JSONValue, _ nodes: [JSONValue]) -> String {
-            ((try? response.items("zones")) ?? []).map { zone in
-                let names = nodes.filter { $0["zone"] == zone["name"] }.map {
-                    $0["name"] == "" ? $0.cell("id") : $0.cell("name")
+        private static func zoneLines(
+            _ response: JSONView<NodeListBody>, _ nodes: [JSONView<NodeBody>]
+        ) -> String {
+            (response.zones ?? []).map { zone in
+                let names = nodes.filter { $0.zone == zone.name }.map {
+                    $0.name == "" ? $0.cell(\.id) : $0.cell(\.name)
                 }
                 let verdict =
-                    zone["mayFail"]?.flag == true
+                    zone.mayFail == true
                     ? "may fail" : "must not fail: the cluster would stop"
-                return "\nZone \(zone.cell("name")) (\(names.joined(separator: ", "))) \(verdict)."
+                return "\nZone \(zone.cell(\.name)) (\(names.joined(separator: ", "))) \(verdict)."
             }.joined()
         }
 
-        private static func state(of node: JSONValue) -> String {
-            let isSilent = node["isReachable"]?.flag == false && node["state"] != "down"
-            var words = [isSilent ? "unreachable" : node.cell("state")]
-            if node["isJoining"]?.flag == true { words = ["joining"] }
-            if node["isExcluded"]?.flag == true { words = ["excluded"] }
-            if node["isCatchingUp"]?.flag == true { words.append("catching-up") }
-            if node["isDiskFull"]?.flag == true { words.append("disk-full") }
-            if node["isDrained"]?.flag == true { words.append("drained") }
+        private static func state(of node: JSONView<NodeBody>) -> String {
+            let isSilent = node.isReachable == false && node.state != "down"
+            var words = [isSilent ? "unreachable" : node.cell(\.state)]
+            if node.isJoining == true { words = ["joining"] }
+            if node.isExcluded == true { words = ["excluded"] }
+            if node.isCatchingUp == true { words.append("catching-up") }
+            if node.isDiskFull == true { words.append("disk-full") }
+            if node.isDrained == true { words.append("drained") }
             // The words above already give these reasons.
-            let reason = node.cell("unfitReason")
-            if node["isUnfit"]?.flag == true, reason != "drained", reason != "excluded" {
+            let reason = node.cell(\.unfitReason)
+            if node.isUnfit == true, reason != "drained", reason != "excluded" {
                 words.append("unfit(\(reason))")
             }
-            if node["isRecovering"]?.flag == true { words.append("recovering") }
-            if node["isAnswering"]?.flag == true { words.append("self") }
+            if node.isRecovering == true { words.append("recovering") }
+            if node.isAnswering == true { words.append("self") }
             return words.joined(separator: ",")
         }
     }
@@ -107,18 +110,18 @@ struct ClusterCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)
             let query = store.map { "?store=" + $0 } ?? ""
-            let response = try client.send(.get, "cluster/ranges" + query)
+            let response = try client.send(.get, "cluster/ranges" + query).view(RangeListBody.self)
             let head = [
                 "RANGE", "START", "END", "BYTES", "KEYS", "LOAD", "MAJORITY", "LEADER", "LOOP",
                 "VOTERS", "LEARNERS",
             ]
-            let fields = [
-                "bytes", "keys", "load", "hasMajority", "leader", "homeLoop", "voters", "learners",
-            ]
             let named = options.json ? response : NodeNames(client).apply(to: response)
-            let rows: [[String]] = try named.items("ranges").map { range in
-                let keys = ["startKey", "endKey"].map { Self.shortened(range.cell($0)) }
-                return [range.cell("id")] + keys + fields.map(range.cell)
+            let rows: [[String]] = try named.list(\.ranges).map { range in
+                let keys = range.cells(\.startKey, \.endKey).map(Self.shortened)
+                return [range.cell(\.id)] + keys
+                    + range.cells(
+                        \.bytes, \.keys, \.load, \.hasMajority, \.leader, \.homeLoop, \.voters,
+                        \.learners)
             }
             return CtlReport(json: response, text: CtlReport.table([head] + rows))
         }
@@ -175,22 +178,25 @@ struct ClusterCommand: ParsableCommand {
                     throw CtlError(.usage, "--lost: '\(word)' is not a node id or name")
                 }
             }
-            let response: JSONValue
+            let response: JSONView<RecoveryBody>
             do {
                 response = try client.send(
                     .post, "cluster/recover",
-                    body: ["lostNodes": .list(ids), "acceptDataLoss": .flag(acceptDataLoss)])
+                    body: .body(
+                        RecoveryRequestBody.self,
+                        [\.lostNodes: .list(ids), \.acceptDataLoss: .flag(acceptDataLoss)])
+                ).view(RecoveryBody.self)
             } catch {
                 let listsNodes = ["(nodeAlive)", "(nodeSilent)"].contains(
                     where: error.text.hasSuffix)
                 throw listsNodes ? NodeNames(client).rewording(error) : error
             }
-            let ranges = try response.items("ranges").compactMap(\.text)
+            let ranges = try response.list(\.ranges).compactMap(\.json.text)
             var lines = [
-                "Warning: \(response.cell("warning"))", "Ranges to recover: \(ranges.count)",
+                "Warning: \(response.cell(\.warning))", "Ranges to recover: \(ranges.count)",
             ]
             lines += ranges.map { "  " + $0 }
-            let spans = try response.items("lostEntirely").compactMap(\.text)
+            let spans = try response.list(\.lostEntirely).compactMap(\.json.text)
             if !spans.isEmpty { lines.append("Lost entirely: \(spans.count)") }
             lines += spans.map { "  " + $0 }
             lines.append(

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 import Policy
 
 /// `apus ctl sinks` or `apus ctl sources`.
@@ -21,11 +21,12 @@ enum ConnectorCommands<Group: ConnectorGroup> {
     private static func setPaused(_ isPaused: Bool, _ name: String, _ api: APIClient)
         throws(CtlError) -> CtlReport
     {
-        let before = try api.current(APIPath(collection, name))
+        let before = try api.current(APIPath(collection, name))?.view(ConnectorStatusBody.self)
         let status = try api.send(.post, APIPath(collection, name, isPaused ? "pause" : "resume"))
+            .view(ConnectorStatusBody.self)
         return .state(
-            "The \(Group.role) \(status.cell("name"))", is: isPaused ? "paused" : "resumed",
-            already: status.agrees(with: before, in: "revision"), json: status)
+            "The \(Group.role) \(status.cell(\.name))", is: isPaused ? "paused" : "resumed",
+            already: status.agrees(with: before, in: \.revision), json: status.json)
     }
 
     struct Import: CtlSubcommand {
@@ -59,12 +60,12 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let items = try api.send(.get, APIPath(collection).with(["tenant": tenant])).items(
-                "items")
-            guard items.allSatisfy({ $0["definition"] != nil }) else {
+                of: ConnectorStatusBody.self)
+            guard items.allSatisfy({ $0[\.definition] != nil }) else {
                 throw CtlError(.refused, "only an admin key without a tenant may read definitions")
             }
             return CtlReport(
-                exporting: items.map { $0.setting("role", to: .text(Group.role.rawValue)) },
+                exporting: items.map { $0.json.setting("role", to: .text(Group.role.rawValue)) },
                 collection, members: "role", "name", "paused", "definition")
         }
     }
@@ -79,11 +80,12 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let response = try api.send(.get, APIPath(collection).with(["tenant": tenant]))
-            let items = try response.items("items")
-            let columns: CtlReport.Columns = [
-                "NAME": "name", "TENANT": "tenant", "KIND": "kind", "ADDRESS": "summary",
-                "STATE": "state", "BACKLOG": "backlog", "AGE (S)": "oldestAgeSeconds",
-                "DELIVERED": "delivered", "DEAD LETTERS": "deadLetters",
+            let items = try response.items(of: ConnectorStatusBody.self)
+            let columns: JSONView<ConnectorStatusBody>.Columns = [
+                "NAME": \.name, "TENANT": \.tenant, "KIND": \.kind, "ADDRESS": \.summary,
+                "STATE": \.progress.fields.state, "BACKLOG": \.progress.fields.backlog,
+                "AGE (S)": \.progress.fields.oldestAgeSeconds,
+                "DELIVERED": \.progress.fields.delivered, "DEAD LETTERS": \.deadLetters,
             ]
             return CtlReport(
                 json: response, text: CtlReport.table(items, columns),
@@ -100,15 +102,18 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let status = try api.send(.get, APIPath(collection, name))
-            let columns: CtlReport.Columns = [
-                "PARTITION": "partition", "OWNER": "owner", "STATE": "state", "BACKLOG": "backlog",
-                "AGE (S)": "oldestAgeSeconds", "CONFIRMED": "lastConfirmedAt",
-                "LAST ERROR": "lastError",
+            let status = try api.send(.get, APIPath(collection, name)).view(
+                ConnectorStatusBody.self)
+            let columns: JSONView<ConnectorPartitionBody>.Columns = [
+                "PARTITION": \.partition, "OWNER": \.owner, "STATE": \.progress.fields.state,
+                "BACKLOG": \.progress.fields.backlog,
+                "AGE (S)": \.progress.fields.oldestAgeSeconds,
+                "CONFIRMED": \.progress.fields.lastConfirmedAt,
+                "LAST ERROR": \.progress.fields.lastError,
             ]
-            let table = CtlReport.table(try status.items("partitions"), columns)
+            let table = CtlReport.table(try status.list(\.partitions), columns)
             return CtlReport(
-                json: status, text: status.details(without: ["partitions"]) + "\n\n" + table)
+                json: status, text: status.details(without: \.partitions) + "\n\n" + table)
         }
     }
 
@@ -166,10 +171,11 @@ enum ConnectorCommands<Group: ConnectorGroup> {
     }
 }
 
-extension JSONValue {
+extension JSONView<ConnectorStatusBody> {
     /// For the status of a sink or source that is failing, a line that says why.
     var connectorWarning: String? {
-        guard ["retrying", "blocked", "unknown"].contains(cell("state")) else { return nil }
-        return "warning: \(cell("name")) is \(cell("state")): \(cell("lastError"))"
+        let state = self.progress.cell(\.state)
+        guard ["retrying", "blocked", "unknown"].contains(state) else { return nil }
+        return "warning: \(cell(\.name)) is \(state): \(self.progress.cell(\.lastError))"
     }
 }

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 /// `apus ctl consumers`.
 struct ConsumersCommand: CtlSubcommand {
@@ -43,26 +43,26 @@ struct ConsumersCommand: CtlSubcommand {
         let path = APIPath("consumers").with([
             "kind": kind?.rawValue, "name": name, "stream": stream, "limit": "\(limit)",
         ])
-        let response = try client.send(.get, tenant.add(to: path))
-        let items = try response.items("items")
+        let response = try client.send(.get, tenant.add(to: path)).view(ConsumerListBody.self)
+        let items = try response.list(\.items)
         var notes: [String] = []
         if items.isEmpty { notes = try client.warnings(ifUnknown: tenant.one.tenant) }
-        if response["truncated"]?.flag == true {
+        if response.truncated == true {
             notes.append("There are more rows: raise --limit.")
         }
         let table = CtlReport.table([Self.headings] + items.map(Self.row))
         return CtlReport(json: response, text: table, notes: notes)
     }
 
-    private static func row(_ item: JSONValue) -> [String] {
-        var name = item.cell(item["group"] == nil ? "name" : "group")
-        if item["stream"] != nil { name += " (\(item.cell("stream")))" }
-        let blocker = item["blockedBy"].map { "\($0.cell("code")): \($0.cell("text"))" }
+    private static func row(_ item: JSONView<ConsumerBody>) -> [String] {
+        var name = item.cell(item.group == nil ? \.name : \.group)
+        if item.stream != nil { name += " (\(item.cell(\.stream)))" }
+        let blocker = item.blockedBy.map { "\($0.cell(\.code)): \($0.cell(\.text))" }
         return [
-            item.cell("tenant"), item.cell("kind"), name,
-            item["backlog"] == nil ? "unknown" : item.cell("backlog"),
-            item["oldestAgeSeconds"]?.integer.map(age) ?? "-", item.cell("rate"),
-            item.cell("deadLetters"), blocker ?? "-",
+            item.cell(\.tenant), item.cell(\.kind), name,
+            item.backlog == nil ? "unknown" : item.cell(\.backlog),
+            item.oldestAgeSeconds.map(age) ?? "-", item.cell(\.rate),
+            item.cell(\.deadLetters), blocker ?? "-",
         ]
     }
 

@@ -1,3 +1,4 @@
+import APIModel
 import FoundationEssentials
 import JSONCoding
 
@@ -25,6 +26,11 @@ package struct CtlReport {
         self.notes = notes
         self.raw = raw
         self.isUnchanged = isUnchanged
+    }
+
+    init<Body>(json: JSONView<Body>, text: String, notes: [String] = [], isUnchanged: Bool = false)
+    {
+        self.init(json: json.json, text: text, notes: notes, isUnchanged: isUnchanged)
     }
 
     private static let unchangedText = "Nothing was changed."
@@ -60,7 +66,7 @@ package struct CtlReport {
             throw CtlError(
                 .outcomeUnknown, "the request succeeded, but its output cannot be written")
         }
-        let warnings = (json["warnings"]?.list ?? []).compactMap(\.text).map { "warning: " + $0 }
+        let warnings = json.warnings.map { "warning: " + $0 }
         for note in warnings + notes { Terminal.printError(note.printable) }
     }
 
@@ -74,6 +80,11 @@ package struct CtlReport {
 
     /// Formats objects as a table with one row each.
     package static func table(_ items: [JSONValue], _ columns: Columns) -> String {
+        table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
+    }
+
+    static func table<Item>(_ items: [JSONView<Item>], _ columns: JSONView<Item>.Columns) -> String
+    {
         table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
     }
 
@@ -110,16 +121,9 @@ extension JSONValue {
     /// Formats a member of an object as a table cell.
     func cell(_ name: String) -> String {
         // The API names its times, which are in milliseconds since 1970, like `expiresAt`.
-        if name.hasSuffix("At"), let milliseconds = self[name]?.integer {
-            return Date(timeIntervalSince1970: Double(milliseconds / 1_000)).formatted(.iso8601)
-        }
+        if name.hasSuffix("At"), let time = self[name]?.integer { return time.timeText }
         let text = self[name]?.plainText ?? ""
         return text.isEmpty ? "-" : text.printable
-    }
-
-    /// Whether this object and an earlier one agree in these members.
-    func agrees(with earlier: JSONValue?, in names: String...) -> Bool {
-        earlier != nil && names.allSatisfy { self[$0] == earlier?[$0] }
     }
 
     /// This object with one member replaced or added. Nil removes the member.
@@ -134,6 +138,9 @@ extension JSONValue {
         let names = (members ?? []).map(\.name).filter { !omitted.contains($0) && $0 != "warnings" }
         return CtlReport.table(names.map { [$0.printable, cell($0)] })
     }
+
+    /// The member that many responses have besides their result.
+    var warnings: [String] { view(ImportedBody.self).warnings ?? [] }
 
     /// Returns a list member that the response must contain.
     func items(_ name: String) throws(CtlError) -> [JSONValue] {
@@ -153,6 +160,11 @@ extension JSONValue {
         case .integer, .decimal, .object: String(decoding: encoded, as: UTF8.self)
         }
     }
+}
+
+extension Int {
+    /// These milliseconds since 1970 as a date, to the second.
+    var timeText: String { Date(timeIntervalSince1970: Double(self / 1_000)).formatted(.iso8601) }
 }
 
 extension String? {

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import JSONCoding
 import Policy
@@ -15,6 +16,13 @@ extension CtlSubcommand {
                 throw CtlError(.usage, "'\(argument)' is not NAME=VALUE")
             }
             return (String(parts[0]), String(parts[1]))
+        }
+    }
+
+    /// The user properties of a message, from arguments of the form `NAME=VALUE`.
+    func userProperties(_ arguments: [String]) throws(CtlError) -> [JSONValue] {
+        try pairs(arguments).map {
+            .body(UserPropertyBody.self, [\.name: .text($0), \.value: .text($1)])
         }
     }
 

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 /// The subcommand `dead-letters` of sinks, sources and groups.
 struct DeadLetterOptions: ParsableArguments {
@@ -19,16 +19,16 @@ struct DeadLetterOptions: ParsableArguments {
         if replay { return try replayAll(api, path) }
         let all = path(["dead-letters"])
         guard purge else {
-            let columns: CtlReport.Columns = [
-                "PUBLISHED": "publishedAt", "TOPIC": "topic", "BYTES": "payloadBytes",
-                "REASON": "reason", "ID": "id",
+            let columns: JSONView<DeadLetterBody>.Columns = [
+                "PUBLISHED": \.publishedAt, "TOPIC": \.topic, "BYTES": \.payloadBytes,
+                "REASON": \.reason, "ID": \.id,
             ]
-            return try page.list(api, all, columns)
+            return try page.list(DeadLetterBody.self, api, all, columns)
         }
-        let response = try api.send(.delete, all)
+        let response = try api.send(.delete, all).view(DeadLetterPurgeBody.self)
         return CtlReport(
-            json: response, text: "Dead letters purged: \(response.cell("purged")).",
-            isUnchanged: response["purged"]?.integer == 0)
+            json: response, text: "Dead letters purged: \(response.cell(\.purged)).",
+            isUnchanged: response.purged == 0)
     }
 
     private func perform(on id: String, _ api: APIClient, _ path: Path) throws(CtlError)
@@ -42,7 +42,7 @@ struct DeadLetterOptions: ParsableArguments {
             purge ? .delete : .get, path(["dead-letters", id]))
         return purge
             ? .done("deleted", "The dead letter \(id)")
-            : CtlReport(json: letter, text: letter.details(without: []))
+            : CtlReport(json: letter, text: letter.details())
     }
 
     private func replayAll(_ api: APIClient, _ path: Path) throws(CtlError) -> CtlReport {
@@ -51,11 +51,12 @@ struct DeadLetterOptions: ParsableArguments {
         var kept = 0
         var left = Int.max
         while left > 0 {
-            let response = try api.send(.post, replay.with(["count": "\(left)"]))
+            let response = try api.send(.post, replay.with(["count": "\(left)"])).view(
+                DeadLetterReplayBody.self)
             let before = total + kept
-            total += response["replayed"]?.integer ?? 0
-            kept += response["kept"]?.integer ?? 0
-            left = response["remaining"]?.integer ?? 0
+            total += response.replayed ?? 0
+            kept += response.kept ?? 0
+            left = response.remaining ?? 0
             guard total + kept > before || left == 0 else {
                 throw CtlError(.unavailable, "the replay has stalled after \(total); retry")
             }

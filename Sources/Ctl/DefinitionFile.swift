@@ -1,3 +1,4 @@
+import APIModel
 import ConfigurationFiles
 import JSONCoding
 import Migration
@@ -135,16 +136,17 @@ struct DefinitionFile {
     }
 
     func store(_ api: APIClient) throws(CtlError) -> CtlReport {
-        var (items, lines) = ([JSONValue](), [String]())
+        var (items, lines) = ([JSONView<ConnectorStatusBody>](), [String]())
         var isUnchanged = true
         for entry in entries {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
-                let before = try api.current(path)
+                let before = try api.current(path)?.view(ConnectorStatusBody.self)
                 let stored = try api.send(
-                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: entry.json)
+                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: entry.json
+                ).view(ConnectorStatusBody.self)
                 items.append(stored)
-                if !stored.agrees(with: before, in: "revision") { isUnchanged = false }
+                if !stored.agrees(with: before, in: \.revision) { isUnchanged = false }
             } catch {
                 guard entries.count > 1 else { throw error }
                 let text = "\(entry.role) \(entry.name): \(error.text)."
@@ -155,7 +157,7 @@ struct DefinitionFile {
                     + (entry.isPaused ? ", and paused." : "."))
         }
         return CtlReport(
-            json: ["items": .list(items)], text: lines.joined(separator: "\n"),
+            json: ["items": .list(items.map(\.json))], text: lines.joined(separator: "\n"),
             notes: notes + items.compactMap(\.connectorWarning), isUnchanged: isUnchanged)
     }
 }

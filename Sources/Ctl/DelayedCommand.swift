@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 /// `apus ctl delayed`.
 struct DelayedCommand: ParsableCommand {
@@ -20,10 +20,11 @@ struct DelayedCommand: ParsableCommand {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                api, tenant.add(to: APIPath("delayed")).with(["topic": topic, "user": user]),
+                QueuedMessageBody.self, api,
+                tenant.add(to: APIPath("delayed")).with(["topic": topic, "user": user]),
                 [
-                    "ID": "id", "DUE": "dueAt", "TOPIC": "topic", "PUBLISHER": "publisher",
-                    "PAYLOAD": "payload",
+                    "ID": \.id, "DUE": \.dueAt, "TOPIC": \.topic, "PUBLISHER": \.publisher,
+                    "PAYLOAD": \.payload,
                 ])
         }
     }
@@ -52,10 +53,10 @@ struct DelayedCommand: ParsableCommand {
                 let path = tenant.add(to: APIPath("delayed")).with([
                     "topic": topic, "user": user, "all": all ? "true" : nil, "cursor": cursor,
                 ])
-                let response = try api.send(.delete, path)
-                count += response["cancelled"]?.integer ?? 0
-                isComplete = response["complete"] != .flag(false)
-                cursor = response["cursor"]?.text
+                let response = try api.send(.delete, path).view(CancellationBody.self)
+                count += response.cancelled ?? 0
+                isComplete = response.complete != false
+                cursor = response.cursor
             }
             return CtlReport(
                 json: ["cancelled": .integer(count)], text: "Cancelled messages: \(count).",

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 
@@ -45,22 +46,26 @@ struct GroupsCommand: ParsableCommand {
             guard maxDeliveries == nil || maxDeliveries == "none" || deliveries != nil else {
                 throw CtlError(.usage, "--max-deliveries needs a number, or none")
             }
-            let before = try api.current(target.path)
-            let old = before?["definition"]
-            let body = JSONValue.fields([
-                "filter": filter.json ?? old?["filter"],
-                "strategy": strategy.json ?? old?["strategy"],
-                "keepWithoutMembers": keepWithoutMembers.map(JSONValue.flag)
-                    ?? old?["keepWithoutMembers"],
-                "maxAge": maxAge == "none" ? nil : maxAge.json ?? old?["maxAge"],
-                "queueBytes": queueBytes == "none" ? nil : queueBytes.json ?? old?["queueBytes"],
-                "maxDeliveries": maxDeliveries == nil ? old?["maxDeliveries"] : deliveries,
-                "ackTimeout": ackTimeout == "none" ? nil : ackTimeout.json ?? old?["ackTimeout"],
-            ])
-            let stored = try api.send(.put, target.path, body: body)
+            let before = try api.current(target.path)?.view(DeclaredGroupBody.self)
+            let old = before?.definition
+            let body = JSONValue.body(
+                GroupDefinitionBody.self,
+                [
+                    \.filter: filter.json ?? old?[\.filter],
+                    \.strategy: strategy.json ?? old?[\.strategy],
+                    \.keepWithoutMembers: keepWithoutMembers.map(JSONValue.flag)
+                        ?? old?[\.keepWithoutMembers],
+                    \.maxAge: maxAge == "none" ? nil : maxAge.json ?? old?[\.maxAge],
+                    \.queueBytes: queueBytes == "none"
+                        ? nil : queueBytes.json ?? old?[\.queueBytes],
+                    \.maxDeliveries: maxDeliveries == nil ? old?[\.maxDeliveries] : deliveries,
+                    \.ackTimeout: ackTimeout == "none"
+                        ? nil : ackTimeout.json ?? old?[\.ackTimeout],
+                ])
+            let stored = try api.send(.put, target.path, body: body).view(DeclaredGroupBody.self)
             return .state(
-                "The group \(stored.cell("subscription"))", is: "declared",
-                already: stored.agrees(with: before, in: "revision"), json: stored)
+                "The group \(stored.cell(\.subscription))", is: "declared",
+                already: stored.agrees(with: before, in: \.revision), json: stored.json)
         }
     }
 
@@ -75,10 +80,10 @@ struct GroupsCommand: ParsableCommand {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                api, tenant.add(to: APIPath("groups")),
+                GroupBody.self, api, tenant.add(to: APIPath("groups")),
                 [
-                    "GROUP": "name", "STRATEGY": "strategy", "MEMBERS": "members",
-                    "ONLINE": "onlineMembers", "QUEUED": "queuedMessages",
+                    "GROUP": \.name, "STRATEGY": \.strategy, "MEMBERS": \.members,
+                    "ONLINE": \.onlineMembers, "QUEUED": \.queuedMessages,
                 ])
         }
     }
@@ -93,7 +98,7 @@ struct GroupsCommand: ParsableCommand {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let group = try api.send(.get, target.path)
-            return CtlReport(json: group, text: group.details(without: []))
+            return CtlReport(json: group, text: group.details())
         }
     }
 

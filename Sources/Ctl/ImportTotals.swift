@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 
 /// The sum of the responses to the batches of one import. Each warning is kept once.
@@ -5,7 +6,8 @@ struct ImportTotals {
     /// Further failures are only counted, so that the report fits on a screen.
     private static let shownFailuresMax = 20
 
-    private var counts = [("created", 0), ("replaced", 0), ("skipped", 0)]
+    private var created = 0, replaced = 0
+    var skipped = 0
     /// The records that were created, or replaced by a different one.
     private var changes = 0
     private var failureCount = 0
@@ -13,15 +15,17 @@ struct ImportTotals {
 
     init(warnings: [String]) { self.warnings = warnings }
 
+    /// Imports respond with an `ImportedBody` or an `ImportOutcomeBody`, which have the same counts.
     mutating func add(_ response: JSONValue) {
-        func count(_ name: String) -> Int { response[name]?.integer ?? 0 }
-        counts = counts.map { ($0, $1 + count($0)) }
-        changes += count("created") + count("replaced") - count("unchanged")
-        let failures = response["failures"]?.list ?? []
+        let outcome = response.view(ImportOutcomeBody.self)
+        created += outcome.created ?? 0
+        replaced += outcome.replaced ?? 0
+        skipped += outcome.skipped ?? 0
+        changes += (outcome.created ?? 0) + (outcome.replaced ?? 0) - (outcome.unchanged ?? 0)
+        let failures = outcome.failures ?? []
         let shown = failures.prefix(max(Self.shownFailuresMax - failureCount, 0))
         failureCount += failures.count
-        for text in ((response["warnings"]?.list ?? []) + shown).compactMap(\.text)
-        where !warnings.contains(text) {
+        for text in response.warnings + shown where !warnings.contains(text) {
             warnings.append(text)
         }
     }
@@ -36,6 +40,10 @@ struct ImportTotals {
                 .refused, "\(failureCount) of the \(things) failed; repeating the import is safe")
         }
         return report
+    }
+
+    private var counts: [(String, Int)] {
+        [("created", created), ("replaced", replaced), ("skipped", skipped)]
     }
 
     var isUnchanged: Bool { changes == 0 }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Base
 import CommandLines
@@ -20,10 +21,10 @@ struct KeysCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, scope.add(to: APIPath("keys")),
+                KeyBody.self, client, scope.add(to: APIPath("keys")),
                 [
-                    "KEY": "name", "ROLE": "role", "TENANT": "tenant", "CREATED": "createdAt",
-                    "EXPIRES": "expiresAt", "EXPIRED": "expired", "USED": "lastUsedAt",
+                    "KEY": \.name, "ROLE": \.role, "TENANT": \.tenant, "CREATED": \.createdAt,
+                    "EXPIRES": \.expiresAt, "EXPIRED": \.expired, "USED": \.lastUsedAt,
                 ])
         }
     }
@@ -44,10 +45,13 @@ struct KeysCommand: ParsableCommand {
             let warnings = try client.warnings(ifUnknown: scope.tenant)
             let key = try client.send(
                 .post, scope.add(to: APIPath("keys")),
-                body: .fields([
-                    "name": .text(name), "role": .text(role), "durationSeconds": duration?.json,
-                ]))
-            return CtlReport(json: key, text: key.cell("key"), notes: warnings)
+                body: .body(
+                    KeyRequestBody.self,
+                    [
+                        \.name: .text(name), \.role: .text(role), \.durationSeconds: duration?.json,
+                    ])
+            ).view(KeyBody.self)
+            return CtlReport(json: key, text: key.cell(\.key), notes: warnings)
         }
     }
 
@@ -83,10 +87,12 @@ struct KeysCommand: ParsableCommand {
             var skipped: [JSONValue] = []
             for (done, key) in keys.enumerated() {
                 let digest = String(hexEncoding: key.digest)
-                let body = JSONValue.fields([
-                    "name": .text(key.name), "role": .text(key.role.rawValue),
-                    "tenant": key.tenant.map { .text($0.text) }, "sha256": .text(digest),
-                ])
+                let body = JSONValue.body(
+                    KeyRequestBody.self,
+                    [
+                        \.name: .text(key.name), \.role: .text(key.role.rawValue),
+                        \.tenant: key.tenant.map { .text($0.text) }, \.sha256: .text(digest),
+                    ])
                 do throws(CtlError) {
                     try client.send(.post, APIPath("keys"), body: body)
                 } catch {
@@ -115,7 +121,7 @@ struct WhoAmICommand: CtlSubcommand {
     @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-        let caller = try client.send(.get, "whoami")
+        let caller = try client.caller()
         return CtlReport(json: caller, text: caller.details())
     }
 }

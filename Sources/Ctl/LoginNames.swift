@@ -6,9 +6,9 @@ struct LoginNames {
     let standardTenant: String
 
     init(_ client: APIClient) throws(CtlError) {
-        let caller = try client.send(.get, "whoami")
+        let caller = try client.caller()
         // A node of an earlier release does not report the option.
-        havePrefix = caller["tenantFromUsername"]?.flag ?? true
-        standardTenant = caller["tenant"]?.text ?? "default"
+        havePrefix = caller.tenantFromUsername ?? true
+        standardTenant = caller.tenant ?? "default"
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 
@@ -11,8 +12,9 @@ extension NodeCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let response = try client.send(.post, "reload")
-            let parts = try response.items("reloaded").compactMap(\.text).joined(separator: "; ")
+            let response = try client.send(.post, "reload").view(ReloadBody.self)
+            let parts = try response.list(\.reloaded).compactMap(\.json.text).joined(
+                separator: "; ")
             return CtlReport(json: response, text: "Reloaded: \(parts.printable).")
         }
     }
@@ -29,9 +31,11 @@ extension NodeCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let change = JSONValue.fields([
-                "level": level.json, "events": events.json,
-            ])
+            let change = JSONValue.body(
+                LogLevelChangeBody.self,
+                [
+                    \.level: level.json, \.events: events.json,
+                ])
             let before = try client.send(.get, "log-level")
             guard level != nil || events != nil else {
                 return CtlReport(json: before, text: before.details())

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Base
 import CommandLines
@@ -30,20 +31,22 @@ struct NodeCommand: ParsableCommand {
 
         private func obstacle(_ node: ListedNode, _ client: APIClient) throws(CtlError) -> String? {
             let nodes = try ListedNode.all(client)
-            guard let now = nodes.first(where: { $0.id == node.id })?.json, now["state"] != "down"
+            guard let now = nodes.first(where: { $0.id == node.id })?.body, now.state != "down"
             else { return nil }
-            guard now["isDrained"]?.flag == true else { return "the node is not drained" }
+            guard now.isDrained == true else { return "the node is not drained" }
             // A range keeps its leader if no other voter can take over.
             let transferees = nodes.filter(\.mayTakeOver).map(\.id)
-            let led = try client.send(.get, "cluster/ranges").items("ranges").count { range in
-                range["leader"] == node.id
-                    && (range["voters"]?.list ?? []).contains(where: transferees.contains)
+            let led = try client.send(.get, "cluster/ranges").view(RangeListBody.self).list(
+                \.ranges
+            ).count { range in
+                range[\.leader] == node.id
+                    && (range[\.voters]?.list ?? []).contains(where: transferees.contains)
             }
-            if now["version"] == "" {
+            if now.version == "" {
                 return "the node's client count is unknown here; use the node's own --url"
             }
-            if led == 0, now["clients"]?.integer == 0 { return nil }
-            return "the node has \(now.cell("clients")) clients and leads \(led) ranges"
+            if led == 0, now.clients == 0 { return nil }
+            return "the node has \(now.cell(\.clients)) clients and leads \(led) ranges"
         }
     }
 
@@ -86,11 +89,11 @@ struct NodeCommand: ParsableCommand {
             }
             try client.send(.post, node.path + "/leave")
             guard waiting.wait else {
-                return node.report("leaving", already: node.json["state"] == "leaving")
+                return node.report("leaving", already: node.body.state == "leaving")
             }
             try waiting.poll { () throws(CtlError) in
                 let now = try ListedNode.all(client).first { $0.id == node.id }
-                return now.map { "the node is \($0.json.cell("state"))" }
+                return now.map { "the node is \($0.body.cell(\.state))" }
             }
             return node.report("gone")
         }
@@ -127,7 +130,7 @@ struct NodeArgument: ParsableArguments {
         let found = nodes.filter {
             node == "self"
                 ? $0.isAnswering
-                : [$0.json.cell("id"), $0.json.cell("address"), $0.name].contains(node)
+                : [$0.body.cell(\.id), $0.body.cell(\.address), $0.name].contains(node)
         }
         guard let first = found.first, !node.isEmpty else {
             let labels = nodes.map(\.label).sorted().joined(separator: ", ")
@@ -136,7 +139,7 @@ struct NodeArgument: ParsableArguments {
         // A new node may have the name or address of the dead one that it replaces.
         guard found.count == 1 else {
             let kind = first.name == node ? "name" : "address"
-            let ids = found.map { $0.json.cell("id") }.joined(separator: ", ")
+            let ids = found.map { $0.body.cell(\.id) }.joined(separator: ", ")
             throw CtlError(
                 .refused, "several nodes have the \(kind) \(node); specify the node ID: \(ids)")
         }
@@ -146,29 +149,29 @@ struct NodeArgument: ParsableArguments {
 
 /// One entry of the API's node list.
 struct ListedNode {
-    let json: JSONValue
+    let body: JSONView<NodeBody>
     /// The node's name, or its ID if the name is unknown or another node has it too.
     let label: String
 
     static func all(_ client: APIClient) throws(CtlError) -> [ListedNode] {
-        let nodes = try client.send(.get, "cluster/nodes").items("nodes")
+        let nodes = try client.send(.get, "cluster/nodes").view(NodeListBody.self).list(\.nodes)
         return nodes.map { node in
             let isUnique =
-                node.cell("name") != "-" && nodes.count { $0["name"] == node["name"] } == 1
-            return ListedNode(json: node, label: node.cell(isUnique ? "name" : "id"))
+                node.cell(\.name) != "-" && nodes.count { $0.name == node.name } == 1
+            return ListedNode(body: node, label: node.cell(isUnique ? \.name : \.id))
         }
     }
 
-    var id: JSONValue { json["id"] ?? .null }
-    var name: String { json["name"]?.text ?? "" }
-    var path: String { "cluster/nodes/" + json.cell("id") }
-    var isAnswering: Bool { json["isAnswering"]?.flag == true }
-    var isInService: Bool { json["state"] == "up" && json["isDrained"]?.flag == false }
+    var id: JSONValue { body[\.id] ?? .null }
+    var name: String { body.name ?? "" }
+    var path: String { "cluster/nodes/" + body.cell(\.id) }
+    var isAnswering: Bool { body.isAnswering == true }
+    var isInService: Bool { body.state == "up" && body.isDrained == false }
     /// Whether a drained node hands its ranges to this one.
     var mayTakeOver: Bool {
-        isInService && (json["isUnfit"]?.flag != true || json["isRecovering"]?.flag == true)
+        isInService && (body.isUnfit != true || body.isRecovering == true)
     }
-    var isDrained: Bool { json["isDrained"]?.flag == true }
+    var isDrained: Bool { body.isDrained == true }
 
     func report(_ outcome: String, already: Bool = false) -> CtlReport {
         .state(

@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 
 /// Puts the names of nodes in place of their IDs, in output for people.
@@ -6,7 +7,10 @@ import JSONCoding
 struct NodeNames {
     /// The members of responses that hold a node's ID, or a list of them.
     private static let members: Set = [
-        "node", "targetNode", "leader", "voters", "learners", "unreachableNodes", "outdatedNodes",
+        (\NodeOrigin.node).memberName, (\BalancerDecisionBody.targetNode).memberName,
+        (\RangeBody.leader).memberName, (\RangeBody.voters).memberName,
+        (\RangeBody.learners).memberName,
+        (\NodeGaps.unreachableNodes).memberName, (\NodeGaps.outdatedNodes).memberName,
     ]
 
     private var names: [Int: String] = [:]
@@ -26,6 +30,10 @@ struct NodeNames {
     }
 
     func apply(to value: JSONValue) -> JSONValue { apply(to: value, isNode: false) }
+
+    func apply<Body>(to view: JSONView<Body>) -> JSONView<Body> {
+        JSONView(json: apply(to: view.json))
+    }
 
     /// For an error in which every number is a node's ID.
     func rewording(_ error: CtlError) -> CtlError {

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import FoundationEssentials
@@ -39,19 +40,20 @@ struct PublishCommand: CtlSubcommand {
         let payload = if let file { try read(file) } else { Array((message ?? "").utf8) }
         if lines { return try publishLines(payload, client) }
         let body = try body(payload[...])
-        let response =
+        let json =
             if let idempotencyKey {
                 try client.send(.put, APIPath("messages", idempotencyKey), body: body)
             } else {
                 try client.send(.post, "publish", body: body)
             }
+        let response = json.view(PublishOutcomeBody.self)
         let texts = [
             "noMatchingSubscribers": "Published; nobody subscribes to the topic.",
             "duplicate": "The message was published before.",
         ]
         return CtlReport(
-            json: response, text: texts[response.cell("outcome")] ?? "Published.",
-            isUnchanged: response["outcome"] == "duplicate")
+            json: response, text: texts[response.cell(\.outcome)] ?? "Published.",
+            isUnchanged: response.outcome == "duplicate")
     }
 
     private func publishLines(_ bytes: [UInt8], _ client: APIClient) throws(CtlError) -> CtlReport {
@@ -82,24 +84,26 @@ struct PublishCommand: CtlSubcommand {
     }
 
     private func send(_ batch: [JSONValue], _ client: APIClient) throws(CtlError) {
-        let response = try client.send(.post, "publish/batch", body: ["messages": .list(batch)])
-        let errors = try response.items("results").compactMap { $0["error"] }
+        let response = try client.send(
+            .post, "publish/batch", body: .body(BatchBody.self, [\.messages: .list(batch)])
+        ).view(BatchResultBody.self)
+        let errors = try response.list(\.results).compactMap { $0.error }
         guard let first = errors.first else { return }
         throw CtlError(
-            CtlError.Kind(status: first["status"]?.integer ?? 0),
-            "\(errors.count) of a batch of \(batch.count) messages failed: \(first.cell("detail"))")
+            CtlError.Kind(status: first.status ?? 0),
+            "\(errors.count) of a batch of \(batch.count) messages failed: \(first.cell(\.detail))")
     }
 
     private func body(_ payload: ArraySlice<UInt8>) throws(CtlError) -> JSONValue {
-        let properties = try pairs(property).map { pair -> JSONValue in
-            ["name": .text(pair.name), "value": .text(pair.value)]
-        }
-        return .fields([
-            "topic": .text(topic), "qos": .integer(qos), "retain": .flag(retain),
-            "payloadBase64": .text(Data(payload).base64EncodedString()),
-            "messageExpiryInterval": expiry?.json, "contentType": contentType.json,
-            "responseTopic": responseTopic.json, "tenant": tenant.tenant.json,
-            "userProperties": properties.isEmpty ? nil : .list(properties),
-        ])
+        let properties = try userProperties(property)
+        return .body(
+            PublishBody.self,
+            [
+                \.topic: .text(topic), \.qos: .integer(qos), \.retain: .flag(retain),
+                \.payloadBase64: .text(Data(payload).base64EncodedString()),
+                \.messageExpiryInterval: expiry?.json, \.contentType: contentType.json,
+                \.responseTopic: responseTopic.json, \.tenant: tenant.tenant.json,
+                \.userProperties: properties.isEmpty ? nil : .list(properties),
+            ])
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import NodeAPI
@@ -28,11 +29,13 @@ struct RangeCommand: ParsableCommand {
                 throw CtlError(.usage, "--key: '\(key)' is not a hexadecimal key such as 8000")
             }
             let response = try client.send(
-                .post, try target.path() + "/split", body: ["key": key.map { .text($0) } ?? .null])
+                .post, try target.path() + "/split",
+                body: .body(SplitRequestBody.self, [\.key: key.map { .text($0) } ?? .null])
+            ).view(SplitBody.self)
             return CtlReport(
                 json: response,
-                text: "Range \(response.cell("range")) was split at key \(response.cell("key")). "
-                    + "The new range is \(response.cell("newRange")).")
+                text: "Range \(response.cell(\.range)) was split at key \(response.cell(\.key)). "
+                    + "The new range is \(response.cell(\.newRange)).")
         }
     }
 
@@ -58,14 +61,17 @@ struct RangeCommand: ParsableCommand {
         private static let retainRangesAdvised = 16
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let body: JSONValue = ["store": .text(store), "count": .integer(count)]
+            let body = JSONValue.body(
+                PresplitRequestBody.self, [\.store: .text(store), \.count: .integer(count)])
             // This also reports a wrong address, which `poll` would keep retrying.
-            let before = try client.current(APIPath("cluster", "ranges").with(["store": store]))
-            var response = JSONValue.null
+            let before = try client.current(APIPath("cluster", "ranges").with(["store": store]))?
+                .view(RangeListBody.self)
+            var response = JSONView<PresplitBody>(json: .null)
             func obstacle() throws(CtlError) -> String? {
-                response = try client.send(.post, "cluster/presplit", body: body)
-                if response["isComplete"]?.flag == true { return nil }
-                return "the store \(store) has \(response.cell("ranges")) of \(count) ranges"
+                response = try client.send(.post, "cluster/presplit", body: body).view(
+                    PresplitBody.self)
+                if response.isComplete == true { return nil }
+                return "the store \(store) has \(response.cell(\.ranges)) of \(count) ranges"
             }
             if waiting.wait {
                 try waiting.poll(obstacle)
@@ -73,14 +79,14 @@ struct RangeCommand: ParsableCommand {
                 throw CtlError(.outcomeUnknown, progress + "; repeat the command, or use --wait")
             }
             return CtlReport(
-                json: response, text: "The store \(store) has \(response.cell("ranges")) ranges.",
+                json: response, text: "The store \(store) has \(response.cell(\.ranges)) ranges.",
                 notes: store == "retain" && count > Self.retainRangesAdvised
                     ? [
                         "A wildcard SUBSCRIBE queries every retain range, "
                             + "so more than \(Self.retainRangesAdvised) slow it."
                     ]
                     : [],
-                isUnchanged: (before?["ranges"]?.list?.count ?? 0) >= count)
+                isUnchanged: (before?.ranges?.count ?? 0) >= count)
         }
     }
 
@@ -96,13 +102,17 @@ struct RangeCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = try target.path() + "/transfer"
             let node = try leader.find(client)
-            let ranges = try client.current(APIPath("cluster", "ranges"))?["ranges"]?.list ?? []
-            let response = try client.send(.post, path, body: ["node": node.id])
-            let before = ranges.first { $0["id"] == response["range"] }
+            let ranges =
+                try client.current(APIPath("cluster", "ranges"))?.view(RangeListBody.self).ranges
+                ?? []
+            let response = try client.send(
+                .post, path, body: .body(TransferRequestBody.self, [\.node: node.id])
+            ).view(TransferBody.self)
+            let before = ranges.first { $0.id == response.range }
             return CtlReport(
                 json: response,
-                text: "Node \(node.label) leads range \(response.cell("range")).",
-                isUnchanged: response.agrees(with: before, in: "leader"))
+                text: "Node \(node.label) leads range \(response.cell(\.range)).",
+                isUnchanged: before != nil && before?.leader == response.leader)
         }
     }
 }

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 /// The order and the length of a list by traffic.
 struct RankingOptions: ParsableArguments {
@@ -23,13 +23,12 @@ struct RankingOptions: ParsableArguments {
     }
 }
 
-extension JSONValue {
+extension JSONView<NodeGaps> {
     /// Warnings about the nodes whose part of this response is missing.
     var missingTraffic: [String] {
-        [("unreachableNodes", "down"), ("outdatedNodes", "not upgraded")].compactMap {
-            name, state in
-            guard self[name]?.list?.isEmpty == false else { return nil }
-            return "warning: traffic is missing: node \(cell(name)) is \(state)"
+        let states: Columns = ["down": \.unreachableNodes, "not upgraded": \.outdatedNodes]
+        return states.filter { self[$1]?.list?.isEmpty == false }.map {
+            "warning: traffic is missing: node \(cell($1)) is \($0)"
         }
     }
 }

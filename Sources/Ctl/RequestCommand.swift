@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Base
 import CommandLines
@@ -25,20 +26,24 @@ struct RequestCommand: CtlSubcommand {
             throw CtlError(.usage, "give either a message or --file")
         }
         let payload = if let file { try read(file) } else { Array((message ?? "").utf8) }
-        let body = JSONValue.fields([
-            "topic": .text(topic), "qos": .integer(qos),
-            "payloadBase64": .text(String(decoding: Base64.encode(payload), as: UTF8.self)),
-            "responseTopic": responseTopic.json, "contentType": contentType.json,
-            "tenant": tenant.tenant.json,
-            "timeoutSeconds": wait.map { .decimal($0.duration / .seconds(1)) },
-        ])
+        let seconds = wait.map { JSONValue.decimal($0.duration / .seconds(1)) }
+        let body = JSONValue.body(
+            PublishBody.self,
+            [
+                \.topic: .text(topic), \.qos: .integer(qos),
+                \.payloadBase64: .text(String(decoding: Base64.encode(payload), as: UTF8.self)),
+                \.responseTopic: responseTopic.json, \.contentType: contentType.json,
+                \.tenant: tenant.tenant.json,
+                \.timeoutSeconds: seconds,
+            ])
         let reply = try api.waiting(longerBy: wait?.duration ?? .zero).send(
-            .post, "request", body: body)
-        guard reply["payload"] == nil else {
-            return CtlReport(json: reply, text: reply.cell("payload"))
+            .post, "request", body: body
+        ).view(QueuedMessageBody.self)
+        guard reply.payload == nil else {
+            return CtlReport(json: reply, text: reply.cell(\.payload))
         }
         return CtlReport(
-            json: reply, text: reply.cell("payloadBase64"),
+            json: reply, text: reply.cell(\.payloadBase64),
             notes: ["The reply is not text, and is shown in base64."])
     }
 }

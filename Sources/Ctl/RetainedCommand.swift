@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import FoundationEssentials
@@ -32,8 +33,9 @@ struct RetainedCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, tenant.add(to: APIPath("retained").with(["filter": filter])),
-                ["TOPIC": "topic", "BYTES": "payloadBytes", "EXPIRES": "expiresAt"])
+                RetainedTopicBody.self, client,
+                tenant.add(to: APIPath("retained").with(["filter": filter])),
+                ["TOPIC": \.topic, "BYTES": \.payloadBytes, "EXPIRES": \.expiresAt])
         }
     }
 
@@ -48,11 +50,12 @@ struct RetainedCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try RetainedCommand.refuseFilter(topic, tenant, instead: "list '\(topic)'")
-            let message = try client.send(.get, tenant.add(to: APIPath("retained", topic)))
+            let message = try client.send(.get, tenant.add(to: APIPath("retained", topic))).view(
+                RetainedMessageBody.self)
             guard payload else { return CtlReport(json: message, text: message.details()) }
-            let binary = message["payloadBase64"]?.text.flatMap { Data(base64Encoded: $0) }
+            let binary = message.payloadBase64.flatMap { Data(base64Encoded: $0) }
             return CtlReport(
-                json: message, content: Array(binary ?? Data((message["payload"]?.text ?? "").utf8))
+                json: message.json, content: Array(binary ?? Data((message.payload ?? "").utf8))
             )
         }
     }
@@ -84,10 +87,12 @@ struct RetainedCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let body = JSONValue.fields([
-                "filter": .text(filter), "ageSeconds": try age.deletionAge("--age"),
-                "tenant": tenant.tenant.json,
-            ])
+            let body = JSONValue.body(
+                RetainedExpiryBody.self,
+                [
+                    \.filter: .text(filter), \.ageSeconds: try age.deletionAge("--age"),
+                    \.tenant: tenant.tenant.json,
+                ])
             return try client.repeatUntilComplete(
                 "expire/retained", body, label: "Deleted retained messages")
         }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import Migration
@@ -18,10 +19,10 @@ struct RulesCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, APIPath("rules", "sets"),
+                RulesBody.self, client, APIPath("rules", "sets"),
                 [
-                    "TENANT": "tenant", "FORMAT": "format", "BYTES": "byteCount",
-                    "REVISION": "revision", "LOCKED": "locked",
+                    "TENANT": \.tenant, "FORMAT": \.format, "BYTES": \.byteCount,
+                    "REVISION": \.revision, "LOCKED": \.locked,
                 ]
             )
         }
@@ -36,14 +37,14 @@ struct RulesCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let rules = try client.send(.get, scope.add(to: APIPath("rules")))
-            let stored = Array((rules["text"]?.text ?? "").utf8)
+            let rules = try client.send(.get, scope.add(to: APIPath("rules"))).view(RulesBody.self)
+            let stored = Array((rules.text ?? "").utf8)
             // Output into a pipe may still reach a terminal, as it does through ssh.
             var shown = raw || options.json ? stored : TextFile.escapingControls(stored)
             let notes =
                 shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
             if Terminal.isStandardOutput, shown.last != 0x0A { shown.append(0x0A) }
-            return CtlReport(json: rules, text: "", notes: notes, raw: shown)
+            return CtlReport(json: rules.json, text: "", notes: notes, raw: shown)
         }
     }
 
@@ -66,29 +67,32 @@ struct RulesCommand: ParsableCommand {
             let text = try RuleFile.text(bytes, path: fileName, format: format)
             let path = scope.add(to: APIPath("rules"))
             let warnings = try client.warnings(ifUnknown: scope.tenant)
-            let before = try client.current(path)
+            let before = try client.current(path)?.view(RulesBody.self)
             let rules = try client.send(
                 .put, path,
-                body: .fields([
-                    "text": .text(text), "format": .text(format.rawValue),
-                    "locked": unlocked ? .flag(false) : nil,
-                ]), headers: revision.headers)
-            let owner = rules["tenant"] == nil ? "the cluster" : "tenant " + rules.cell("tenant")
-            let hasSameText = before?["text"]?.text?.utf8.elementsEqual(text.utf8) == true
+                body: .body(
+                    RulesRequestBody.self,
+                    [
+                        \.text: .text(text), \.format: .text(format.rawValue),
+                        \.locked: unlocked ? .flag(false) : nil,
+                    ]), headers: revision.headers
+            ).view(RulesBody.self)
+            let owner = rules.tenant == nil ? "the cluster" : "tenant " + rules.cell(\.tenant)
+            let hasSameText = before?.text?.utf8.elementsEqual(text.utf8) == true
             return CtlReport(
                 json: namingFile(in: rules), text: "The rules of \(owner) are stored.",
                 notes: warnings,
-                isUnchanged: hasSameText && rules.agrees(with: before, in: "format", "locked"))
+                isUnchanged: hasSameText && rules.agrees(with: before, in: \.format, \.locked))
         }
 
         private var fileName: String { file == "-" ? "standard input" : file }
 
         /// The node's warnings call every file `rules`.
-        private func namingFile(in response: JSONValue) -> JSONValue {
-            let warnings = response["warnings"]?.list?.compactMap(\.text).map {
+        private func namingFile(in response: JSONView<RulesBody>) -> JSONView<RulesBody> {
+            let warnings = response.warnings?.map {
                 JSONValue.text($0.hasPrefix("rules:") ? fileName + $0.drop { $0 != ":" } : $0)
             }
-            return response.setting("warnings", to: warnings.map(JSONValue.list))
+            return response.setting(\.warnings, to: warnings.map(JSONValue.list))
         }
     }
 

@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 import NodeSetup
 import Policy
@@ -54,18 +55,21 @@ struct SecretGeneration {
     private mutating func generate(_ batch: ArraySlice<User>, _ client: APIClient) throws(CtlError)
     {
         let users = batch.map {
-            JSONValue.fields([
-                "name": .text($0.name), "tenant": $0.tenant.json, "generate": .flag(true),
-            ])
+            JSONValue.body(
+                UserImportBody.User.self,
+                [
+                    \.name: .text($0.name), \.tenant: $0.tenant.json, \.generate: .flag(true),
+                ])
         }
         let response = try client.send(
             .post, APIPath("import", "users"),
-            body: ["users": .list(users), "keepExisting": .flag(!replaces)])
+            body: .body(
+                UserImportBody.self, [\.users: .list(users), \.keepExisting: .flag(!replaces)]))
         totals.add(response)
-        let secrets = response["secrets"]?.list ?? []
-        guard !printsJSON else { return unprinted += secrets }
+        let secrets = response.view(ImportedBody.self).secrets ?? []
+        guard !printsJSON else { return unprinted += secrets.map(\.json) }
         try write(
-            secrets.map { item in ["tenant", "name", "secret"].map { item[$0]?.text ?? "" } })
+            secrets.map { [$0.tenant ?? "", $0.name ?? "", $0.secret ?? ""] })
     }
 
     /// The names are the operator's own, and have no control characters.

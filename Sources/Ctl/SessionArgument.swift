@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 
 /// The argument that names a session.
@@ -17,11 +18,14 @@ struct SessionArgument: ParsableArguments {
         let path = APIPath("sessions").with(["allTenants": "true", "client": clientID])
         var (tenants, cursor) = (Set<String>(), String?.none)
         repeat {
-            guard let page = try? client.send(.get, path.with(["cursor": cursor])) else {
+            guard
+                let page = try? client.send(.get, path.with(["cursor": cursor])).view(
+                    Page<SessionBody>.self)
+            else {
                 return []
             }
-            tenants.formUnion((page["items"]?.list ?? []).map { $0.cell("tenant") })
-            cursor = page["cursor"]?.text
+            tenants.formUnion((page.items ?? []).map { $0.cell(\.tenant) })
+            cursor = page.cursor
         } while cursor != nil && tenants.count < Self.suggestedTenantsMax
         return tenants.contains("default")
             ? [] : Array(tenants.sorted().prefix(Self.suggestedTenantsMax))

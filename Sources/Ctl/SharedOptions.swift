@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Integrations
 import JSONCoding
@@ -70,10 +71,16 @@ struct PageOptions: ParsableArguments {
     @Option(help: "Continue a list that was cut off.")
     var cursor: String?
 
-    /// Fetches pages until there are enough rows or no more.
-    func list(
-        _ client: APIClient, _ path: APIPath, _ columns: CtlReport.Columns
+    func list<Item: ResponseBody>(
+        _ type: Item.Type, _ client: APIClient, _ path: APIPath, _ columns: JSONView<Item>.Columns
     ) throws(CtlError) -> CtlReport {
+        var report = try fetch(client, path)
+        report.text = CtlReport.table(try report.json.items(of: type), columns)
+        return report
+    }
+
+    /// Fetches pages until there are enough rows or no more. The report has no text.
+    func fetch(_ client: APIClient, _ path: APIPath) throws(CtlError) -> CtlReport {
         guard limit > 0 else { throw CtlError(.usage, "--limit must be at least 1") }
         var (items, cursor) = ([JSONValue](), cursor)
         var missing: [JSONValue] = []
@@ -81,11 +88,14 @@ struct PageOptions: ParsableArguments {
         repeat {
             let count = all ? Self.pageMax : min(limit - items.count, Self.pageMax)
             let page = try client.send(.get, path.with(["limit": "\(count)", "cursor": cursor]))
-            items += try page.items("items")
-            let gaps = ["unreachableNodes", "outdatedNodes"].flatMap { page[$0]?.list ?? [] }
+            let (list, nodes) = (page.view(RecordPageBody.self), page.view(NodeGaps.self))
+            items += try list.list(\.items).map(\.json)
+            let gaps = [nodes[\.unreachableNodes], nodes[\.outdatedNodes]].flatMap {
+                $0?.list ?? []
+            }
             missing += gaps.filter { !missing.contains($0) }
-            hasGap = hasGap || page["gap"] == .flag(true)
-            cursor = page["cursor"]?.text
+            hasGap = hasGap || page.view(StreamMessagePageBody.self).gap == true
+            cursor = list.cursor
         } while cursor != nil && (all || items.count < limit)
         var notes = cursor.map { ["There may be more rows: use --all, or --cursor=\($0)"] } ?? []
         if items.isEmpty { notes += try client.warnings(ifUnknown: path.tenant) }
@@ -98,7 +108,7 @@ struct PageOptions: ParsableArguments {
             json: .fields([
                 "items": .list(items), "cursor": cursor.json, "gap": hasGap ? .flag(true) : nil,
             ]),
-            text: CtlReport.table(items, columns),
+            text: "",
             notes: notes)
     }
 }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import Policy
@@ -31,19 +32,20 @@ struct SinksCommand: ConnectorGroup {
             guard let name = entry?.name ?? name else {
                 throw CtlError(.usage, "name a stored sink, or give --file")
             }
-            let properties = try pairs(property).map { pair -> JSONValue in
-                ["name": .text(pair.name), "value": .text(pair.value)]
-            }
-            let body = JSONValue.fields([
-                "topic": .text(topic), "payload": .text(payload), "clientID": client.json,
-                "userProperties": .list(properties), "definition": (entry?.text).json,
-            ])
-            let result = try api.send(.post, APIPath("sinks", name, "test"), body: body)
+            let properties = try userProperties(property)
+            let body = JSONValue.body(
+                SinkSampleBody.self,
+                [
+                    \.topic: .text(topic), \.payload: .text(payload), \.clientID: client.json,
+                    \.userProperties: .list(properties), \.definition: (entry?.text).json,
+                ])
+            let result = try api.send(.post, APIPath("sinks", name, "test"), body: body).view(
+                SinkPreviewBody.self)
             let problem =
-                result["error"] == nil
-                ? "The sink would not send the message: \(result.cell("reason"))."
-                : "The message would become a dead letter: \(result.cell("error"))."
-            return CtlReport(json: result, text: result["output"]?.details() ?? problem)
+                result.error == nil
+                ? "The sink would not send the message: \(result.cell(\.reason))."
+                : "The message would become a dead letter: \(result.cell(\.error))."
+            return CtlReport(json: result, text: result[\.output]?.details() ?? problem)
         }
     }
 

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 
@@ -35,27 +36,30 @@ struct StreamsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let before = try api.current(target.path)
-            let old = before?["definition"]
+            let before = try api.current(target.path)?.view(StreamBody.self)
+            let old = before?.definition
             guard old != nil || !topic.isEmpty else {
                 throw CtlError(.usage, "a new stream needs --topic, such as 'devices/#'")
             }
-            let keep = JSONValue.fields([
-                "age": age.json ?? old?["keep"]?["age"],
-                "bytes": bytes.json ?? old?["keep"]?["bytes"],
-            ])
-            let body = JSONValue.fields([
-                "topics": topic.isEmpty ? old?["topics"] : .list(topic.map(JSONValue.text)),
-                "key": key.json ?? old?["key"], "partitions": partitions.json ?? old?["partitions"],
-                "keep": keep,
-            ])
-            let stored = try api.send(.put, target.path, body: body)
+            let keep = JSONValue.body(
+                StreamDefinitionBody.Keep.self,
+                [
+                    \.age: age.json ?? old?.keep?[\.age],
+                    \.bytes: bytes.json ?? old?.keep?[\.bytes],
+                ])
+            let body = JSONValue.body(
+                StreamDefinitionBody.self,
+                [
+                    \.topics: topic.isEmpty ? old?[\.topics] : .list(topic.map(JSONValue.text)),
+                    \.key: key.json ?? old?[\.key],
+                    \.partitions: partitions.json ?? old?[\.partitions],
+                    \.keep: keep,
+                ])
+            let stored = try api.send(.put, target.path, body: body).view(StreamBody.self)
             var report = CtlReport.state(
-                "The stream \(stored.cell("name"))", is: "stored",
-                already: stored.agrees(with: before, in: "revision"), json: stored)
-            report.notes = (stored["warnings"]?.list ?? []).compactMap(\.text).map {
-                "warning: " + $0
-            }
+                "The stream \(stored.cell(\.name))", is: "stored",
+                already: stored.agrees(with: before, in: \.revision), json: stored.json)
+            report.notes = stored.json.warnings.map { "warning: " + $0 }
             return report
         }
     }
@@ -70,12 +74,13 @@ struct StreamsCommand: ParsableCommand {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let response = try api.send(.get, APIPath("streams").with(["tenant": tenant]))
-            let columns: CtlReport.Columns = [
-                "NAME": "name", "TENANT": "tenant", "STATE": "state", "MESSAGES": "messages",
-                "BYTES": "bytes", "OLDEST": "oldestAt",
+            let columns: JSONView<StreamBody>.Columns = [
+                "NAME": \.name, "TENANT": \.tenant, "STATE": \.state, "MESSAGES": \.messages,
+                "BYTES": \.bytes, "OLDEST": \.oldestAt,
             ]
             return CtlReport(
-                json: response, text: CtlReport.table(try response.items("items"), columns))
+                json: response,
+                text: CtlReport.table(try response.items(of: StreamBody.self), columns))
         }
     }
 
@@ -88,33 +93,31 @@ struct StreamsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let status = try api.send(.get, target.path)
-            let columns: CtlReport.Columns = [
-                "PARTITION": "partition", "FIRST": "firstOffset", "NEXT": "nextOffset",
-                "MESSAGES": "messages", "BYTES": "bytes",
-                "OLDEST": "oldestAt",
+            let status = try api.send(.get, target.path).view(StreamBody.self)
+            let columns: JSONView<StreamBody.Partition>.Columns = [
+                "PARTITION": \.partition, "FIRST": \.firstOffset, "NEXT": \.nextOffset,
+                "MESSAGES": \.messages, "BYTES": \.bytes,
+                "OLDEST": \.oldestAt,
             ]
-            let table = CtlReport.table(try status.items("partitions"), columns)
-            let details = status.details(without: ["partitions", "readers", "readersComplete"])
-            let isPartial = status["readersComplete"] == .flag(false)
+            let table = CtlReport.table(try status.list(\.partitions), columns)
+            let details = status.details(without: \.partitions, \.readers, \.readersComplete)
+            let isPartial = status.readersComplete == false
             return CtlReport(
                 json: status, text: details + "\n\n" + table + Self.readers(of: status),
                 notes: isPartial ? ["Some readers may be missing from this list."] : [])
         }
 
         /// A node of an earlier release lists none.
-        private static func readers(of status: JSONValue) -> String {
-            guard let readers = try? status.items("readers"), !readers.isEmpty else { return "" }
-            let columns: CtlReport.Columns = [
-                "READER": "name", "KIND": "kind", "CONNECTED": "connected",
-                "BACKLOG": "shownBacklog",
-                "LAG": "shownLag", "OLDEST": "oldestAt", "GAP": "gap", "FILTER": "filter",
+        private static func readers(of status: JSONView<StreamBody>) -> String {
+            guard let readers = status.readers, !readers.isEmpty else { return "" }
+            let columns: JSONView<StreamReaderBody>.Columns = [
+                "READER": \.name, "KIND": \.kind, "CONNECTED": \.connected,
+                "BACKLOG": \.backlog, "LAG": \.lag, "OLDEST": \.oldestAt, "GAP": \.gap,
+                "FILTER": \.filter,
             ]
             let rows = readers.map {
-                $0.adding([
-                    "shownBacklog": $0["backlog"] ?? .text("unknown"),
-                    "shownLag": $0["lag"] ?? .text("unknown"),
-                ])
+                $0.setting(\.backlog, to: $0[\.backlog] ?? "unknown").setting(
+                    \.lag, to: $0[\.lag] ?? "unknown")
             }
             return "\n\n" + CtlReport.table(rows, columns)
         }
@@ -140,10 +143,10 @@ struct StreamsCommand: ParsableCommand {
                 "filter": filter, "start": start, "until": until, "order": newest ? "newest" : nil,
             ])
             return try page.list(
-                api, path,
+                StreamMessageBody.self, api, path,
                 [
-                    "POSITION": "position", "PUBLISHED": "publishedAt", "TOPIC": "topic",
-                    "BYTES": "payloadBytes", "PAYLOAD": "payload",
+                    "POSITION": \.position, "PUBLISHED": \.publishedAt, "TOPIC": \.topic,
+                    "BYTES": \.payloadBytes, "PAYLOAD": \.payload,
                 ])
         }
     }
@@ -168,20 +171,17 @@ struct StreamsCommand: ParsableCommand {
                 "filter": filter, "field": field, "start": start, "until": until, "step": step,
                 "cursor": cursor,
             ])
-            let response = try api.send(.get, path)
-            let columns: CtlReport.Columns = [
-                "TIME": "startsAt", "COUNT": "count", "MIN": "min", "MEAN": "mean",
-                "MAX": "max", "SUM": "sum",
-            ]
-            let steps = try response.items("items").map {
-                $0.adding(["startsAt": $0["time"] ?? .null])
+            let response = try api.send(.get, path).view(StreamSeriesBody.self)
+            let steps = try response.list(\.items).map { step in
+                [step.time?.timeText ?? "-"] + step.cells(\.count, \.min, \.mean, \.max, \.sum)
             }
-            let more = response["cursor"]?.text.map {
+            let more = response.cursor.map {
                 "The search has not finished: continue with --cursor=\($0)"
             }
             return CtlReport(
-                json: response, text: CtlReport.table(steps, columns),
-                notes: [more, response["gap"] == .flag(true) ? PageOptions.gapWarning : nil]
+                json: response,
+                text: CtlReport.table([["TIME", "COUNT", "MIN", "MEAN", "MAX", "SUM"]] + steps),
+                notes: [more, response.gap == true ? PageOptions.gapWarning : nil]
                     .compactMap { $0 })
         }
     }
@@ -201,19 +201,21 @@ struct StreamsCommand: ParsableCommand {
                 throw CtlError(.usage, "give --before, --filter or both")
             }
             var purged = 0
-            var status: JSONValue = .null
+            var status = JSONView<StreamBody>(json: .null)
             repeat {
-                let body = JSONValue.fields([
-                    "before": before.json, "filter": filter.json, "cursor": status["cursor"],
-                ])
-                status = try api.send(.post, target.path("purge"), body: body)
-                purged += status["purged"]?.integer ?? 0
-            } while status["cursor"] != nil
+                let body = JSONValue.body(
+                    StreamPurgeBody.self,
+                    [
+                        \.before: before.json, \.filter: filter.json, \.cursor: status[\.cursor],
+                    ])
+                status = try api.send(.post, target.path("purge"), body: body).view(StreamBody.self)
+                purged += status.purged ?? 0
+            } while status.cursor != nil
             let left =
-                "Messages left in the stream \(status.cell("name")): \(status.cell("messages"))."
+                "Messages left in the stream \(status.cell(\.name)): \(status.cell(\.messages))."
             guard filter != nil else { return CtlReport(json: status, text: left) }
             return CtlReport(
-                json: status.setting("purged", to: .integer(purged)),
+                json: status.setting(\.purged, to: .integer(purged)),
                 text: "Messages purged: \(purged). " + left)
         }
     }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import Migration
@@ -24,10 +25,10 @@ struct SubscriptionsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("subscribers").with(["topic": topic, "filter": filter])
-            let report = try page.list(client, tenant.add(to: path), [:])
-            let rows = try report.json.items("items").flatMap { session in
-                (session["subscriptions"]?.list ?? []).map {
-                    ["clientID", "online"].map(session.cell) + ["qos", "filter"].map($0.cell)
+            let report = try page.fetch(client, tenant.add(to: path))
+            let rows = try report.json.items(of: SubscriberBody.self).flatMap { subscriber in
+                (subscriber.subscriptions ?? []).map {
+                    subscriber.session.cells(\.clientID, \.online) + $0.cells(\.qos, \.filter)
                 }
             }
             let table = CtlReport.table([["CLIENT", "ONLINE", "QOS", "FILTER"]] + rows)
@@ -75,14 +76,18 @@ struct SubscriptionsCommand: ParsableCommand {
         }
 
         private func subscribe(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let before = try client.current(session.path())?["subscriptions"]?.list ?? []
+            let before =
+                try client.current(session.path())?.view(SessionDetailBody.self).subscriptions
+                ?? []
             let granted = try client.send(
                 .post, session.path("subscriptions"),
-                body: ["filter": .text(filter), "qos": .integer(qos)])
+                body: .body(
+                    SubscriptionRequestBody.self, [\.filter: .text(filter), \.qos: .integer(qos)])
+            ).view(SubscriptionBody.self)
             return CtlReport(
                 json: granted,
-                text: "Subscribed to \(granted.cell("filter")) with QoS \(granted.cell("qos")).",
-                isUnchanged: before.contains(granted))
+                text: "Subscribed to \(granted.cell(\.filter)) with QoS \(granted.cell(\.qos)).",
+                isUnchanged: before.contains { $0.json == granted.json })
         }
     }
 
@@ -112,10 +117,10 @@ struct SubscriptionsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, tenant.add(to: APIPath("groups")),
+                GroupBody.self, client, tenant.add(to: APIPath("groups")),
                 [
-                    "GROUP": "name", "MEMBERS": "members", "ONLINE": "onlineMembers",
-                    "QUEUED": "queuedMessages", "BYTES": "queuedBytes", "IN-FLIGHT": "inFlight",
+                    "GROUP": \.name, "MEMBERS": \.members, "ONLINE": \.onlineMembers,
+                    "QUEUED": \.queuedMessages, "BYTES": \.queuedBytes, "IN-FLIGHT": \.inFlight,
                 ])
         }
     }
@@ -132,7 +137,7 @@ struct SubscriptionsCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, tenant.add(to: APIPath("groups", group, "queue")),
+                QueuedMessageBody.self, client, tenant.add(to: APIPath("groups", group, "queue")),
                 ClientsCommand.Queue.columns)
         }
     }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 
@@ -16,9 +17,9 @@ extension TenantsCommand {
             pages.all = true
             pages.limit = ranking.limit
             pages.cursor = nil
-            let all = try pages.list(client, APIPath("tenants").with(["rates": "true"]), [:])
-            let rows = try all.json.items("items").map {
-                ($0["rates"] ?? [:]).adding(["name": $0["name"], "connections": $0["connections"]])
+            let all = try pages.fetch(client, APIPath("tenants").with(["rates": "true"]))
+            let rows = try all.json.items(of: TenantBody.self).map {
+                ($0[\.rates] ?? [:]).adding(["name": $0[\.name], "connections": $0[\.connections]])
             }
             let top = Array(rows.sorted { rate($0) > rate($1) }.prefix(ranking.limit))
             let table = CtlReport.table(
@@ -47,18 +48,19 @@ extension TenantsCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let usage = try client.send(.get, APIPath("tenants", name, "usage"))
+            let usage = try client.send(.get, APIPath("tenants", name, "usage")).view(
+                TenantUsageBody.self)
             let traffic = (RankingOptions.Counter.allCases.map(\.rawValue) + ["dropped"]).map {
                 counter in
-                [counter] + ["rates", "totals"].map { (usage[$0] ?? .null).cell(counter) }
+                [counter] + [usage[\.rates], usage[\.totals]].map { ($0 ?? .null).cell(counter) }
             }
             let parts = [
-                "Connected clients: \(usage.cell("connections"))",
+                "Connected clients: \(usage.cell(\.connections))",
                 CtlReport.table([["TRAFFIC", "PER-SECOND", "TOTAL"]] + traffic),
                 CtlReport.table(
-                    try usage.items("quotas"), ["QUOTA": "name", "USED": "used", "LIMIT": "limit"]),
+                    try usage.list(\.quotas), ["QUOTA": \.name, "USED": \.used, "LIMIT": \.limit]),
             ]
-            let missing = NodeNames.ifAllowed(client).apply(to: usage).missingTraffic
+            let missing = NodeNames.ifAllowed(client).apply(to: usage).gaps.missingTraffic
             return CtlReport(
                 json: usage, text: parts.joined(separator: "\n\n"),
                 notes: try client.warnings(ifUnknown: name) + missing)

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import ConfigurationFiles
 import JSONCoding
@@ -12,8 +13,11 @@ struct TenantsCommand: ParsableCommand {
         ])
 
     /// Nil for a tenant without a record, such as one from a configuration file.
-    private static func stored(_ name: String, _ client: APIClient) throws(CtlError) -> JSONValue? {
-        try client.current(APIPath("tenants", name)).flatMap { $0["revision"] == nil ? nil : $0 }
+    private static func stored(_ name: String, _ client: APIClient) throws(CtlError) -> JSONView<
+        TenantBody
+    >? {
+        let tenant = try client.current(APIPath("tenants", name))?.view(TenantBody.self)
+        return tenant?.revision == nil ? nil : tenant
     }
 
     /// `apus ctl tenants list`.
@@ -24,22 +28,22 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            var report = try page.list(client, APIPath("tenants"), [:])
-            let tenants = try report.json.items("items").map { tenant in
+            var report = try page.fetch(client, APIPath("tenants"))
+            let tenants = try report.json.items(of: TenantBody.self).map { tenant in
                 // A stored setting overrides that of the node's file.
-                let settings = (tenant["settings"]?.members ?? []).reduce(
-                    tenant["fileSettings"] ?? [:]
+                let settings = (tenant[\.settings]?.members ?? []).reduce(
+                    tenant[\.fileSettings] ?? [:]
                 ) {
                     $0.setting($1.name, to: $1.value)
                 }
-                return tenant.setting("settings", to: settings)
+                return tenant.setting(\.settings, to: settings)
             }
             report.text = CtlReport.table(
                 tenants,
                 [
-                    "TENANT": "name", "USERS": "users", "BANS": "bans", "KEYS": "keys",
-                    "RULES": "hasRules", "CLIENTS": "connections", "SOURCE": "source",
-                    "SETTINGS": "settings",
+                    "TENANT": \.name, "USERS": \.users, "BANS": \.bans, "KEYS": \.keys,
+                    "RULES": \.hasRules, "CLIENTS": \.connections, "SOURCE": \.source,
+                    "SETTINGS": \.settings,
                 ])
             return report
         }
@@ -55,15 +59,14 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let tenant = try client.send(.get, APIPath("tenants", name))
-            let settings = tenant[effective ? "effectiveSettings" : "settings"]?.details() ?? ""
+            let tenant = try client.send(.get, APIPath("tenants", name)).view(TenantBody.self)
+            let settings = tenant[effective ? \.effectiveSettings : \.settings]?.details() ?? ""
             var parts = [
-                tenant.details(without: [
-                    "settings", "effectiveSettings", "fileSettings", "inheritedSettings",
-                ]),
+                tenant.details(
+                    without: \.settings, \.effectiveSettings, \.fileSettings, \.inheritedSettings),
                 settings.isEmpty ? "No stored settings." : settings,
             ]
-            if !effective, let inFile = tenant["fileSettings"]?.details(), !inFile.isEmpty {
+            if !effective, let inFile = tenant[\.fileSettings]?.details(), !inFile.isEmpty {
                 parts.append("In this node's configuration file:\n" + inFile)
             }
             return CtlReport(json: tenant, text: parts.joined(separator: "\n\n"))
@@ -88,18 +91,21 @@ struct TenantsCommand: ParsableCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            let body: JSONValue = [
-                "settings": .object(try pairs(settings).map { JSONMember($0, .text($1)) }),
-                "reset": .list(reset.map(JSONValue.text)),
-            ]
+            let body = JSONValue.body(
+                TenantPatchBody.self,
+                [
+                    \.settings: .object(try pairs(settings).map { JSONMember($0, .text($1)) }),
+                    \.reset: .list(reset.map(JSONValue.text)),
+                ])
             let before = try TenantsCommand.stored(name, client)
             let tenant = try client.send(
-                .patch, APIPath("tenants", name), body: body, headers: revision.headers)
+                .patch, APIPath("tenants", name), body: body, headers: revision.headers
+            ).view(TenantBody.self)
             let question = before == nil ? client.question(about: name) : nil
             return CtlReport(
-                json: tenant, text: "Tenant \(tenant.cell("name")) is stored.",
+                json: tenant, text: "Tenant \(tenant.cell(\.name)) is stored.",
                 notes: question.map { ["warning: tenant '\(name)' is new" + $0] } ?? [],
-                isUnchanged: tenant.agrees(with: before, in: "settings"))
+                isUnchanged: tenant.agrees(with: before, in: \.settings))
         }
     }
 
@@ -146,9 +152,10 @@ struct TenantsCommand: ParsableCommand {
                 do throws(CtlError) {
                     let before = try TenantsCommand.stored(tenant.name, client)
                     let after = try client.send(
-                        .put, APIPath("tenants", tenant.name), body: ["settings": .object(settings)]
-                    )
-                    if !after.agrees(with: before, in: "settings") { isUnchanged = false }
+                        .put, APIPath("tenants", tenant.name),
+                        body: .body(TenantRequestBody.self, [\.settings: .object(settings)])
+                    ).view(TenantBody.self)
+                    if !after.agrees(with: before, in: \.settings) { isUnchanged = false }
                 } catch {
                     throw error.after(importing: done, of: tenants.count, "tenants")
                 }

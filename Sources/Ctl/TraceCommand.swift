@@ -1,8 +1,8 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import EventLoops
 import FoundationEssentials
-import JSONCoding
 
 /// `apus ctl trace`: starts a trace and prints its records until it ends. If the command is
 /// interrupted, the nodes remove the trace because it is no longer read.
@@ -49,13 +49,16 @@ struct TraceCommand: CtlSubcommand {
         }
         let started = try api.send(
             .post, tenant.add(to: APIPath("traces")),
-            body: .fields([
-                "client": client.json, "topic": topic.json, "address": address.json,
-                "seconds": duration?.json, "rate": .integer(rate), "payloads": .flag(payloads),
-            ]))
-        let path = tenant.add(to: APIPath("traces", started.cell("id")))
+            body: .body(
+                TraceRequestBody.self,
+                [
+                    \.client: client.json, \.topic: topic.json, \.address: address.json,
+                    \.seconds: duration?.json, \.rate: .integer(rate), \.payloads: .flag(payloads),
+                ])
+        ).view(TraceBody.self)
+        let path = tenant.add(to: APIPath("traces", started.cell(\.id)))
         defer { _ = try? api.send(.delete, path) }
-        Terminal.printError("Tracing for \(started.cell("seconds")) s. Press Ctrl-C to stop.")
+        Terminal.printError("Tracing for \(started.cell(\.seconds)) s. Press Ctrl-C to stop.")
         let count = try stream(api, path)
         return CtlReport(json: .null, text: "The trace has ended after \(count) records.")
     }
@@ -65,44 +68,44 @@ struct TraceCommand: CtlSubcommand {
         var (count, missing) = (0, "-")
         while true {
             ThreadPause.wait(for: Self.pollInterval)
-            let batch = try api.send(.get, path)
-            let records = try batch.items("records")
+            let batch = try api.send(.get, path).view(TraceRecordsBody.self)
+            let records = try batch.list(\.records)
             var lines: [UInt8] = []
             for record in records {
-                lines += options.json ? record.printable : Array(line(record).utf8)
+                lines += options.json ? record.json.printable : Array(line(record).utf8)
                 lines.append(0x0A)
             }
             // A reader such as `head` may close the pipe once it has seen enough.
             guard (try? Terminal.write(lines)) != nil else { return count }
             count += records.count
-            if batch.cell("skipped") != "0" {
+            if batch.cell(\.skipped) != "0" {
                 Terminal.printError(
-                    "warning: \(batch.cell("skipped")) records were skipped; narrow the trace or "
+                    "warning: \(batch.cell(\.skipped)) records were skipped; narrow the trace or "
                         + "raise --rate")
             }
-            let nodes = batch.cell("unreachableNodes")
+            let nodes = batch.gaps.cell(\.unreachableNodes)
             if nodes != missing, nodes != "-" {
-                let names = NodeNames.ifAllowed(api).apply(to: batch).cell("unreachableNodes")
+                let names = NodeNames.ifAllowed(api).apply(to: batch).gaps.cell(\.unreachableNodes)
                 Terminal.printError("warning: no records from node \(names)")
             }
             missing = nodes
-            if batch["finished"] == .flag(true) { return count }
+            if batch.finished == true { return count }
         }
     }
 
-    private func line(_ record: JSONValue) -> String {
+    private func line(_ record: JSONView<TraceRecordBody>) -> String {
         // Half a millisecond keeps the formatter from rounding down to the previous one.
-        let seconds = (Double(record["time"]?.integer ?? 0) + 0.5) / 1_000
+        let seconds = (Double(record.time ?? 0) + 0.5) / 1_000
         var parts = [
             Date(timeIntervalSince1970: seconds).formatted(Self.timeFormat),
-            "node=" + record.cell(record["nodeName"] == nil ? "node" : "nodeName"),
-            record.cell("peer"), "'\(record.cell("clientID"))'",
-            record.cell("direction"), record.cell("type"),
+            "node=" + record.cell(record.nodeName == nil ? \.node : \.nodeName),
+            record.cell(\.peer), "'\(record.cell(\.clientID))'",
+            record.cell(\.direction), record.cell(\.type),
         ]
-        if record["topic"] != nil { parts.append("'\(record.cell("topic"))'") }
-        if record["detail"] != .text("") { parts.append(record.cell("detail")) }
-        for name in ["payload", "payloadBase64"] {
-            if let text = record[name]?.text { parts.append("\(name)='\(text.printable)'") }
+        if record.topic != nil { parts.append("'\(record.cell(\.topic))'") }
+        if record.detail != "" { parts.append(record.cell(\.detail)) }
+        for (name, text) in [("payload", record.payload), ("payloadBase64", record.payloadBase64)] {
+            if let text { parts.append("\(name)='\(text.printable)'") }
         }
         return parts.joined(separator: " ")
     }

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Migration
 import NodeSetup
@@ -64,10 +65,12 @@ extension UsersCommand {
         ) throws(CtlError) -> CtlReport {
             do throws(CtlError) {
                 let stored = try client.send(
-                    .put, APIPath("users", user).with(["tenant": owner]),
-                    body: ["generate": .flag(true)],
-                    headers: replace ? [] : [("If-None-Match", "*")])
-                return CtlReport(json: stored, text: stored.cell("secret"))
+                    .put,
+                    APIPath("users", user).with(["tenant": owner]),
+                    body: .body(UserRequestBody.self, [\.generate: .flag(true)]),
+                    headers: replace ? [] : [("If-None-Match", "*")]
+                ).view(UserBody.self)
+                return CtlReport(json: stored, text: stored.cell(\.secret))
             } catch {
                 guard error.status == 412 else { throw error }
                 throw CtlError(.refused, "user '\(user)' exists; --replace gives it a new secret")

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import Migration
@@ -82,15 +83,18 @@ extension UsersCommand {
             if plainCount > Self.silentPasswordsMax {
                 // Learn of a wrong address, key or role before the work.
                 try client.send(
-                    .post, tenant.add(to: APIPath("import", "users")), body: ["users": .list([])])
+                    .post, tenant.add(to: APIPath("import", "users")),
+                    body: .body(UserImportBody.self, [\.users: .list([])]))
                 Terminal.printError("Hashing \(plainCount) passwords on this host.")
             }
             let hashes = try BulkHashing.entries(list.users.map(\.credential), algorithm ?? .scrypt)
             let users = zip(list.users, hashes).map { user, entry in
-                JSONValue.fields([
-                    "name": .text(user.name.text), "tenant": (user.tenant?.text).json,
-                    "passwordHash": .text(entry.text),
-                ])
+                JSONValue.body(
+                    UserImportBody.User.self,
+                    [
+                        \.name: .text(user.name.text), \.tenant: (user.tenant?.text).json,
+                        \.passwordHash: .text(entry.text),
+                    ])
             }
             return try BatchImport(kind: "users", entries: users, warnings: list.warnings.messages)
                 .run(client, tenant: nil)

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import JSONCoding
@@ -20,8 +21,8 @@ struct UsersCommand: ParsableCommand {
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
-                client, tenant.add(to: APIPath("users").with(["prefix": prefix])),
-                ["USER": "name", "TENANT": "tenant", "HASH": "algorithm", "REVISION": "revision"])
+                UserBody.self, client, tenant.add(to: APIPath("users").with(["prefix": prefix])),
+                ["USER": \.name, "TENANT": \.tenant, "HASH": \.algorithm, "REVISION": \.revision])
         }
     }
 
@@ -45,14 +46,17 @@ struct UsersCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let password = try CtlError.reading { try PasswordPrompt.read() }
             guard !password.isEmpty else { throw CtlError(.usage, "the password is empty") }
-            let body = JSONValue.fields([
-                "password": .text(password), "algorithm": algorithm.json,
-            ])
+            let body = JSONValue.body(
+                UserRequestBody.self,
+                [
+                    \.password: .text(password), \.algorithm: algorithm.json,
+                ])
             let stored = try client.send(
-                .put, user.path(client), body: body, headers: revision.headers)
+                .put, user.path(client), body: body, headers: revision.headers
+            ).view(UserBody.self)
             return CtlReport(
                 json: stored,
-                text: "User \(stored.cell("name")) of tenant \(stored.cell("tenant")) is stored.")
+                text: "User \(stored.cell(\.name)) of tenant \(stored.cell(\.tenant)) is stored.")
         }
     }
 

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 
 /// `apus ctl why`.
 struct WhyCommand: CtlSubcommand {
@@ -32,39 +32,40 @@ struct WhyCommand: CtlSubcommand {
             "client": client, "topic": topic, "qos": "\(qos)", "size": "\(size)",
             "publisher": publisher, "sink": sink, "user": user, "address": address,
         ])
-        let response = try api.send(.get, tenant.add(to: path))
-        var lines = [response.cell("summary")]
-        lines += try response.items("findings").map { "  " + $0.cell("text") }
-        if let assumption = response["assumption"]?.text {
+        let response = try api.send(.get, tenant.add(to: path)).view(ExplanationBody.self)
+        var lines = [response.cell(\.summary)]
+        lines += try response.list(\.findings).map { "  " + $0.cell(\.text) }
+        if let assumption = response.assumption {
             lines.append("  \(assumption) Change that with --qos and --size.")
         }
-        lines += Self.refusals(response["refusals"]?.list ?? [])
-        if topic != nil { lines += Self.drops(try response.items("drops")) }
+        lines += Self.refusals(response.refusals ?? [])
+        if topic != nil { lines += Self.drops(try response.list(\.drops)) }
         return CtlReport(
-            json: response, text: lines.joined(separator: "\n"), notes: Self.notes(response, api))
+            json: response, text: lines.joined(separator: "\n"),
+            notes: Self.notes(response.gaps, api))
     }
 
-    private static func refusals(_ refusals: [JSONValue]) -> [String] {
+    private static func refusals(_ refusals: [JSONView<RefusalBody>]) -> [String] {
         guard !refusals.isEmpty else { return [] }
         return ["", "Refused CONNECTs with this client ID, newest first:"]
             + refusals.map {
-                "  \($0.cell("lastAt"))  \($0.cell("count"))x  from \($0.cell("peer"))  "
-                    + "tenant \($0.cell("tenant"))  user \($0.cell("user"))  \($0.cell("reason"))"
+                "  \($0.cell(\.lastAt))  \($0.cell(\.count))x  from \($0.cell(\.peer))  "
+                    + "tenant \($0.cell(\.tenant))  user \($0.cell(\.user))  \($0.cell(\.reason))"
             }
     }
 
-    private static func drops(_ drops: [JSONValue]) -> [String] {
+    private static func drops(_ drops: [JSONView<RecentDropBody>]) -> [String] {
         ["", drops.isEmpty ? "No recent drops." : "Recent drops, newest first:"]
-            + drops.map { "  \($0.cell("lastAt"))  \($0.cell("reason"))  \($0.cell("text"))" }
+            + drops.map { "  \($0.cell(\.lastAt))  \($0.cell(\.reason))  \($0.cell(\.text))" }
     }
 
-    private static func notes(_ response: JSONValue, _ api: APIClient) -> [String] {
-        let causes = [
-            ("unreachableNodes", "drops and refusals are missing from nodes that did not respond"),
-            ("outdatedNodes", "refusals are missing from nodes with an older release"),
+    private static func notes(_ gaps: JSONView<NodeGaps>, _ api: APIClient) -> [String] {
+        let causes: JSONView<NodeGaps>.Columns = [
+            "drops and refusals are missing from nodes that did not respond": \.unreachableNodes,
+            "refusals are missing from nodes with an older release": \.outdatedNodes,
         ]
-        return causes.filter { response[$0.0]?.list?.isEmpty == false }.map {
-            "warning: \($1): \(NodeNames.ifAllowed(api).apply(to: response).cell($0))"
+        return causes.filter { gaps[$1]?.list?.isEmpty == false }.map {
+            "warning: \($0): \(NodeNames.ifAllowed(api).apply(to: gaps).cell($1))"
         }
     }
 }

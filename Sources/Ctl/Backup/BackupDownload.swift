@@ -1,7 +1,7 @@
+import APIModel
 import Backups
 import Base
 import EventLoops
-import JSONCoding
 import NodeAPI
 
 /// Writes a backup from the exports of all ranges, in key order.
@@ -65,8 +65,10 @@ struct BackupDownload {
     private mutating func copyRange(at start: String, to file: Int) throws(CtlError) -> String? {
         let store = "\(writer.manifest.files[file].store)"
         let export = try client.send(
-            .post, "backup/exports", body: ["store": .text(store), "start": .text(start)])
-        let path = APIPath("backup", "exports", export["id"]?.text ?? "")
+            .post, "backup/exports",
+            body: .body(ExportRequestBody.self, [\.store: .text(store), \.start: .text(start)])
+        ).view(ExportBody.self)
+        let path = APIPath("backup", "exports", export.id ?? "")
         do throws(CtlError) {
             try describe(export)
             try copyRows(from: path, to: file)
@@ -75,21 +77,21 @@ struct BackupDownload {
             throw error
         }
         rangeCount += 1
-        return export["end"]?.text
+        return export.end
     }
 
     /// Adds what the manifest says about an export.
-    private func describe(_ export: JSONValue) throws(CtlError) {
-        guard let cluster = export["cluster"]?.text, RangeNotation.key(cluster) != nil,
-            let version = export["clusterVersion"]?.integer.flatMap({ UInt8(exactly: $0) }),
-            let time = export["time"]?.integer, let term = export["term"]?.integer
+    private func describe(_ export: JSONView<ExportBody>) throws(CtlError) {
+        guard let cluster = export.cluster, RangeNotation.key(cluster) != nil,
+            let version = export.clusterVersion.flatMap({ UInt8(exactly: $0) }),
+            let time = export.time, let term = export.term
         else { throw CtlError(.refused, "unexpected response; is this an Apus node?") }
         var manifest = writer.manifest
         guard manifest.cluster.isEmpty || manifest.cluster == cluster else {
             throw CtlError(.refused, "\(client.address) now belongs to another cluster")
         }
         // A restore counts the downtime from this date, so it should not depend on this machine.
-        if manifest.cluster.isEmpty, let wallTime = export["wallTime"]?.integer {
+        if manifest.cluster.isEmpty, let wallTime = export.wallTime {
             manifest.startedAt = WallTime(milliseconds: UInt64(clamping: wallTime))
         }
         manifest.cluster = cluster

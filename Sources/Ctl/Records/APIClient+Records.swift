@@ -1,3 +1,4 @@
+import APIModel
 import JSONCoding
 
 extension APIClient {
@@ -10,15 +11,16 @@ extension APIClient {
         let path = APIPath("export", "records")
         try forEachPage(.post, path.with(["except": omitted.joined(separator: ",").nonEmpty]), body)
         if kinds.contains(.balancer) {
-            let isPaused = try send(.get, "cluster/balancer")["isPaused"]
+            let isPaused = try send(.get, "cluster/balancer").view(BalancerBody.self)[\.isPaused]
             try body([.fields(["kind": .text(RecordKind.balancer.rawValue), "paused": isPaused])])
         }
         if kinds.contains(.voters) {
-            let stores = try send(.get, "cluster/replicas").items("stores")
+            let stores = try send(.get, "cluster/replicas").view(ReplicaCountsBody.self).list(
+                \.stores)
             let kind = JSONValue.text(RecordKind.voters.rawValue)
             try body(
                 stores.map {
-                    .fields(["kind": kind, "store": $0["store"], "voters": $0["voters"]])
+                    .fields(["kind": kind, "store": $0[\.store], "voters": $0[\.voters]])
                 }
             )
         }

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import JSONCoding
 import Policy
@@ -10,7 +11,7 @@ import Sinks
 struct ClusterModel {
     let now: WallTime
     /// See `RecordConstraints`. Nil for a node of 0.7.0, whose limits then count as unlimited.
-    let constraints: JSONValue?
+    let constraints: JSONView<RecordConstraints>?
     private(set) var records = StoredConfiguration()
     private(set) var tenants = TenantTable()
     /// If false, `records` may lack the users that the file does not name.
@@ -21,16 +22,18 @@ struct ClusterModel {
         self.now = now
         let all = RecordKind.stored.map(\.rawValue).joined(separator: ",")
         let path = APIPath("export", "records").with(["except": all, "constraints": "true"])
-        do { constraints = try client.send(.post, path)["constraints"] } catch {
+        do {
+            constraints = try client.send(.post, path).view(RecordPageBody.self).constraints
+        } catch {
             guard error.status == 400 else { throw error }
             constraints = nil
         }
         var configured: [TenantName: TenantOverrides] = [:]
-        for member in constraints?["tenants"]?.members ?? [] {
+        for member in constraints?[\.tenants]?.members ?? [] {
             if let name = TenantName(member.name) { configured[name] = Self.settings(member.value) }
         }
         tenants.configure(
-            defaults: Self.settings(constraints?["tenantDefaults"]), tenants: configured,
+            defaults: Self.settings(constraints?[\.tenantDefaults]), tenants: configured,
             acceptsUnknown: true)
     }
 
@@ -42,12 +45,14 @@ struct ClusterModel {
     }
 
     var version: ClusterVersion {
-        constraints?["clusterVersion"]?.integer.map {
+        constraints?.clusterVersion.map {
             ClusterVersion(rawValue: UInt8(clamping: $0))
         } ?? .definitions
     }
 
-    func limit(_ name: String) -> Int { constraints?[name]?.integer ?? .max }
+    func limit(_ field: KeyPath<RecordConstraints, Int>) -> Int {
+        constraints?[field]?.integer ?? .max
+    }
 
     /// Adds a record that the cluster has, even if it exceeds a quota.
     mutating func add(existing record: any StoredRecord) {
@@ -122,8 +127,8 @@ struct ClusterModel {
     }
 
     private func check<Record: ManagedDefinition>(_ new: Record) throws(QueueError) {
-        let name = JSONValue.text("\(new.key.tenant?.text ?? "")/\(new.subject)")
-        guard constraints?["deleting"]?.list?.contains(name) != true else {
+        let name = "\(new.key.tenant?.text ?? "")/\(new.subject)"
+        guard constraints?.deleting?.contains(name) != true else {
             throw QueueError(.conflict, "it is being deleted; retry when it is gone")
         }
         guard version.hasStreams || Record.kind == .connector else {
@@ -134,13 +139,13 @@ struct ClusterModel {
         try new.check(replacing: old, in: records)
         if let stream = new as? StoredStream {
             try StreamQuota(
-                clusterBytes: limit("streamBytes"),
+                clusterBytes: limit(\.streamBytes),
                 tenantBytes: tenants.settings(for: new.tenant).totalStreamBytes
             ).check(stream, replacing: old as? StoredStream, among: records.streams().map(\.record))
         }
         guard let connector = new as? StoredConnector else { return }
         if old == nil {
-            try SinkAdministration.requireRoom(for: connector, in: records, most: limit("sinksMax"))
+            try SinkAdministration.requireRoom(for: connector, in: records, most: limit(\.sinksMax))
         }
         if let sink = try ConnectorDefinition(connector).sink, let source = sink.source {
             let isNew = records.stream(source.stream, in: sink.tenant)?.record.createdAt == now

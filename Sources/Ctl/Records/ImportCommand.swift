@@ -108,21 +108,17 @@ struct ImportCommand: CtlSubcommand {
                 let entries = steps.map(\.entry.record.json)
                 let report = try BatchImport(kind: kind.rawValue, entries: entries, warnings: [])
                     .run(client, tenant: nil)
-                return Self.warnings(in: report.json)
+                return report.json.warnings
             }
             do throws(CtlError) {
                 let response = try client.send(request.method, request.path, body: request.body)
-                warnings += Self.warnings(in: response).map { "\(step.record.subject): \($0)" }
+                warnings += response.warnings.map { "\(step.record.subject): \($0)" }
             } catch {
                 throw CtlError(error.kind, "\(step.place): \(error.text)")
                     .after(importing: done, of: steps.count, kind.rawValue)
             }
         }
         return warnings
-    }
-
-    private static func warnings(in response: JSONValue) -> [String] {
-        response["warnings"]?.list?.compactMap(\.text) ?? []
     }
 
     /// Nil for the kinds that are sent in batches.

@@ -1,4 +1,4 @@
-import JSONCoding
+import APIModel
 import Policy
 import Queues
 
@@ -59,7 +59,7 @@ struct ImportRehearsal {
     }
 
     private mutating func apply(_ step: ImportPlan.Step) throws {
-        let bytesMax = after.limit("bodyBytesMax")
+        let bytesMax = after.limit(\.bodyBytesMax)
         guard ImportCommand.request(for: step)?.body?.encoded.count ?? 0 <= bytesMax else {
             throw CtlError(.refused, "it exceeds \(bytesMax) bytes; raise admin.bodyBytesMax")
         }
@@ -83,12 +83,14 @@ struct ImportRehearsal {
             throw CtlError(.refused, "the store does not exist; see 'apus ctl cluster replicas'")
         }
         let count = step.record.json["voters"]?.integer ?? 0
-        guard count % 2 == 1, count <= after.limit("votersMax") else {
+        guard count % 2 == 1, count <= after.limit(\.votersMax) else {
             throw CtlError(
                 .refused, "\(count) voters are not possible; use a small odd number, such as 3 or 5"
             )
         }
-        let available = try client.send(.get, "cluster/replicas")["availableNodes"]?.integer ?? .max
+        let available =
+            try client.send(.get, "cluster/replicas").view(ReplicaCountsBody.self).availableNodes
+            ?? .max
         guard count <= max(available, 1) else {
             throw CtlError(
                 .refused,

@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import JSONCoding
 import Policy
@@ -36,11 +37,15 @@ struct ImportWarnings {
                 let rules = step.record.stored as? StoredRules
             else { continue }
             let response = try client.send(
-                .post, APIPath("rules", "check").with(["tenant": rules.tenant?.text]),
-                body: ["text": .text(rules.text), "format": .text(rules.format.rawValue)])
-            warnings += (response["warnings"]?.list ?? []).map { remark in
-                let line = remark["line"]?.integer.map { "line \($0) " } ?? ""
-                return "\(step.place): \(line)\(remark.cell("text"))"
+                .post,
+                APIPath("rules", "check").with(["tenant": rules.tenant?.text]),
+                body: .body(
+                    RuleCheckRequestBody.self,
+                    [\.text: .text(rules.text), \.format: .text(rules.format.rawValue)])
+            ).view(RuleCheckBody.self)
+            warnings += (response.warnings ?? []).map { remark in
+                let line = remark.line.map { "line \($0) " } ?? ""
+                return "\(step.place): \(line)\(remark.cell(\.text))"
             }
         }
         return warnings

@@ -1,5 +1,4 @@
 import Base
-import JSONCoding
 import Policy
 
 /// Decides which values an import prints. Definitions should keep secrets in files, but services
@@ -47,9 +46,7 @@ enum ShownFields {
 
     static func text(_ value: String, of name: String, in kind: RecordKind) -> String {
         guard isShown(name, in: kind) else { return hidden }
-        if name == "expiresAt", let time = Int(value) {
-            return JSONValue.fields([name: .integer(time)]).cell(name)
-        }
+        if name == "expiresAt", let time = Int(value) { return time.timeText }
         let masked = CredentialMask.apply(to: value)
         guard name == "http.url" else { return masked }
         // The path of a webhook is often its only credential.

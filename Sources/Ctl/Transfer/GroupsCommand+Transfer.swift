@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 import Policy
 import Sinks
 
@@ -21,10 +21,11 @@ extension GroupsCommand: DefinitionGroup {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let declared = try api.allItems(tenant.add(to: APIPath("groups"))).filter {
-                $0["strategy"] != nil
-            }
-            let items = try declared.compactMap { $0["group"]?.text }.sorted().map {
+            let declared = try api.allItems(GroupBody.self, tenant.add(to: APIPath("groups")))
+                .filter {
+                    $0.strategy != nil
+                }
+            let items = try declared.compactMap { $0.group }.sorted().map {
                 name throws(CtlError) in
                 try api.send(.get, tenant.add(to: APIPath("groups", name)))
             }

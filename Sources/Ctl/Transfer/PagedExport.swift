@@ -1,3 +1,4 @@
+import APIModel
 import Integrations
 import JSONCoding
 
@@ -43,15 +44,16 @@ extension APIClient {
         var cursor: String?
         repeat {
             let page = try send(method, path.with(["limit": "\(Self.pageMax)", "cursor": cursor]))
-            try body(page.items("items"))
-            cursor = page["cursor"]?.text
+                .view(RecordPageBody.self)
+            try body(page.list(\.items).map(\.json))
+            cursor = page.cursor
         } while cursor != nil
     }
 
-    func allItems(_ path: APIPath) throws(CtlError) -> [JSONValue] {
+    func allItems<Item>(_ type: Item.Type, _ path: APIPath) throws(CtlError) -> [JSONView<Item>] {
         var items: [JSONValue] = []
         try forEachPage(.get, path) { items += $0 }
-        return items
+        return items.map { $0.view(type) }
     }
 }
 

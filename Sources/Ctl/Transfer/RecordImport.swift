@@ -41,7 +41,8 @@ struct RecordImport {
                 let before = try client.current(put.path)
                 let stored = try client.send(.put, put.path, body: put.body)
                 let isSame =
-                    stored.agrees(with: before, in: "definition", "format", "locked")
+                    before != nil
+                    && ["definition", "format", "locked"].allSatisfy { stored[$0] == before?[$0] }
                     && before?["text"] == put.body["text"]
                 totals.add(
                     .fields([

@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import CommandLines
 import Connectors
@@ -37,7 +38,7 @@ extension RetainedCommand {
             // Learn of a wrong address, key or role before the work.
             try client.send(
                 .post, destination.tenant.add(to: APIPath("import", "retained")),
-                body: ["retained": .list([])])
+                body: .body(RetainedImportBody.self, [\.retained: .list([])]))
             let messages: [SinkMessage]
             do {
                 messages = try reader.read(filters.map { Array($0.utf8) })
@@ -97,18 +98,20 @@ extension RetainedCommand {
             func base64(_ bytes: [UInt8]) -> JSONValue { .text(Data(bytes).base64EncodedString()) }
             let properties = AdminProperties(encoded: message.properties) ?? AdminProperties()
             let pairs: [JSONValue] = properties.userProperties.map {
-                ["name": text($0.name), "value": text($0.value)]
+                .body(UserPropertyBody.self, [\.name: text($0.name), \.value: text($0.value)])
             }
-            return .fields([
-                "topic": text(message.topic), "qos": .integer(Int(message.qos.rawValue)),
-                "payloadBase64": base64(message.payload),
-                "messageExpiryInterval": message.expiry.map { .number(UInt64(max($0, 1))) },
-                "payloadFormatIndicator": properties.payloadFormat.map { .number(UInt64($0)) },
-                "contentType": properties.contentType.map(text),
-                "responseTopic": properties.responseTopic.map(text),
-                "correlationDataBase64": properties.correlationData.map(base64),
-                "userProperties": pairs.isEmpty ? nil : .list(pairs),
-            ])
+            return .body(
+                PublishBody.self,
+                [
+                    \.topic: text(message.topic), \.qos: .integer(Int(message.qos.rawValue)),
+                    \.payloadBase64: base64(message.payload),
+                    \.messageExpiryInterval: message.expiry.map { .number(UInt64(max($0, 1))) },
+                    \.payloadFormatIndicator: properties.payloadFormat.map { .number(UInt64($0)) },
+                    \.contentType: properties.contentType.map(text),
+                    \.responseTopic: properties.responseTopic.map(text),
+                    \.correlationDataBase64: properties.correlationData.map(base64),
+                    \.userProperties: pairs.isEmpty ? nil : .list(pairs),
+                ])
         }
     }
 }

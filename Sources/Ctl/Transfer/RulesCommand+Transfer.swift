@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import JSONCoding
 import Policy
@@ -12,14 +13,17 @@ extension RulesCommand {
         @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let caller = try api.send(.get, "whoami")
-            var owners = [tenant ?? caller["tenant"]?.text]
+            let caller = try api.caller()
+            var owners = [tenant ?? caller.tenant]
             if owners == [nil] {
-                owners = try api.allItems(APIPath("rules", "sets")).map { $0["tenant"]?.text }
+                owners = try api.allItems(RulesBody.self, APIPath("rules", "sets")).map {
+                    $0.tenant
+                }
             }
             let items = try owners.map { owner throws(CtlError) in
-                let set = try api.send(.get, APIPath("rules").with(["tenant": owner]))
-                return set.setting("locked", to: set["locked"] ?? .flag(false))
+                let set = try api.send(.get, APIPath("rules").with(["tenant": owner])).view(
+                    RulesBody.self)
+                return set.setting(\.locked, to: .flag(set.locked == true)).json
             }
             return CtlReport(
                 exporting: items, "rule sets", members: "tenant", "format", "text", "locked")
@@ -35,7 +39,7 @@ extension RulesCommand.Import {
         // A mistyped `tenant` must not replace the rules of the whole cluster.
         let known = ["tenant", "format", "text", "locked", "byteCount", "revision"]
         // With a tenant's key, the cluster's rules would replace those of that tenant.
-        let own = try client.send(.get, "whoami")["tenant"]?.text
+        let own = try client.caller().tenant
         return try RecordImport(bytes, path: file, tenant: scope.tenant ?? own) { set in
             if own != nil, scope.tenant == nil, set["tenant"]?.text == nil {
                 throw CtlError(.usage, "holds the cluster's rules; use a key without a tenant")
@@ -44,10 +48,14 @@ extension RulesCommand.Import {
                 let format = set["format"]?.text.flatMap(AccessFormat.init(rawValue:)),
                 set.members?.allSatisfy({ known.contains($0.name) }) == true
             else { throw CtlError(.usage, "is not a rule set of 'apus ctl rules export'") }
-            let body = JSONValue.fields([
-                "text": .text(try RuleFile.text(Array(text.utf8), path: "text", format: format)),
-                "format": .text(format.rawValue), "locked": unlocked ? .flag(false) : set["locked"],
-            ])
+            let body = JSONValue.body(
+                RulesRequestBody.self,
+                [
+                    \.text: .text(
+                        try RuleFile.text(Array(text.utf8), path: "text", format: format)),
+                    \.format: .text(format.rawValue),
+                    \.locked: unlocked ? .flag(false) : set["locked"],
+                ])
             return (APIPath("rules"), body)
         }.run("rule sets", client)
     }

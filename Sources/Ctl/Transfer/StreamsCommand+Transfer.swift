@@ -1,3 +1,4 @@
+import APIModel
 import ArgumentParser
 import Policy
 import Sinks
@@ -20,8 +21,9 @@ extension StreamsCommand: DefinitionGroup {
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let items = try api.send(.get, APIPath("streams").with(["tenant": tenant])).items(
-                "items")
-            return CtlReport(exporting: items, "streams", members: "name", "tenant", "definition")
+                of: StreamBody.self)
+            return CtlReport(
+                exporting: items.map(\.json), "streams", members: "name", "tenant", "definition")
         }
     }
 }

@@ -1,5 +1,5 @@
+import APIModel
 import ArgumentParser
-import JSONCoding
 import NodeSetup
 
 extension UsersCommand {
@@ -17,7 +17,8 @@ extension UsersCommand {
                 method: .post, header: options.json ? "" : "tenant,user,password_hash\n")
             return try export.run(client) { user in
                 if options.json { return user.printable + [0x0A] }
-                let values = ["tenant", "name", "passwordHash"].map { user[$0]?.text ?? "" }
+                let read = user.view(ExportedUserBody.self)
+                let values = [read.tenant, read.name, read.passwordHash].map { $0 ?? "" }
                 return Array(SpreadsheetText.row(values).utf8)
             }
         }

@@ -1,35 +1,38 @@
-import JSONCoding
+import APIModel
 import Policy
 
 extension APIClient {
     /// Reads a list until `find` has a result for an item. A queue that is gone has no items.
-    func firstResult(_ path: APIPath, of tenant: TenantName, _ find: (JSONValue) throws -> String?)
+    func firstResult<Item: ResponseBody>(
+        _ type: Item.Type, _ path: APIPath, of tenant: TenantName,
+        _ find: (JSONView<Item>) throws -> String?
+    )
         throws -> String?
     {
         var cursor: String?
         repeat {
-            let page: JSONValue
+            let page: JSONView<Page<Item>>
             do {
                 page = try send(
                     .get,
                     path.with(["tenant": tenant.text, "limit": "\(Self.pageMax)", "cursor": cursor])
-                )
+                ).view(Page<Item>.self)
             } catch {
                 guard error.status == 404 else { throw error }
                 return nil
             }
-            for item in try page.items("items") {
+            for item in try page.list(\.items) {
                 if let result = try find(item) { return result }
             }
-            cursor = page["cursor"]?.text
+            cursor = page.cursor
         } while cursor != nil
         return nil
     }
 }
 
-extension JSONValue {
+extension JSONView {
     /// A count or size of a response, which may leave a zero out.
-    func amount(_ name: String) -> Int { self[name]?.integer ?? 0 }
+    func amount(_ field: PartialKeyPath<Body>) -> Int { self[field]?.integer ?? 0 }
 }
 
 extension CtlError {

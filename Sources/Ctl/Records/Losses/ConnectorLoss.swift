@@ -1,3 +1,4 @@
+import APIModel
 import Base
 import JSONCoding
 import Policy
@@ -32,9 +33,9 @@ struct ConnectorLoss {
         guard let limit = new.droppingBytes.letters, limit < old.droppingBytes.letters ?? .max
         else { return nil }
         let status = try status()
-        let count = status.amount("deadLetters")
+        let count = status.amount(\.deadLetters)
         // A node of 0.7.0 does not report the size.
-        guard Self.isFull(count, bytes: status["deadLetterBytes"]?.integer ?? 2 * limit, limit)
+        guard Self.isFull(count, bytes: status.deadLetterBytes ?? 2 * limit, limit)
         else { return nil }
         return "deadLetters.queueBytes with dropOldest drops some of its \(count) dead letters"
     }
@@ -42,18 +43,21 @@ struct ConnectorLoss {
     private func backlogLoss(_ was: SinkDefinition, _ sink: SinkDefinition) throws -> String? {
         let isHandedOver = sink.source == nil && version.handsBacklogsToSinks
         if let stream = was.source?.stream, sink.source?.stream != stream, !isHandedOver {
-            let count = try status().amount("backlog")
+            let count = try status().progress.amount(\.backlog)
             if count > 0 { return "the change of 'from' drops its backlog of \(count) messages" }
         }
         // The API does not show the messages of a backlog, so all of them may match.
-        if let field = try changedFilter(was, sink), (try? status())?.amount("backlog") != 0 {
+        if let field = try changedFilter(was, sink),
+            (try? status())?.progress.amount(\.backlog) != 0
+        {
             warn("the new '\(field)' also applies to its backlog, and drops what does not match")
         }
         // What a sink has read from a stream is never displaced.
         if was.source == nil, let limit = new.droppingBytes.queue,
             limit < old.droppingBytes.queue ?? .max,
-            try status().items("partitions").contains(where: {
-                Self.isFull($0.amount("backlog"), bytes: $0.amount("backlogBytes"), limit)
+            try status().list(\.partitions).contains(where: {
+                Self.isFull(
+                    $0.progress.amount(\.backlog), bytes: $0.progress.amount(\.backlogBytes), limit)
             })
         {
             return "queueBytes with dropOldest drops the oldest messages of its backlog"
@@ -62,11 +66,12 @@ struct ConnectorLoss {
             was.outageMaxAge.map({ age < $0 }) ?? true
                 || was.outageQoS0Only && !sink.outageQoS0Only
         else { return nil }
-        let late = try status().items("partitions").filter {
-            $0["state"] != "running" && Duration.seconds($0.amount("oldestAgeSeconds")) >= age
+        let late = try status().list(\.partitions).filter {
+            $0.progress.state != "running"
+                && Duration.seconds($0.progress.amount(\.oldestAgeSeconds)) >= age
         }
         let loss = "outageMaxAge of \(Units.text(duration: age)) drops the oldest of its backlog"
-        if late.contains(where: { $0["state"] == "retrying" }) { return loss }
+        if late.contains(where: { $0.progress.state == "retrying" }) { return loss }
         if !late.isEmpty { warn(loss + " if the destination is unreachable") }
         return nil
     }
@@ -81,9 +86,9 @@ struct ConnectorLoss {
         return sink.condition != nil && before["where"] != after["where"] ? "where" : nil
     }
 
-    private func status() throws(CtlError) -> JSONValue {
-        let status = try client.send(.get, path)
-        guard try status.items("partitions").allSatisfy({ $0["state"] != "unknown" }) else {
+    private func status() throws(CtlError) -> JSONView<ConnectorStatusBody> {
+        let status = try client.send(.get, path).view(ConnectorStatusBody.self)
+        guard try status.list(\.partitions).allSatisfy({ $0.progress.state != "unknown" }) else {
             throw .queueUnavailable
         }
         return status

@@ -1,5 +1,5 @@
+import APIModel
 import Base
-import JSONCoding
 import Policy
 
 /// Finds the changes of an import that can destroy messages that are stored now.
@@ -54,14 +54,15 @@ struct LossSurvey {
     private func loss(inStream old: StoredStream, _ new: StoredStream) throws -> String? {
         guard new.bytes < old.bytes || new.age < old.age else { return nil }
         let status = try client.send(
-            .get, APIPath("streams", new.name).with(["tenant": new.tenant.text]))
-        guard status["state"] != "unavailable" else { throw CtlError.queueUnavailable }
-        let largest = try status.items("partitions").map { $0.amount("bytes") }.max() ?? 0
-        let result = "deletes the oldest of its \(status.amount("messages")) messages"
+            .get, APIPath("streams", new.name).with(["tenant": new.tenant.text])
+        ).view(StreamBody.self)
+        guard status.state != "unavailable" else { throw CtlError.queueUnavailable }
+        let largest = try status.list(\.partitions).map { $0.amount(\.bytes) }.max() ?? 0
+        let result = "deletes the oldest of its \(status.amount(\.messages)) messages"
         if new.bytes < old.bytes, largest > new.bytes / new.partitions {
             return "keep.bytes of \(Units.text(bytes: new.bytes)) \(result)"
         }
-        guard new.age < old.age, let oldest = status["oldestAt"]?.integer,
+        guard new.age < old.age, let oldest = status.oldestAt,
             .milliseconds(Int(after.now.milliseconds) - oldest) >= new.age
         else { return nil }
         return "keep.age of \(Units.text(duration: new.age)) \(result)"
@@ -70,9 +71,9 @@ struct LossSurvey {
     /// `maxAge` and `queueBytes` apply only to the messages that a group gets later.
     private func loss(inGroup old: StoredGroup, _ new: StoredGroup) throws -> String? {
         guard old.keepsWithoutMembers, !new.keepsWithoutMembers else { return nil }
-        return try client.firstResult(APIPath("groups"), of: new.tenant) { group in
-            let count = group.amount("queuedMessages")
-            guard group["name"]?.text == new.subscription, group.amount("members") == 0, count > 0
+        return try client.firstResult(GroupBody.self, APIPath("groups"), of: new.tenant) { group in
+            let count = group.amount(\.queuedMessages)
+            guard group.name == new.subscription, group.amount(\.members) == 0, count > 0
             else { return nil }
             return "it has no member, so it drops its \(count) messages without keepWithoutMembers"
         }

@@ -1,6 +1,6 @@
+import APIModel
 import Base
 import Inbox
-import JSONCoding
 import Policy
 
 /// Finds stored messages of a session or a shared group that a tenant's new settings can destroy.
@@ -10,7 +10,9 @@ import Policy
 struct SettingsLoss {
     /// A changed setting, and the sessions that it can end earlier than before. An expiry is not
     /// sure to, because the client may never stay away for that long.
-    private typealias Ending = (setting: String, isSure: Bool, applies: (JSONValue) -> Bool)
+    private typealias Ending = (
+        setting: String, isSure: Bool, applies: (JSONView<SessionBody>) -> Bool
+    )
 
     /// A new expiry begins only after a client has returned for its messages. This much outlasts
     /// a reconnect or a deployment that interrupts their delivery.
@@ -42,7 +44,7 @@ struct SettingsLoss {
         var endings: [Ending] = []
         func add(_ setting: String, isSure: Bool = false, ifExpiry test: @escaping (Int) -> Bool) {
             endings.append(
-                (setting, isSure, { $0["sessionExpiryInterval"]?.integer.map(test) == true }))
+                (setting, isSure, { $0.sessionExpiryInterval.map(test) == true }))
         }
         if new.forceTransient, !old.forceTransient {
             add("ForceTransient", isSure: true) { _ in true }
@@ -63,9 +65,9 @@ struct SettingsLoss {
     private var cleanEndings: [Ending] {
         var endings: [Ending] = []
         func add(_ setting: String, version: String) {
-            func applies(_ session: JSONValue) -> Bool {
-                session["stored"]?.flag != true
-                    && (session["connection"]?["protocolVersion"]?.text ?? version) == version
+            func applies(_ session: JSONView<SessionBody>) -> Bool {
+                session.stored != true
+                    && (session.connection?.protocolVersion ?? version) == version
             }
             endings.append((setting, true, applies))
         }
@@ -88,17 +90,18 @@ struct SettingsLoss {
         let limits = QueueLimits(
             messagesMax: UInt32(clamping: new.sessionQueueMessagesMax),
             bytesMax: UInt64(new.sessionQueueBytesMax), policy: .dropOldest)
-        return try client.firstResult(APIPath("sessions"), of: tenant) { session in
-            let count = session.amount("queuedMessages")
+        return try client.firstResult(SessionBody.self, APIPath("sessions"), of: tenant) {
+            session in
+            let count = session.amount(\.queuedMessages)
             guard count > 0 else { return nil }
-            let subject = "the \(count) messages of session '\(session.cell("clientID"))'"
+            let subject = "the \(count) messages of session '\(session.cell(\.clientID))'"
             if let ending = endings.first(where: { $0.applies(session) }) {
                 if ending.isSure {
                     return "\(ending.setting) can discard \(subject) once it has reconnected"
                 }
                 warn("\(ending.setting) may end sessions before their queues are delivered")
             }
-            let bytes = session.amount("queuedBytes")
+            let bytes = session.amount(\.queuedBytes)
             // The size of the next message is not known, so the average stands for it.
             guard
                 QueueAdmission.isFull(limits, messages: count, bytes: bytes, adding: bytes / count)
@@ -106,9 +109,10 @@ struct SettingsLoss {
             if dropsAny { return "\(subject) fill its queue, so dropOldest drops some of them" }
             guard dropsQoS0 else { return nil }
             return try client.firstResult(
-                APIPath("sessions", session["clientID"]?.text ?? "", "queue"), of: tenant
+                QueuedMessageBody.self, APIPath("sessions", session.clientID ?? "", "queue"),
+                of: tenant
             ) {
-                $0.amount("qos") == 0 ? "QoS0DropOldest can drop some of \(subject)" : nil
+                $0.amount(\.qos) == 0 ? "QoS0DropOldest can drop some of \(subject)" : nil
             }
         }
     }
@@ -118,12 +122,13 @@ struct SettingsLoss {
         let endings = persistentEndings + cleanEndings
         guard !endings.isEmpty else { return nil }
         let kept = records.groups(in: .only(tenant)).map(\.record).filter(\.keepsWithoutMembers)
-        return try client.firstResult(APIPath("groups"), of: tenant) { group in
-            let count = group.amount("queuedMessages")
-            guard count > 0, let name = group["name"]?.text,
+        return try client.firstResult(GroupBody.self, APIPath("groups"), of: tenant) { group in
+            let count = group.amount(\.queuedMessages)
+            guard count > 0, let name = group.name,
                 !kept.contains(where: { $0.subscription.utf8.elementsEqual(name.utf8) })
             else { return nil }
             let members = try client.allItems(
+                SessionBody.self,
                 APIPath("subscribers").with([
                     "tenant": tenant.text, "filter": name, "details": "true",
                 ]))
