@@ -32,7 +32,8 @@ let swiftSettings: [SwiftSetting] =
 let sourceSettings =
     swiftSettings
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
-let optimizedForSize: [SwiftSetting] = [.unsafeFlags(["-Osize"], .when(configuration: .release))]
+let sizeSettings: [SwiftSetting] =
+    swiftSettings + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 let cSettings: [CSetting] =
     [.enableWarning("all"), .enableWarning("extra")]
     + (strict ? [.treatAllWarnings(as: .error)] : [])
@@ -258,7 +259,7 @@ if !coreOnly {
             name: "APIModel",
             dependencies: [
                 "Base", "KV", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding",
-            ], path: "Sources/APIModel", swiftSettings: swiftSettings + optimizedForSize),
+            ], path: "Sources/APIModel", swiftSettings: sizeSettings),
         .target(
             name: "Admin",
             dependencies: [
@@ -273,13 +274,27 @@ if !coreOnly {
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Logging", package: "swift-log"),
             ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
+        // These routes serve operators, whose requests are rare. They are optimized for size,
+        // because -Onone would take the binary to its ceiling.
+        .target(
+            name: "AdminEndpoints",
+            dependencies: [
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
+                "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
+                "APIModel", "Admin", "CResources",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+            ], path: "Sources/AdminEndpoints", swiftSettings: sizeSettings),
         tests(
             "AdminTests",
             [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Sinks",
                 "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "JSONCoding", "Admin",
-                "APIModel", "ConfigurationFiles", "TestKit",
+                "AdminEndpoints", "APIModel", "ConfigurationFiles", "TestKit",
             ]),
+    ]
+    // One longer list would exceed the type checker's limit.
+    targets += [
         .target(
             name: "Integrations",
             dependencies: [
@@ -343,7 +358,7 @@ if !coreOnly {
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "Integrations",
                 "ConfigurationFiles",
-                "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
+                "Admin", "AdminEndpoints", "Connectors", "Migration", "CommandLines", "Ctl",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),

@@ -7,17 +7,25 @@ import JSONCoding
 import NIOCore
 
 /// An HTTP response: the status, a few headers and the complete body.
-struct APIResponse: Sendable {
-    var status: HTTPResponse.Status
-    var contentType: String?
-    var headers: [(name: HTTPField.Name, value: String)] = []
-    var body: [UInt8] = []
+package struct APIResponse: Sendable {
+    package var status: HTTPResponse.Status
+    package var contentType: String?
+    package var headers: [(name: HTTPField.Name, value: String)] = []
+    package var body: [UInt8] = []
     /// If true, the connection is closed after this response, without reading the rest of the
     /// client's input.
     var endsConnection = false
 
+    package init(status: HTTPResponse.Status, contentType: String? = nil, body: [UInt8] = []) {
+        self.status = status
+        self.contentType = contentType
+        self.body = body
+    }
+
     /// Encodes `value` as JSON. Properties that are nil are omitted.
-    static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok) -> APIResponse {
+    package static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok)
+        -> APIResponse
+    {
         guard let body = try? JSONEncoder.api.encode(value) else {
             return Problem(.internalServerError, "internal", "the response could not be encoded")
                 .response
@@ -43,30 +51,30 @@ extension Response {
 }
 
 /// An API error, sent as `application/problem+json` (RFC 9457).
-struct Problem: Error, Sendable {
-    var status: HTTPResponse.Status
+package struct Problem: Error, Sendable {
+    package var status: HTTPResponse.Status
     /// A stable, machine-readable error code.
-    var code: String
+    package var code: String
     /// A human-readable explanation.
-    var detail: String
-    var headers: [(name: HTTPField.Name, value: String)] = []
+    package var detail: String
+    package var headers: [(name: HTTPField.Name, value: String)] = []
     var endsConnection = false
 
-    init(_ status: HTTPResponse.Status, _ code: String, _ detail: String) {
+    package init(_ status: HTTPResponse.Status, _ code: String, _ detail: String) {
         self.status = status
         self.code = code
         self.detail = detail
     }
 
-    static func badRequest(_ code: String, _ detail: String) -> Problem {
+    package static func badRequest(_ code: String, _ detail: String) -> Problem {
         Problem(.badRequest, code, detail)
     }
 
-    static let busy = Problem(
+    package static let busy = Problem(
         .serviceUnavailable, "busy", "too many requests are in progress; retry later"
     ).retryAfterOneSecond
 
-    var retryAfterOneSecond: Problem {
+    package var retryAfterOneSecond: Problem {
         var problem = self
         problem.headers.append((name: .retryAfter, value: "1"))
         return problem
@@ -78,7 +86,7 @@ struct Problem: Error, Sendable {
         return problem
     }
 
-    var response: APIResponse {
+    package var response: APIResponse {
         var response = APIResponse.json(
             ProblemBody(
                 title: status.reasonPhrase, status: status.code, code: code, detail: detail),

@@ -4,16 +4,16 @@ import NodeAPI
 import NodeServices
 
 /// Sends admin requests to a node's `AdminGateway` from async code, with a timeout.
-struct AdminClient: Sendable {
-    let adminGateway: AdminGateway
-    let eventLoop: any EventLoop
+package struct AdminClient: Sendable {
+    package let adminGateway: AdminGateway
+    package let eventLoop: any EventLoop
     /// The deadline of the HTTP request.
-    let deadline: NIODeadline
+    package let deadline: NIODeadline
     /// How long a worker may take to report its status.
-    let healthTime: Duration
+    package let healthTime: Duration
 
     /// Sends a request and returns the response, which is `unknown` on a timeout.
-    func ask(
+    package func ask(
         _ request: NodeRequest, _ target: AdminGateway.Target, within limit: Duration? = nil
     ) async -> AdminResponse {
         let wait = AdminWait()
@@ -35,7 +35,7 @@ struct AdminClient: Sendable {
     }
 
     /// Sends a request, and throws a `Problem` if it is rejected.
-    func queryOrThrow(
+    package func queryOrThrow(
         _ request: NodeRequest, _ target: AdminGateway.Target = .any(0)
     ) async throws(Problem) -> AdminResponse {
         let response = await ask(request, target)
@@ -44,15 +44,40 @@ struct AdminClient: Sendable {
     }
 
     /// The members of the cluster, as this node knows them.
-    func nodes() async throws(Problem) -> [AdminNode] {
+    package func nodes() async throws(Problem) -> [AdminNode] {
         guard case .nodes(let nodes) = try await queryOrThrow(.nodes) else {
             throw Problem(.unavailable)
         }
         return nodes
     }
 
+    package func pause(_ span: Duration = AdminLimits.pollInterval) async {
+        let time = TimeAmount.nanoseconds(span.nanoseconds)
+        try? await eventLoop.scheduleTask(in: time) {}.futureResult.get()
+    }
+
+    /// The end of a wait of at most `time`. It leaves half of the request's remaining time for
+    /// the last step and the response.
+    package func limit(_ time: Duration) -> NIODeadline {
+        let now = NIODeadline.now()
+        return now + .nanoseconds(min(time.nanoseconds, (deadline - now).nanoseconds / 2))
+    }
+
+    /// This client with a deadline of at most `time` from now, for all its requests together.
+    package func limited(to time: Duration) -> AdminClient {
+        AdminClient(
+            adminGateway: adminGateway, eventLoop: eventLoop,
+            deadline: min(deadline, .now() + .nanoseconds(time.nanoseconds)), healthTime: healthTime
+        )
+    }
+
+    package func activeVersion() async throws(Problem) -> ClusterVersion {
+        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
+        return versions.active
+    }
+
     /// Sends a status request to all workers concurrently. Returns the responses in worker order.
-    func queryAll(_ request: NodeRequest) async -> [(
+    package func queryAll(_ request: NodeRequest) async -> [(
         address: WorkerAddress, response: AdminResponse
     )] {
         let addresses = adminGateway.addresses
@@ -88,7 +113,7 @@ private final class AdminWait: Sendable {
 
 extension Problem {
     /// Maps the failure of an admin request to an HTTP error.
-    init(_ refusal: AdminFailure) {
+    package init(_ refusal: AdminFailure) {
         let code = "\(refusal)"
         switch refusal {
         case .malformed:

@@ -16,7 +16,7 @@ struct AdminResponder: Sendable {
     private let router: RouterResponder<AdminContext>
 
     init(
-        _ options: AdminOptions, adminGateway: AdminGateway, state: AdminState,
+        _ options: AdminOptions, routes: [Route], adminGateway: AdminGateway, state: AdminState,
         connections: OpenConnections
     ) {
         self.connections = connections
@@ -24,7 +24,7 @@ struct AdminResponder: Sendable {
         self.state = state
         self.options = options
         let gatekeeper = Gatekeeper(options, state: state, store: adminGateway.configuration)
-        router = Router(RouteTable.routes(for: options), gatekeeper: gatekeeper, state: state)
+        router = Router(routes, gatekeeper: gatekeeper, state: state)
             .buildResponder()
     }
 
@@ -110,7 +110,7 @@ struct AdminResponder: Sendable {
 }
 
 extension Problem {
-    static let pathUnknown = Problem(
+    package static let pathUnknown = Problem(
         .notFound, "pathUnknown", "unknown path; /api/v1/openapi.json lists all paths"
     ).endingConnection
 }

@@ -75,14 +75,15 @@ package final class AdminServer {
 
     /// Binds the address and starts serving. Blocks until the port is open.
     package init(
-        _ options: AdminOptions, adminGateway: AdminGateway, state: AdminState
+        _ options: AdminOptions, routes: [Route], adminGateway: AdminGateway, state: AdminState
     ) throws(AdminError) {
         if !options.address.isLocal, state.keyTable.isEmpty {
             throw .needsKeys("\(options.address)")
         }
         let connections = OpenConnections(options, state: state)
         let responder = AdminResponder(
-            options, adminGateway: adminGateway, state: state, connections: connections)
+            options, routes: routes, adminGateway: adminGateway, state: state,
+            connections: connections)
         let started = Self.group.next().makePromise(of: String?.self)
         let ended = Self.group.next().makePromise(of: Void.self)
         self.ended = ended

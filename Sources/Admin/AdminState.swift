@@ -15,7 +15,7 @@ package final class AdminState: Sendable {
 
     package let version: String
     package let startedAtMilliseconds: UInt64
-    let process: ProcessControl
+    package let process: ProcessControl
     /// The TLS contexts of all listeners, whose expiry is a metric.
     let certificates: [TLSContextStore]
     let tenantLabels = TenantLabels()
@@ -48,9 +48,9 @@ package final class AdminState: Sendable {
     }
 
     /// The maximum size of a request body.
-    var bodyBytesMax: Int { bodyLimit.withLock { $0 } }
+    package var bodyBytesMax: Int { bodyLimit.withLock { $0 } }
 
-    var keyTable: APIKeyTable { keys.withLock { $0 } }
+    package var keyTable: APIKeyTable { keys.withLock { $0 } }
 
     /// `requestCount` is the number of requests since the start. `openCount` is the number in
     /// flight.

@@ -3,7 +3,7 @@ import NodeAPI
 
 /// Errors that name the resource that was not found or the quota that was exceeded.
 extension Problem {
-    init(_ refusal: AdminFailure, of request: NodeRequest) {
+    package init(_ refusal: AdminFailure, of request: NodeRequest) {
         self.init(refusal)
         if refusal == .notFound, let subject = Self.subject(of: request) {
             self = .notFound(subject)
@@ -20,13 +20,15 @@ extension Problem {
         }
     }
 
-    static func notFound(_ subject: String) -> Problem {
+    package static func notFound(_ subject: String) -> Problem {
         Problem(.notFound, "notFound", "\(subject) not found")
     }
 
-    static func notFound(session name: AdminSessionName) -> Problem { .notFound(subject(name)) }
+    package static func notFound(session name: AdminSessionName) -> Problem {
+        .notFound(subject(name))
+    }
 
-    static func quota(_ detail: String) -> Problem {
+    package static func quota(_ detail: String) -> Problem {
         Problem(.tooManyRequests, "quotaExceeded", detail)
     }
 

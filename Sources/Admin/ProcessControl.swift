@@ -5,11 +5,11 @@ import Policy
 /// not block.
 package struct ProcessControl: Sendable {
     /// Reports a change, and the tenant that it concerns.
-    let audit: @Sendable (AuditEvent, TenantName?) -> Void
+    package let audit: @Sendable (AuditEvent, TenantName?) -> Void
     /// Starts a reload, and calls the completion at most once.
-    let reload: @Sendable (@escaping @Sendable (ReloadOutcome) -> Void) -> Void
+    package let reload: @Sendable (@escaping @Sendable (ReloadOutcome) -> Void) -> Void
     /// Applies a change to the log levels, and returns the result.
-    let changeLogLevels: @Sendable ((inout LogLevels) -> Void) -> LogLevels
+    package let changeLogLevels: @Sendable ((inout LogLevels) -> Void) -> LogLevels
 
     package init(
         audit: @escaping @Sendable (AuditEvent, TenantName?) -> Void,

@@ -15,7 +15,7 @@ struct ImportTotals {
 
     init(warnings: [String]) { self.warnings = warnings }
 
-    /// Imports respond with an `ImportedBody` or an `ImportOutcomeBody`, which have the same counts.
+    /// The response is an `ImportedBody` or an `ImportOutcomeBody`, which have the same counts.
     mutating func add(_ response: JSONValue) {
         let outcome = response.view(ImportOutcomeBody.self)
         created += outcome.created ?? 0

@@ -1,4 +1,5 @@
 import Admin
+import AdminEndpoints
 import Base
 import EventLoops
 import Glibc

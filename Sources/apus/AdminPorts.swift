@@ -1,4 +1,5 @@
 import Admin
+import AdminEndpoints
 import Base
 import EventLoops
 import NodeRuntime
@@ -57,7 +58,9 @@ final class AdminPorts: NodeService {
             options.tls = certificates.context(of: listener.name)
             options.logRefusal = { [log] in log.write(.notice, $0) }
             do throws(AdminError) {
-                let server = try AdminServer(options, adminGateway: adminGateway, state: state)
+                let server = try AdminServer(
+                    options, routes: RouteTable.routes(for: options), adminGateway: adminGateway,
+                    state: state)
                 servers.append(server)
                 listeners.append((listener.name, server.address))
             } catch {

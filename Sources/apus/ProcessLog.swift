@@ -1,4 +1,4 @@
-import Admin
+import AdminEndpoints
 import Base
 import EventLoops
 import FoundationEssentials

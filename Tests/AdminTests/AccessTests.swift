@@ -49,7 +49,8 @@ struct AccessTests {
         let rig = try AdminRig()
         let open = AdminOptions(address: .ip(IPAddress(high: 0, low: 0), port: 0))
         #expect(throws: AdminError.needsKeys("\(open.address)")) {
-            _ = try AdminServer(open, adminGateway: rig.node.adminGateway, state: rig.state)
+            _ = try AdminServer(
+                open, routes: [], adminGateway: rig.node.adminGateway, state: rig.state)
         }
     }
 
@@ -58,7 +59,8 @@ struct AccessTests {
         let rig = try AdminRig()
         let same = AdminOptions(address: .ip(.v4Loopback, port: rig.httpPort))
         do {
-            _ = try AdminServer(same, adminGateway: rig.node.adminGateway, state: rig.state)
+            _ = try AdminServer(
+                same, routes: [], adminGateway: rig.node.adminGateway, state: rig.state)
             Issue.record("the port was bound twice")
         } catch {
             #expect("\(error)".contains("127.0.0.1:\(rig.httpPort)"))

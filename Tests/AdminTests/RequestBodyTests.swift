@@ -1,4 +1,4 @@
-import Admin
+import AdminEndpoints
 import JSONCoding
 import Testing
 

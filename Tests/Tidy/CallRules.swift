@@ -39,7 +39,8 @@ enum CallRules {
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Node/NodeMemory",
         "Sources/KV/Shell/Verification/StateRepair",
-        "Sources/Admin/", "Sources/apus/", "Sources/Integrations/", "Sources/Connectors/",
+        "Sources/Admin/", "Sources/AdminEndpoints/", "Sources/apus/", "Sources/Integrations/",
+        "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
         "Sources/Queues/Shell/", "Sources/NodeServices/Shell/SystemWakeup",

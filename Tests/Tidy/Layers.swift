@@ -77,6 +77,13 @@ enum Layers {
                 "CResources",
             ]),
         Row(
+            module: "AdminEndpoints", layer: 14,
+            imports: [
+                "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
+                "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "APIModel",
+                "Admin", "CResources",
+            ]),
+        Row(
             module: "Connectors", layer: 12,
             imports: [
                 "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
@@ -96,21 +103,21 @@ enum Layers {
                 "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ]),
-        Row(module: "CommandLines", layer: 13, imports: ["Base"]),
+        Row(module: "CommandLines", layer: 15, imports: ["Base"]),
         Row(
-            module: "Ctl", layer: 14,
+            module: "Ctl", layer: 16,
             imports: [
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
             ]),
         Row(
-            module: "apus", layer: 15,
+            module: "apus", layer: 17,
             imports: [
                 "Base", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "Integrations",
                 "ConfigurationFiles",
-                "Admin", "Connectors", "Migration", "CommandLines", "Ctl",
+                "Admin", "AdminEndpoints", "Connectors", "Migration", "CommandLines", "Ctl",
             ]),
     ]
 
@@ -159,7 +166,7 @@ enum Layers {
     static let lastLayerWithCore = 9
     /// Modules from this layer on may use Foundation, Swift concurrency and packages.
     static let firstControlPlaneLayer = 10
-    static let firstCommandLineLayer = 13
+    static let firstCommandLineLayer = 15
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 

@@ -2,8 +2,9 @@ import APIModel
 import JSONCoding
 
 /// Decodes request bodies with `JSONDecoder`, and reports what is wrong with one as a `Problem`.
-enum RequestBody {
-    static func decode<Body: Decodable>(_ type: Body.Type, from bytes: [UInt8]) throws(Problem)
+package enum RequestBody {
+    package static func decode<Body: Decodable>(_ type: Body.Type, from bytes: [UInt8])
+        throws(Problem)
         -> Body
     {
         do {
@@ -32,7 +33,7 @@ extension Problem {
         }
     }
 
-    static func missing(_ name: String) -> Problem {
+    package static func missing(_ name: String) -> Problem {
         .badRequest("memberMissing", "'\(name)' is missing")
     }
 

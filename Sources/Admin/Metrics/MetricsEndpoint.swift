@@ -3,8 +3,8 @@ import Base
 import NodeAPI
 
 /// Serves this node's metrics in the Prometheus text format, and the cluster's as JSON.
-enum MetricsEndpoint {
-    static let routes = [
+package enum MetricsEndpoint {
+    package static let routes = [
         Route("GET /metrics", .viewer, .cluster, metrics).ignoringQuery,
         Route("GET /api/v1/cluster/metrics", .viewer, .cluster, cluster),
     ]

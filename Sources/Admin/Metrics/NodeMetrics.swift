@@ -4,27 +4,29 @@ import KV
 import NodeAPI
 
 /// The metrics of one node, merged from the snapshots of its loops.
-struct NodeMetrics: Sendable {
+package struct NodeMetrics: Sendable {
     private static let common = Set(MetricTable.rows.filter { $0.kind == .common }.map(\.metric))
 
-    let loops: [MetricsSnapshot]
+    package let loops: [MetricsSnapshot]
 
-    subscript(metric: MetricID) -> UInt64 {
+    package init(loops: [MetricsSnapshot]) { self.loops = loops }
+
+    package subscript(metric: MetricID) -> UInt64 {
         let values = loops.map { $0[metric] }
         return Self.common.contains(metric) ? values.max() ?? 0 : values.reduce(0, &+)
     }
 
-    subscript(latency id: LatencyID) -> LatencyHistogram {
+    package subscript(latency id: LatencyID) -> LatencyHistogram {
         loops.reduce(into: LatencyHistogram()) { $0.merge($1[latency: id]) }
     }
 
     /// The dropped messages of all tenants, by the number of their reason.
-    var drops: [UInt8: UInt64] {
+    package var drops: [UInt8: UInt64] {
         Dictionary(loops.flatMap(\.tenants).flatMap(\.drops).map { ($0, $1) }, uniquingKeysWith: &+)
     }
 
     /// Sorted by name.
-    var tenants: [MetricsSnapshot.Tenant] {
+    package var tenants: [MetricsSnapshot.Tenant] {
         var tenants: [String: MetricsSnapshot.Tenant] = [:]
         for tenant in loops.flatMap(\.tenants) {
             var merged = tenants[tenant.name] ?? MetricsSnapshot.Tenant(name: tenant.name)
@@ -42,7 +44,7 @@ struct NodeMetrics: Sendable {
     }
 
     /// Sorted by name.
-    var listeners: [MetricsSnapshot.Listener] {
+    package var listeners: [MetricsSnapshot.Listener] {
         let pairs = loops.flatMap(\.listeners).map { ($0.name, $0) }
         let merged = Dictionary(pairs) { first, second in
             var sum = first
@@ -56,7 +58,7 @@ struct NodeMetrics: Sendable {
 
     /// One replica for each range, sorted: the one that has applied the most. A node may report two
     /// while a replica moves between its loops.
-    var replicas: [MetricsSnapshot.Replica] {
+    package var replicas: [MetricsSnapshot.Replica] {
         let pairs = loops.flatMap(\.replicas).map { ($0.range, $0) }
         let newest = Dictionary(pairs) { $0.logIndex >= $1.logIndex ? $0 : $1 }
         return newest.values.sorted { $0.range < $1.range }

@@ -2,7 +2,7 @@ import Base
 import Glibc
 
 /// Process statistics from the kernel. A value is nil if the system does not report it.
-enum ProcessStatistics {
+package enum ProcessStatistics {
     /// With more connections than this, listing the descriptors would slow down a scrape.
     private static let listedDescriptorsMax = 20_000
 
@@ -25,7 +25,7 @@ enum ProcessStatistics {
 
     /// Since Linux 6.2, the size of the directory is the number of descriptors. On older kernels,
     /// a node with many connections reports their number.
-    static func openDescriptors(connections: Int) -> Int? {
+    package static func openDescriptors(connections: Int) -> Int? {
         let path = "/proc/self/fd"
         var status = stat()
         if stat(path, &status) == 0, status.st_size > 0 { return Int(status.st_size) }

@@ -2,9 +2,9 @@ import Base
 import Policy
 
 /// The identity and permissions of the sender of a request.
-struct Caller: Equatable, Sendable {
+package struct Caller: Equatable, Sendable {
     /// How the caller was identified.
-    enum Source: String, Sendable {
+    package enum Source: String, Sendable {
         /// By a key in `admin.apiKeyFile`.
         case file
         /// By a key in the replicated configuration.
@@ -16,23 +16,23 @@ struct Caller: Equatable, Sendable {
     }
 
     /// The name of the key. Empty if the request needed none.
-    let name: String
-    let source: Source
-    let role: APIRole
+    package let name: String
+    package let source: Source
+    package let role: APIRole
     /// The only tenant that the caller may access, or nil for all tenants and the cluster.
-    let tenant: TenantName?
-    var expiresAt: WallTime?
+    package let tenant: TenantName?
+    package var expiresAt: WallTime?
 
-    static let local = Caller(name: "", source: .local, role: .admin, tenant: nil)
-    static let anonymous = Caller(name: "", source: .anonymous, role: .viewer, tenant: nil)
+    package static let local = Caller(name: "", source: .local, role: .admin, tenant: nil)
+    package static let anonymous = Caller(name: "", source: .anonymous, role: .viewer, tenant: nil)
 
     /// Throws unless the caller has the role and the scope of the route.
-    func require(_ route: Route) throws(Problem) {
+    package func require(_ route: Route) throws(Problem) {
         if !route.limitedRoles.contains(role) { try require(role: route.role) }
         if route.scope == .cluster { try requireCluster("\(route.method) \(route.path)") }
     }
 
-    func require(role needed: APIRole) throws(Problem) {
+    package func require(role needed: APIRole) throws(Problem) {
         guard !role.includes(needed) else { return }
         throw Problem(
             .forbidden, "roleForbidden",
@@ -40,7 +40,7 @@ struct Caller: Equatable, Sendable {
                 + needed.rawValue)
     }
 
-    func require(tenant wanted: TenantName) throws(Problem) {
+    package func require(tenant wanted: TenantName) throws(Problem) {
         guard let tenant, tenant != wanted else { return }
         throw Problem(
             .forbidden, "tenantForbidden",
@@ -49,7 +49,7 @@ struct Caller: Equatable, Sendable {
 
     /// Throws if the caller is limited to a tenant. `action` names what was refused, for example
     /// "changing a quota".
-    func requireCluster(_ action: String) throws(Problem) {
+    package func requireCluster(_ action: String) throws(Problem) {
         guard let tenant else { return }
         throw Problem(
             .forbidden, "tenantForbidden",
@@ -59,7 +59,7 @@ struct Caller: Equatable, Sendable {
 
     /// Throws unless the caller may create, replace or delete a key with this role and tenant. No
     /// caller can manage a key that has more access than their own.
-    func requireAccess(ofKeyWith role: APIRole, tenant: TenantName?) throws(Problem) {
+    package func requireAccess(ofKeyWith role: APIRole, tenant: TenantName?) throws(Problem) {
         try require(role: role)
         guard let tenant else { return try requireCluster("managing a key for all tenants") }
         try require(tenant: tenant)

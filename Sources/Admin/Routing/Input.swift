@@ -2,18 +2,18 @@ import HTTPTypes
 
 /// The body of a request. The handler decides when to decode it, because a foreign tenant or a
 /// missing record must be reported before a fault of the body.
-struct Input<Body>: Sendable {
+package struct Input<Body>: Sendable {
     let request: AdminRequest
 
     /// The body of a definition, which has a parser of its own.
-    func bytes() throws(Problem) -> [UInt8] {
+    package func bytes() throws(Problem) -> [UInt8] {
         try requireJSON()
         return request.body
     }
 
     /// Unknown and duplicate members are rejected at every depth, and a null member counts as
     /// absent.
-    func decode() throws(Problem) -> Body where Body: Decodable {
+    package func decode() throws(Problem) -> Body where Body: Decodable {
         try RequestBody.decode(Body.self, from: bytes())
     }
 

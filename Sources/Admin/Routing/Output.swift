@@ -3,17 +3,19 @@ import HTTPTypes
 
 /// The response of a handler. Its type names the body for the OpenAPI document, and is `Never` for
 /// a response without one.
-struct Output<Body>: Sendable {
-    var response: APIResponse
+package struct Output<Body>: Sendable {
+    package var response: APIResponse
 }
 
 extension Output where Body: Encodable {
-    static func json(_ body: Body, status: HTTPResponse.Status = .ok) -> Self {
+    package static func json(_ body: Body, status: HTTPResponse.Status = .ok) -> Self {
         Self(response: .json(body, status: status))
     }
 
     /// A record with its revision as the ETag.
-    static func versioned(_ body: Body, _ revision: UInt64?, status: HTTPResponse.Status = .ok)
+    package static func versioned(
+        _ body: Body, _ revision: UInt64?, status: HTTPResponse.Status = .ok
+    )
         -> Self
     {
         var output = json(body, status: status)
@@ -23,13 +25,13 @@ extension Output where Body: Encodable {
 }
 
 extension Output where Body == Never {
-    static var nothing: Self { Self(response: APIResponse(status: .noContent)) }
-    static var accepted: Self { Self(response: APIResponse(status: .accepted)) }
+    package static var nothing: Self { Self(response: APIResponse(status: .noContent)) }
+    package static var accepted: Self { Self(response: APIResponse(status: .accepted)) }
 }
 
 extension Output {
     /// A body that is encoded already.
-    static func bytes(_ body: [UInt8], contentType: String = "application/json") -> Self {
+    package static func bytes(_ body: [UInt8], contentType: String = "application/json") -> Self {
         Self(response: APIResponse(status: .ok, contentType: contentType, body: body))
     }
 }

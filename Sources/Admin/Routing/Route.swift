@@ -16,7 +16,8 @@ package struct Route: Sendable {
         case anyKey
     }
 
-    typealias Handler = @Sendable (AdminRequest) async throws(Problem) -> APIResponse
+    /// Serves a request that has passed the checks of the server.
+    package typealias Handler = @Sendable (AdminRequest) async throws(Problem) -> APIResponse
 
     package let method: String
     /// The path template, with `{name}` for each parameter.
@@ -34,8 +35,9 @@ package struct Route: Sendable {
     private let handler: Handler
 
     /// A route that is not in the OpenAPI document.
-    init(_ method: String, _ path: String, role: APIRole, scope: Scope, _ handle: @escaping Handler)
-    {
+    package init(
+        _ method: String, _ path: String, role: APIRole, scope: Scope, _ handle: @escaping Handler
+    ) {
         self.method = method
         self.path = path
         self.role = role
@@ -46,7 +48,7 @@ package struct Route: Sendable {
 
     /// `line` has the method, the path and the names of the query parameters, as in
     /// `GET /api/v1/keys/{name}?tenant&limit`.
-    init<Reply>(
+    package init<Reply>(
         _ line: String, _ role: APIRole, _ scope: Scope,
         _ handle: @escaping @Sendable (AdminRequest) async throws(Problem) -> Output<Reply>
     ) {
@@ -59,7 +61,7 @@ package struct Route: Sendable {
     }
 
     /// A route whose request has a body.
-    init<Body, Reply>(
+    package init<Body, Reply>(
         _ line: String, _ role: APIRole, _ scope: Scope,
         _ handle:
             @escaping @Sendable (AdminRequest, Input<Body>) async throws(Problem) -> Output<Reply>
@@ -80,21 +82,21 @@ package struct Route: Sendable {
     }
 
     /// This route for probes and scrapers, which may add parameters of their own.
-    var ignoringQuery: Route {
+    package var ignoringQuery: Route {
         var route = self
         route.query = nil
         return route
     }
 
     /// This route as a query that needs a body. It has no audit event.
-    var changingNothing: Route {
+    package var changingNothing: Route {
         var route = self
         route.isAudited = false
         return route
     }
 
     /// This route without the need for an API key.
-    var open: Route {
+    package var open: Route {
         var route = ignoringQuery
         route.isOpen = true
         return route

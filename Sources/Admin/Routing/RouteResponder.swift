@@ -8,6 +8,7 @@ import Policy
 /// reports the audit event.
 struct RouteResponder: HTTPResponder {
     let route: Route
+    let routes: [Route]
     let gatekeeper: Gatekeeper
     let state: AdminState
 
@@ -52,7 +53,8 @@ struct RouteResponder: HTTPResponder {
                 target: source.target, parameters: parameters, body: body,
                 headers: request.headers, caller: caller, client: source.client, admin: state,
                 audit: audit, waiting: waiting)
-            return try await route.handle(SpacedNames(route: route, request: received).resolved())
+            let names = SpacedNames(route: route, request: received, routes: routes)
+            return try await route.handle(names.resolved())
         }
         if route.isOpen { return try await handle([]) }
         do throws(Problem) {

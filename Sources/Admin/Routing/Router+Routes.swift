@@ -32,7 +32,8 @@ extension Router where Context == AdminContext {
                 }
                 on(
                     template, method: method,
-                    responder: RouteResponder(route: best.0, gatekeeper: gatekeeper, state: state))
+                    responder: RouteResponder(
+                        route: best.0, routes: routes, gatekeeper: gatekeeper, state: state))
             }
         }
         // Middleware that is added after the routes sees only the requests that match none.

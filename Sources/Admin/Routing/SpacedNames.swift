@@ -10,9 +10,12 @@ struct SpacedNames {
     private static let lists = [
         "sessions", "subscribers", "users", "drops", "refusals", "cluster/log",
     ].map { "/api/v1/" + $0 }
+    private static let listsOfClients = ["/api/v1/sessions", "/api/v1/drops", "/api/v1/refusals"]
 
     let route: Route
     let request: AdminRequest
+    /// All routes of the listener.
+    let routes: [Route]
 
     func resolved() async throws(Problem) -> AdminRequest {
         var resolved = request
@@ -41,7 +44,7 @@ struct SpacedNames {
         let tenant = try request.tenant()
         if isBanned(name, value, in: tenant) || isBanned(name, value, in: nil) { return true }
         let lists =
-            SessionEndpoint.routes.filter { $0.path == "/api/v1/sessions" } + HistoryEndpoint.routes
+            routes.filter { $0.method == "GET" && Self.listsOfClients.contains($0.path) }
         // It must also respond while a range is unavailable.
         for list in lists where (try? await isListed(name, value, by: list)) == true { return true }
         return name == "user" && request.configurationStore.snapshot.user(value, in: tenant) != nil

@@ -1,5 +1,5 @@
 import APIModel
-import Admin
+import AdminEndpoints
 import Foundation
 import JSONCoding
 import Testing

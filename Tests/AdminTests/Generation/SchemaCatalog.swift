@@ -2,7 +2,7 @@ import APIModel
 import JSONCoding
 @_spi(Reflection) import Swift
 
-/// Derives JSON schemas from the stored properties of the types of `APIModel`, and adds their notes.
+/// Derives JSON schemas from the stored properties of the types in `APIModel`, with their notes.
 ///
 /// It reads the types' metadata. A recording `Decoder` would need every response to be `Decodable`,
 /// and that code would be in the broker.

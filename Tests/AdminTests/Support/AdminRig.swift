@@ -1,4 +1,5 @@
 import Admin
+import AdminEndpoints
 import Base
 import EventLoops
 import MQTT
@@ -40,7 +41,9 @@ final class AdminRig {
         admin.idleTime = Patience.span
         admin.healthTime = Patience.span
         change(&admin)
-        server = try AdminServer(admin, adminGateway: node.adminGateway, state: state)
+        server = try AdminServer(
+            admin, routes: RouteTable.routes(for: admin), adminGateway: node.adminGateway,
+            state: state)
         httpPort = server.address.split(separator: ":").last.flatMap { UInt16($0) } ?? 0
         var port: UInt16 = 0
         if case .ip(let address) = node.listeners[0].address { port = address.port }

@@ -240,7 +240,7 @@ class InspectionTests(harness.ClusterTest):
 
     def test_every_prometheus_alert_is_built_in(self):
         rules = harness.ROOT / "Packaging/Monitoring/alerts.yaml"
-        source = (harness.ROOT / "Sources/Admin/Monitor/AlertRules.swift").read_text()
+        source = (harness.ROOT / "Sources/AdminEndpoints/Monitor/AlertRules.swift").read_text()
         missing = [name for name in re.findall(r"alert: Apus(\w+)", rules.read_text()) if f'"{name}"' not in source]
         self.assertEqual(missing, ["ScrapeFailing"])
 

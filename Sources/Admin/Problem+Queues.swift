@@ -1,0 +1,19 @@
+import HTTPTypes
+import Queues
+
+extension Problem {
+    package init(_ error: QueueError) {
+        let status: HTTPResponse.Status =
+            switch error.kind {
+            case .unavailable: .serviceUnavailable
+            case .unknown: .gatewayTimeout
+            case .notFound: .notFound
+            case .queryInvalid: .badRequest
+            case .definitionInvalid: .unprocessableContent
+            case .conditionFailed: .preconditionFailed
+            case .notFinalized, .notEmpty, .conflict: .conflict
+            case .quotaExceeded: .tooManyRequests
+            }
+        self.init(status, error.kind.rawValue, error.description)
+    }
+}

@@ -1,0 +1,53 @@
+import APIModel
+import Base
+import MQTT
+import NodeAPI
+
+extension AdminPublish {
+    /// Validates `body`, and that the caller of `request` may publish in its tenant.
+    package init(_ body: PublishBody, _ request: AdminRequest) throws(Problem) {
+        guard body.timeoutSeconds == nil else {
+            throw .member("timeoutSeconds", "absent in a publish")
+        }
+        let tenant = try request.tenant(named: body.tenant)
+        guard let topic = body.topic else { throw .missing("topic") }
+        var message = AdminMessage(topic: Array(topic.utf8))
+        guard (1...0xFFFF).contains(message.topic.count) else { throw Problem(.topicInvalid) }
+        message.publisher = Array("$api".utf8)
+        message.qos = try body.qos.checkedQoS()
+        message.retain = body.retain ?? false
+        message.expirySeconds = try body.messageExpiryInterval
+            .checked("messageExpiryInterval", 0...Int(UInt32.max)).map { UInt32($0) }
+        guard body.payload == nil || body.payloadBase64 == nil else {
+            throw .badRequest(
+                "memberInvalid", "'payload' and 'payloadBase64' are mutually exclusive")
+        }
+        message.payload =
+            try body.payloadBase64.decodedBase64("payloadBase64")
+            ?? Array((body.payload ?? "").utf8)
+        message.properties = try AdminProperties(body)
+        self.init(tenant: tenant, message: message)
+    }
+}
+
+extension AdminProperties {
+    fileprivate init(_ body: PublishBody) throws(Problem) {
+        self.init()
+        payloadFormat = try body.payloadFormatIndicator.checked("payloadFormatIndicator", 0...1)
+            .map { UInt8($0) }
+        contentType = body.contentType.map { Array($0.utf8) }
+        responseTopic = body.responseTopic.map { Array($0.utf8) }
+        correlationData = try body.correlationDataBase64.decodedBase64("correlationDataBase64")
+        for property in body.userProperties ?? [] {
+            guard let name = property.name, let value = property.value else {
+                throw .member("userProperties", "a list of objects with 'name' and 'value'")
+            }
+            userProperties.append(Pair(name: Array(name.utf8), value: Array(value.utf8)))
+        }
+        // MQTT encodes these lengths in two bytes.
+        let parts =
+            userProperties.flatMap { [$0.name, $0.value] }
+            + [contentType, responseTopic, correlationData].compactMap { $0 }
+        guard parts.allSatisfy({ $0.count <= 0xFFFF }) else { throw Problem(.propertyInvalid) }
+    }
+}

@@ -1,0 +1,32 @@
+import APIModel
+import Admin
+import Base
+import KV
+import NodeAPI
+
+/// Endpoints that show, pause and resume the balancer of the whole cluster.
+enum BalancerEndpoint {
+    static let routes = [
+        Route("GET /api/v1/cluster/balancer", .viewer, .cluster, status),
+        Route("POST /api/v1/cluster/balancer/pause", .operator, .cluster, pause),
+        Route("DELETE /api/v1/cluster/balancer/pause", .operator, .cluster, resume),
+    ]
+
+    static func status(_ request: AdminRequest) async throws(Problem) -> Output<BalancerBody> {
+        guard case .balancer(let status) = try await request.client.queryOrThrow(.balancer) else {
+            throw Problem(.unavailable)
+        }
+        return .json(BalancerBody(status))
+    }
+
+    static func pause(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        _ = try await request.client.queryOrThrow(.pauseBalancer(true))
+        return .nothing
+    }
+
+    static func resume(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        _ = try await request.client.queryOrThrow(.pauseBalancer(false))
+        return .nothing
+    }
+
+}

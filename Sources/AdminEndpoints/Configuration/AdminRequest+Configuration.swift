@@ -1,0 +1,174 @@
+import APIModel
+import Admin
+import Base
+import HTTPTypes
+import Policy
+import Queues
+
+/// What the endpoints of the replicated configuration share: its view, conditions and changes.
+extension AdminRequest {
+
+    /// The current time, for expiry and creation times.
+    var wallTime: WallTime { .current }
+
+    /// This node's view, unless it may still lack changes from before the node started.
+    func storedConfiguration() throws(Problem) -> StoredConfiguration {
+        guard configurationStore.isCurrent else {
+            throw Problem(
+                .serviceUnavailable, "starting",
+                "the node has not loaded the cluster's configuration; retry or use another node"
+            ).retryAfterOneSecond
+        }
+        return configurationStore.snapshot
+    }
+
+    // MARK: Tenants
+
+    /// Whether the query has `allTenants=true`, which excludes `tenant` and the `others`.
+    func wantsAllTenants(without others: String...) throws(Problem) -> Bool {
+        guard try flag("allTenants") == true else { return false }
+        try caller.requireCluster("a list of all tenants")
+        for name in ["tenant"] + others where query(name) != nil {
+            throw .badRequest("queryInvalid", "'allTenants' and '\(name)' are mutually exclusive")
+        }
+        return true
+    }
+
+    /// Responds with the page of records that the query selects.
+    func page<Record: StoredRecord, Item>(
+        of type: Record.Type, in scope: StoredConfiguration.Scope, limitMax: Int = .max,
+        _ view: (Versioned<Record>) -> Item
+    ) throws(Problem) -> Output<Page<Item>> {
+        let (limit, cursor) = (min(try limit(), limitMax), try PageCursor(query("cursor")))
+        let page = try storedConfiguration().page(
+            of: type, in: scope, prefix: query("prefix") ?? "", cursor: cursor.inner, limit: limit)
+        return .json(Page(page.items.map(view), cursor: PageCursor(next: page.cursor)?.text))
+    }
+
+    // MARK: Changes
+
+    /// The condition in `If-Match` or `If-None-Match`; `always` if the request has neither.
+    func condition() throws(Problem) -> StoredChange.Condition {
+        switch (headers[.ifMatch], headers[.ifNoneMatch]) {
+        case (nil, nil): return .always
+        case (nil, "*"?): return .absent
+        case ("*"?, nil): return .present
+        case (let tag?, nil):
+            if let revision = UInt64(tag.dropFirst().dropLast()), tag.first == "\"",
+                tag.last == "\""
+            {
+                return .revision(revision)
+            }
+        case (_, _?): break
+        }
+        throw .badRequest(
+            "conditionInvalid",
+            "send either If-Match with * or one ETag in double quotes, or If-None-Match: *")
+    }
+
+    /// Applies a batch. Returns nil if one of its conditions does not hold.
+    func change(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
+        guard caller.tenant != nil, batch.contains(where: \.key.kind.canBeLocked) else {
+            return try await propose(batch)
+        }
+        return try await changeUnlocked(batch)
+    }
+
+    /// Like `change`, but does not check for locked records.
+    func propose(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
+        try await requireVersion(for: batch)
+        let (store, growth) = (configurationStore, try admit(batch))
+        defer { store.finish(growth) }
+        let response = await client.ask(.changeConfiguration(batch), .any(0))
+        if case .refused(let failure) = response { throw Problem(changeRefused: failure) }
+        guard case .configurationChanged(let outcome) = response else {
+            throw Problem(changeRefused: .unknown)
+        }
+        switch outcome {
+        case .applied(let revision, let existed):
+            return AppliedChange(revision: revision, existed: existed)
+        case .conflict: return nil
+        case .full(let index):
+            let kind = batch[min(index, batch.count - 1)].key.kind
+            throw .quota(
+                "the limit of \(StoredLimits.countMax(of: kind)) records of kind '\(kind)' or of "
+                    + "\(StoredLimits.bytesMax >> 30) GiB in total is reached; delete some")
+        }
+    }
+
+    private func requireVersion(for batch: [StoredChange]) async throws(Problem) {
+        guard batch.contains(where: { $0.value != nil }) else { return }
+        let gate = UpgradeGate(
+            active: try await client.activeVersion(), configurationStore.snapshot)
+        guard !gate.isOpen else { return }
+        let check: @Sendable () throws(Problem) -> Void = { () throws(Problem) in
+            for change in batch {
+                guard let feature = gate.obstacle(to: change) else { continue }
+                // Each kind keeps the code with which it was released.
+                let code = change.key.kind == .rules ? "notFinalized" : "upgradeIncomplete"
+                throw Problem(.conflict, code, feature.refusal)
+            }
+        }
+        guard batch.contains(where: { $0.key.kind == .rules }) else { return try check() }
+        try await SlowWork.run(for: caller, check)
+    }
+
+    private func admit(_ batch: [StoredChange]) throws(Problem) -> StoredQuota.Growth {
+        do {
+            return try configurationStore.admit(batch, isTenantKey: caller.tenant != nil)
+        } catch {
+            throw .quota(error.text)
+        }
+    }
+
+    /// Creates or replaces a record under the request's condition. `subject` names it in errors.
+    func put(_ record: some StoredRecord, _ subject: String) async throws(Problem) -> AppliedChange
+    {
+        let put = try StoredChange.checkedPut(record, if: condition())
+        guard let applied = try await change([put]) else { throw .conditionFailed(subject) }
+        return applied
+    }
+
+    /// Deletes a record that exists, under the request's condition.
+    func delete(_ key: StoredKey, _ subject: String) async throws(Problem) -> Output<Never> {
+        let condition = try condition()
+        guard condition != .absent else {
+            throw .badRequest("conditionInvalid", "If-None-Match does not apply to DELETE")
+        }
+        let isPlain = condition == .always
+        guard try await change([.delete(key, if: isPlain ? .present : condition)]) != nil else {
+            throw isPlain ? .notFound(subject) : .conditionFailed(subject)
+        }
+        return .nothing
+    }
+
+    /// Applies the batch of an import, which has no conditions.
+    func importBatch(_ batch: [StoredChange]) async throws(Problem) -> ImportedBody {
+        let existed = batch.isEmpty ? [] : try await change(batch)?.existed ?? []
+        return ImportedBody(existed: existed)
+    }
+}
+
+/// The result of a batch that was applied.
+struct AppliedChange {
+    let revision: UInt64
+    /// For each change, whether its record existed before.
+    let existed: [Bool]
+
+    /// The response for a batch with one record.
+    func response<Body: ResponseBody>(_ body: Body) -> Output<Body> {
+        .versioned(body, revision, status: existed == [false] ? .created : .ok)
+    }
+}
+
+extension StoredChange {
+    static func checkedPut(
+        _ record: some StoredRecord, if condition: Condition = .always
+    ) throws(Problem) -> StoredChange {
+        do {
+            return try .put(record, if: condition)
+        } catch {
+            throw .invalidRecord(error.description)
+        }
+    }
+}

@@ -1,0 +1,220 @@
+import APIModel
+import Admin
+import Base
+import NodeAPI
+import Policy
+import Queues
+
+/// Endpoints for tenants with their settings and quotas. Only a key without a tenant may change
+/// them, because a tenant must not raise its own limits.
+enum TenantEndpoint {
+    static let routes = [
+        Route("GET /api/v1/tenants?limit&cursor&rates", .viewer, .cluster, list),
+        Route("GET /api/v1/tenants/{name}", .viewer, .tenant, show),
+        Route("PUT /api/v1/tenants/{name}", .admin, .cluster, put),
+        Route("PATCH /api/v1/tenants/{name}", .admin, .cluster, patch),
+        Route("DELETE /api/v1/tenants/{name}?purge", .admin, .cluster, delete),
+    ]
+
+    /// How often PATCH reads and writes before it reports concurrent changes, and its first pause.
+    private static let patchAttemptsMax = 20
+    private static let patchPauseMilliseconds = 10
+
+    /// Also lists the tenants that nobody has created, if they have a record or a client.
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterPage<TenantBody>
+    > {
+        let (limit, cursor) = (try request.limit(), try PageCursor(request.query("cursor")))
+        let start = Array(cursor.inner.prefix(TenantName.maximumByteCount)).text
+        let stored = try request.storedConfiguration()
+        let table = request.configurationStore.tenants.snapshot
+        let active = try await ActiveTenants(from: start, limit: limit + 1, request.client)
+        var responses = active.responses
+        var samples: [JournalEntry]?
+        if try request.flag("rates") == true {
+            let recent = try await request.client.askEveryNode(
+                .journal(.tenantSamples, from: UsageEndpoint.recentTime(request)))
+            responses.addMissingNodes(of: recent)
+            samples = recent.newestEntries
+        }
+        // Short connections cause traffic, although none may be open at this moment.
+        let busy = (samples ?? []).flatMap(\.texts).filter { $0 >= start }
+        let names = stored.tenantsWithRecords(from: start, limit: limit + 1)
+            .union(table.names.drop { $0.text < start }.prefix(limit + 1))
+            .union(active.usage.keys).union(busy.compactMap { TenantName($0) }).sorted()
+        let views = names.prefix(limit).map { name in
+            var view = TenantBody(name, stored)
+            view.addSource(name, table)
+            view.connections = active.usage[name]?.connections ?? 0
+            view.rates = samples.map { TenantRatesBody(TenantSample(of: name, in: $0)) }
+            return view
+        }
+        let next = names.dropFirst(limit).first.map { PageCursor(inner: $0.bytes) }
+        return .json(ClusterPage(views, cursor: next?.text, gaps: responses.gaps))
+    }
+
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<TenantBody> {
+        let name = try request.tenant(named: request.parameters[0])
+        let stored = try request.storedConfiguration()
+        let table = request.configurationStore.tenants.snapshot(of: name)
+        // A key from a file is no record, but shows that its tenant is in use.
+        let isOwn = request.caller.tenant != nil && table.admits(name)
+        if !table.isKnown(name), !isOwn,
+            !stored.tenantsWithRecords(from: name.text, limit: 1).contains(name),
+            try await ActiveTenants(from: name.text, limit: 1, request.client).usage[name] == nil
+        {
+            throw .notFound("tenant '\(name)'")
+        }
+        var view = TenantBody(name, stored)
+        view.addAllSettings(name, table)
+        return .versioned(view, view.revision)
+    }
+
+    static func put(_ request: AdminRequest, _ input: Input<TenantRequestBody>)
+        async throws(Problem) -> Output<TenantBody>
+    {
+        let name = try request.tenant(named: request.parameters[0])
+        let body = try input.decode()
+        let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
+        let applied = try await request.put(tenant, "tenant '\(name)'")
+        return response(tenant, applied, body.settings, request)
+    }
+
+    /// Writes the merged settings only if the record is unchanged since it was read, so concurrent
+    /// changes of different settings all take effect.
+    static func patch(_ request: AdminRequest, _ input: Input<TenantPatchBody>)
+        async throws(Problem) -> Output<TenantBody>
+    {
+        let name = try request.tenant(named: request.parameters[0])
+        let (body, wanted) = (try input.decode(), try request.condition())
+        for attempt in 1...patchAttemptsMax {
+            let found = try request.storedConfiguration().tenant(name)
+            let tenant = try edited(
+                name, found?.record.settings ?? TenantOverrides(), body.settings,
+                reset: body.reset ?? [], request)
+            let seen: StoredChange.Condition = found.map { .revision($0.revision) } ?? .absent
+            if wanted == .always || wanted == seen || wanted == .present && found != nil {
+                if let applied = try await request.change([.checkedPut(tenant, if: seen)]) {
+                    return response(tenant, applied, body.settings, request)
+                }
+            } else if try !isBehind(wanted, request) || attempt == patchAttemptsMax {
+                throw .conditionFailed("tenant '\(name)'")
+            }
+            let pause = 1 + SecureRandom.uint64() % UInt64(patchPauseMilliseconds * attempt)
+            await request.client.pause(.milliseconds(Int64(pause)))
+        }
+        throw Problem(
+            .conflict, "concurrentChange",
+            "tenant '\(name)' kept changing during the request; nothing was changed; retry")
+    }
+
+    /// Whether a condition that fails in this node's view may hold in a later one, because its
+    /// revision comes from a node that is ahead.
+    private static func isBehind(
+        _ condition: StoredChange.Condition, _ request: AdminRequest
+    ) throws(Problem) -> Bool {
+        guard case .revision(let revision) = condition else { return false }
+        return revision > (try request.storedConfiguration().revision)
+    }
+
+    private static func edited(
+        _ name: TenantName, _ base: TenantOverrides, _ values: [String: SettingJSON]?,
+        reset: [String], _ request: AdminRequest
+    ) throws(Problem) -> StoredTenant {
+        var settings = base
+        var changes: [String: String] = [:]
+        let edits = (values ?? [:]).map { ($0.key, $0.value.text as String?) }
+        do throws(SettingError) {
+            for (spelling, text) in edits + reset.map({ ($0, nil) }) {
+                let row = try SettingTable.row(named: spelling)
+                guard changes.updateValue(text ?? "(reset)", forKey: row.name) == nil else {
+                    throw .contradiction("\(row.name) is named twice")
+                }
+                if let text {
+                    try settings.set(row.name, to: text)
+                } else {
+                    try settings.clear(row.name)
+                }
+            }
+        } catch {
+            throw Problem(.unprocessableContent, "settingInvalid", error.description)
+        }
+        let tenant = StoredTenant(name: name, settings: settings)
+        if let conflict = request.configurationStore.problem(with: tenant) {
+            throw Problem(.unprocessableContent, "settingInvalid", conflict)
+        }
+        request.audit.describe(changes.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
+        return tenant
+    }
+
+    private static func response(
+        _ tenant: StoredTenant, _ applied: AppliedChange, _ values: [String: SettingJSON]?,
+        _ request: AdminRequest
+    ) -> Output<TenantBody> {
+        let store = request.configurationStore
+        var view = TenantBody(tenant.name, tenant.settings, applied.revision, store.snapshot)
+        view.addAllSettings(tenant.name, store.tenants.snapshot(of: tenant.name))
+        let warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
+        view.warnings = warnings.nonEmpty
+        return applied.response(view)
+    }
+
+    /// Whoever sets a limit to 0 may want to stop the tenant, but lifts the limit.
+    private static func zeroWarnings(_ values: [String: SettingJSON]) -> [String] {
+        values.compactMap { name, value -> String? in
+            guard let row = try? SettingTable.row(named: name), value.text != "unlimited",
+                (try? row.parse(value.text)) == .number(0), row.text(.number(0)) == "unlimited"
+            else { return nil }
+            return "\(row.name)=0 means unlimited; to stop a tenant, give it a 'deny connect' rule"
+        }.sorted()
+    }
+
+    // MARK: Deletion
+
+    /// Leftover users and keys would gain access to a later tenant of the same name, so a tenant is
+    /// deleted only together with them.
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        let name = try request.tenant(named: request.parameters[0])
+        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        let subject = "stored tenant '\(name)'"
+        let definitions = try request.storedConfiguration().definitions.map(\.record)
+        if let left = definitions.first(where: { $0.tenant == name && !$0.isDeleted })?.subject {
+            throw Problem(
+                .conflict, "tenantNotEmpty",
+                "tenant '\(name)' has the \(left); delete that first")
+        }
+        let view = TenantBody(name, try request.storedConfiguration())
+        guard view.users + view.bans + view.keys > 0 || view.hasRules else {
+            return try await request.delete(.tenant(name), subject)
+        }
+        guard purges else {
+            throw Problem(
+                .conflict, "tenantNotEmpty",
+                "tenant '\(name)' has \(view.users) users, \(view.keys) keys, \(view.bans) bans "
+                    + "and \(view.hasRules ? "its own" : "no") rules; add purge=true to delete "
+                    + "them too"
+            )
+        }
+        let holds =
+            view.revision.map { condition == .revision($0) || condition == .present } ?? false
+        guard condition == .always || holds else { throw .conditionFailed(subject) }
+        request.audit.describe("\(view.users) users, \(view.keys) keys, \(view.bans) bans")
+        // Delete what grants access before what restricts it.
+        try await purge(StoredAPIKey.self, name, request)
+        try await purge(StoredUser.self, name, request)
+        try await purge(StoredBan.self, name, request)
+        _ = try await request.change([.delete(.rules(of: name)), .delete(.tenant(name))])
+        return .nothing
+    }
+
+    private static func purge<Record: StoredRecord>(
+        _ type: Record.Type, _ tenant: TenantName, _ request: AdminRequest
+    ) async throws(Problem) {
+        while true {
+            let page = try request.storedConfiguration().page(
+                of: type, in: .only(tenant), limit: StoredLimits.batchChangesMax)
+            guard !page.items.isEmpty else { return }
+            _ = try await request.change(page.items.map { .delete($0.record.key) })
+        }
+    }
+}

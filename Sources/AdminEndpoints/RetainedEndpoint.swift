@@ -1,0 +1,66 @@
+import APIModel
+import Admin
+import Base
+import NodeAPI
+
+/// Endpoints that list, show and delete retained messages.
+enum RetainedEndpoint {
+    static let routes = [
+        Route("GET /api/v1/retained?tenant&filter&payloads&limit&cursor", .viewer, .tenant, list),
+        Route("GET /api/v1/retained/{topic}?tenant", .viewer, .tenant, show),
+        Route("DELETE /api/v1/retained/{topic}?tenant", .operator, .tenant, clear),
+    ]
+
+    /// The tenant, filter, limit and cursor of the query.
+    static func selection(_ request: AdminRequest) throws(Problem) -> AdminList {
+        var list = AdminList(tenant: try request.tenant())
+        list.pattern = Array((request.query("filter") ?? "#").utf8)
+        guard list.pattern.count <= 0xFFFF else { throw Problem(.filterInvalid) }
+        list.limit = try request.limit()
+        list.cursor = try PageCursor(request.query("cursor")).inner
+        return list
+    }
+
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        Page<RetainedTopicBody>
+    > {
+        var list = try selection(request)
+        let limit = list.limit
+        let hasPayloads = try request.flag("payloads") == true
+        var (items, bytes) = ([RetainedTopicBody](), 0)
+        for _ in 0..<AdminLimits.queriesPerPage {
+            list.limit = limit - items.count
+            guard
+                case .retained(let page, let cursor) = try await request.client.data(
+                    .retained(list))
+            else { throw Problem(.unavailable) }
+            items += page.map { RetainedTopicBody($0, hasPayload: hasPayloads) }
+            bytes += page.reduce(0) { $0 + $1.recordBytes }
+            list.cursor = cursor
+            let isFull = items.count >= limit || bytes >= DataLimits.retainedBytesPerPage
+            if cursor.isEmpty || isFull { break }
+        }
+        return .json(Page(items, cursor: PageCursor(next: list.cursor)?.text))
+    }
+
+    private static func topic(_ request: AdminRequest) throws(Problem) -> [UInt8] {
+        let topic = Array(request.parameters[0].utf8)
+        guard topic.count <= 0xFFFF else { throw Problem(.topicInvalid) }
+        return topic
+    }
+
+    static func show(_ request: AdminRequest) async throws(Problem) -> Output<RetainedMessageBody> {
+        let response = try await request.client.queryOrThrow(
+            .retainedShow(try request.tenant(), topic: try topic(request)))
+        guard case .message(let message, let expiresAt) = response else {
+            throw Problem(.unavailable)
+        }
+        return .json(RetainedMessageBody(message, expiresAt: expiresAt))
+    }
+
+    static func clear(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        _ = try await request.client.queryOrThrow(
+            .retainedClear(try request.tenant(), topic: try topic(request)))
+        return .nothing
+    }
+}

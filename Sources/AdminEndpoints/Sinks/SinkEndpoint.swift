@@ -1,0 +1,147 @@
+import APIModel
+import Admin
+import Base
+import JSONCoding
+import Policy
+import Queues
+import SinkRuntime
+import Sinks
+
+/// Endpoints for sinks, and the same for sources.
+///
+/// A definition chooses where the nodes connect to and which secret they send, so only an
+/// administrator of the whole cluster reads or changes it. A tenant's keys may read the status.
+struct SinkEndpoint {
+    static let routes = StoredConnector.Role.allCases.flatMap { SinkEndpoint(role: $0).routes }
+
+    let role: StoredConnector.Role
+
+    private var routes: [Route] {
+        let one = "/api/v1/\(role)s/{name}"
+        let letters = DeadLetterEndpoint(ownerPath: one, changeScope: .cluster) {
+            request throws(Problem) in .connector(try find(request.parameters[0], request).record)
+        }
+        let common =
+            [
+                Route("GET /api/v1/\(role)s?tenant", .viewer, .tenant, list),
+                Route("GET \(one)?tenant", .viewer, .tenant, show),
+                Route("PUT \(one)?pause", .admin, .cluster, put),
+                Route("DELETE \(one)?purge", .admin, .cluster, delete),
+                Route("POST \(one)/pause", .operator, .cluster, pause),
+                Route("POST \(one)/resume", .operator, .cluster, resume),
+                Route("GET \(one)/history?tenant&since", .viewer, .tenant, history),
+            ] + letters.routes
+        guard role == .sink else { return common }
+        return common + [
+            Route("POST \(one)/skip?partition", .admin, .cluster, skip),
+            Route("POST \(one)/test", .admin, .cluster, test),
+        ]
+    }
+
+    /// A key of another tenant does not learn that the record exists.
+    func find(_ name: String, _ request: AdminRequest) throws(Problem) -> Versioned<StoredConnector>
+    {
+        let tenant = try request.tenantOrCluster()
+        guard let found = try request.storedConfiguration().connector(role, name),
+            tenant == nil || tenant == found.record.tenant
+        else { throw .notFound("\(role) '\(name)'") }
+        request.audit.note(found.record.tenant)
+        return found
+    }
+
+    func run<Value: Sendable>(
+        _ request: AdminRequest, _ body: @escaping @Sendable (SinkAdministration) throws -> Value
+    ) async throws(Problem) -> Value {
+        do {
+            return try await SinkAdministration.run(role, on: request.client.adminGateway, body)
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    func parse(_ json: [UInt8], _ request: AdminRequest) throws(Problem) -> ConnectorDefinition {
+        do {
+            return try ConnectorDefinition(role, name: request.parameters[0], json: json)
+        } catch {
+            throw Problem(error)
+        }
+    }
+
+    private func body(_ status: ConnectorStatus, _ request: AdminRequest) -> ConnectorStatusBody {
+        var body = ConnectorStatusBody(
+            status, in: request.configurationStore.snapshot, now: request.wallTime)
+        if request.caller.tenant == nil, request.caller.role == .admin {
+            body.definition = try? JSONReader.decode(status.record.definition)
+        }
+        return body
+    }
+
+    private func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ItemList<ConnectorStatusBody>
+    > {
+        let tenant = try request.tenantOrCluster()
+        let stored = try request.storedConfiguration().connectors.filter {
+            $0.record.role == role && (tenant == nil || tenant == $0.record.tenant)
+        }
+        let statuses = stored.isEmpty ? [] : try await run(request) { try $0.status(of: stored) }
+        return .json(ItemList(items: statuses.map { body($0, request) }))
+    }
+
+    private func show(_ request: AdminRequest) async throws(Problem) -> Output<ConnectorStatusBody>
+    {
+        let stored = try find(request.parameters[0], request)
+        let status = try await run(request) { try $0.status(of: [stored])[0] }
+        return .versioned(body(status, request), status.revision)
+    }
+
+    private func history(_ request: AdminRequest) async throws(Problem) -> Output<
+        HistoryBody<ConnectorSampleBody>
+    > {
+        let key = SinkSample.key(
+            role: role.rawValue, name: try find(request.parameters[0], request).record.name)
+        return try await MonitorEndpoint.history({ .journal(.sinkSamples, from: $0) }, request) {
+            $1.reduce(into: SinkSample()) { $0.add($1, key: key) }.body(at: $0)
+        }
+    }
+
+    private func put(_ request: AdminRequest, _ input: Input<ConnectorDefinitionBody>)
+        async throws(Problem) -> Output<ConnectorStatusBody>
+    {
+        let json = try input.bytes()
+        let pauses = try request.flag("pause") == true
+        let (definition, condition) = (try parse(json, request), try request.condition())
+        request.audit.note(definition.record(number: 0).tenant)
+        request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
+        let (status, isNew) = try await run(request) {
+            try $0.put(definition, pauses: pauses, if: condition)
+        }
+        return .versioned(
+            body(status, request), status.revision, status: isNew ? .created : .ok)
+    }
+
+    private func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        try await run(request) {
+            try $0.delete(request.parameters[0], purges: purges, if: condition)
+        }
+        return .nothing
+    }
+
+    private func pause(_ request: AdminRequest) async throws(Problem) -> Output<ConnectorStatusBody>
+    {
+        try await setPaused(true, request)
+    }
+
+    private func resume(_ request: AdminRequest) async throws(Problem) -> Output<
+        ConnectorStatusBody
+    > {
+        try await setPaused(false, request)
+    }
+
+    private func setPaused(_ isPaused: Bool, _ request: AdminRequest) async throws(Problem)
+        -> Output<ConnectorStatusBody>
+    {
+        let status = try await run(request) { try $0.setPaused(isPaused, request.parameters[0]) }
+        return .versioned(body(status, request), status.revision)
+    }
+}

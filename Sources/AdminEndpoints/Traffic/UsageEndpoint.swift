@@ -1,0 +1,74 @@
+import APIModel
+import Admin
+import Base
+import NodeAPI
+import Policy
+
+/// Endpoints for a tenant's traffic and its use of quotas, in the whole cluster.
+enum UsageEndpoint {
+    /// A sample is current for this many intervals, so that a late one leaves no gap.
+    private static let recentIntervals: UInt64 = 3
+
+    static let routes = [
+        Route("GET /api/v1/tenants/{name}/usage", .viewer, .tenant, usage),
+        Route("GET /api/v1/tenants/{name}/history?since", .viewer, .tenant, history),
+    ]
+
+    static func usage(_ request: AdminRequest) async throws(Problem) -> Output<TenantUsageBody> {
+        let name = try request.tenant(named: request.parameters[0])
+        var responses = try await request.client.askEveryWorker(.tenantMetrics(name))
+        let samples = try await request.client.askEveryNode(
+            .tenantHistory(name, from: recentTime(request)))
+        responses.addMissingNodes(of: samples)
+        var total = MetricsSnapshot.Tenant(name: name.text)
+        // Every worker reports the gauges of its whole node.
+        var nodes: [NodeID: MetricsSnapshot.Tenant] = [:]
+        for case (let node, .tenantMetrics(let part)) in responses.outcomes {
+            total.add(part)
+            nodes[node] = part
+        }
+        let settings = request.configurationStore.tenants.settings(for: name)
+        let records = TenantUsageBody.Quota(
+            "TotalStoredRecordBytes",
+            used: UInt64(try request.storedConfiguration().memoryBytes(of: name)),
+            limit: UInt64(settings.totalStoredRecordBytes))
+        let streams = try request.storedConfiguration().streams(in: .only(name)).map(\.record)
+        let reserved = TenantUsageBody.Quota(
+            "TotalStreamBytes",
+            used: streams.reduce(0) { $0 + UInt64($1.isDeleted ? 0 : $1.bytes) },
+            limit: UInt64(settings.totalStreamBytes))
+        let body = TenantUsageBody(
+            total, connections: nodes.values.reduce(0) { $0 &+ $1.connections },
+            rates: TenantSample(of: name, in: samples.newestEntries),
+            quotas: fullest(nodes.values.flatMap(\.quotas)) + [records, reserved],
+            gaps: responses.gaps)
+        return .json(body)
+    }
+
+    static func history(_ request: AdminRequest) async throws(Problem) -> Output<
+        HistoryBody<TenantSampleBody>
+    > {
+        let name = try request.tenant(named: request.parameters[0])
+        return try await MonitorEndpoint.history({ .tenantHistory(name, from: $0) }, request) {
+            TenantSampleBody(TenantSample(of: name, in: $1), at: $0)
+        }
+    }
+
+    /// Samples from before this time do not count as current.
+    static func recentTime(_ request: AdminRequest) -> UInt64 {
+        let now = request.wallTime.milliseconds
+        return now - min(now, recentIntervals * MonitorLimits.sampleMilliseconds)
+    }
+
+    /// Each node enforces a quota by its own count, so the node that is nearest to it matters.
+    private static func fullest(_ quotas: [MetricsSnapshot.Quota]) -> [TenantUsageBody.Quota] {
+        func rank(_ quota: MetricsSnapshot.Quota) -> (Double, UInt64) {
+            (quota.limit == 0 ? -1 : Double(quota.used) / Double(quota.limit), quota.used)
+        }
+        return ResourceType.allCases.compactMap { resource in
+            quotas.filter { $0.resource == resource }.max { rank($0) < rank($1) }
+                .map { TenantUsageBody.Quota(resource.name, used: $0.used, limit: $0.limit) }
+        }
+    }
+
+}

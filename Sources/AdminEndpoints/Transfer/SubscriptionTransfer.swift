@@ -1,0 +1,161 @@
+import APIModel
+import Admin
+import Base
+import NodeAPI
+import Policy
+
+/// Endpoints that export the subscriptions of persistent sessions, and import them. An import
+/// creates the sessions whose clients have not connected yet.
+enum SubscriptionTransfer {
+    static let routes = [
+        Route("GET /api/v1/export/subscriptions?tenant&limit&cursor", .viewer, .tenant, export),
+        Route("POST /api/v1/import/subscriptions?tenant", .operator, .tenant, importAll),
+    ]
+
+    /// The checked items of one client.
+    private struct Wanted {
+        let name: AdminSessionName
+        let user: [UInt8]
+        let expirySeconds: UInt32
+        var subscriptions: [AdminSubscription] = []
+
+        init(_ item: SessionSubscriptionBody, in tenant: TenantName) throws(Problem) {
+            name = AdminSessionName(tenant: tenant, clientID: Array(item.clientID.utf8))
+            user = Array(item.user.utf8)
+            guard (1...0xFFFF).contains(name.clientID.count), !name.clientID.contains(0) else {
+                throw .member("clientID", "1 to 65535 bytes without U+0000")
+            }
+            guard user.count <= StoredLimits.nameBytesMax else {
+                throw .member("user", "at most \(StoredLimits.nameBytesMax) bytes")
+            }
+            guard !item.subscription.filter.isEmpty else { throw .missing("filter") }
+            expirySeconds = UInt32(
+                try item.sessionExpiryInterval.checked("sessionExpiryInterval", 1...0xFFFF_FFFF)
+                    ?? 0)
+        }
+    }
+
+    /// A page is the response of one range, with the subscriptions that it has cut off.
+    private static func export(_ request: AdminRequest) async throws(Problem) -> Output<
+        Page<SessionSubscriptionBody>
+    > {
+        var list = AdminList(tenant: try request.tenant())
+        list.limit = try request.limit()
+        list.cursor = try PageCursor(request.query("cursor")).inner
+        list.search.listsSubscriptions = true
+        list.search.requireSubscription()
+        guard
+            case .sessionPage(let page) = try await request.client.queryOrThrow(
+                .storedSessions(list))
+        else { throw Problem(.unavailable) }
+        var items: [SessionSubscriptionBody] = []
+        // A replay has a position, and only a client can start one.
+        let hasReplays =
+            request.configurationStore.snapshot.count(of: .stream, in: .only(list.tenant)) > 0
+        for session in page.sessions where session.expirySeconds > 0 {
+            let all = try await subscriptions(of: session, list.tenant, request.client)
+            items += all.filter { !hasReplays || ParsedTopic(replay: $0.filter) == nil }.map {
+                SessionSubscriptionBody($0, of: session)
+            }
+        }
+        return .json(Page(items, cursor: PageCursor(next: page.cursor)?.text))
+    }
+
+    private static func subscriptions(
+        of session: AdminSession, _ tenant: TenantName, _ client: AdminClient
+    ) async throws(Problem) -> [AdminSubscription] {
+        let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
+        var found = session.subscriptions
+        while found.count < session.subscriptionCount {
+            let response = try await client.queryOrThrow(
+                .subscriptions(name, skip: UInt32(found.count)))
+            guard case .subscriptionPage(let page, _) = response else {
+                throw Problem(.unavailable)
+            }
+            if page.isEmpty { break }
+            found += page
+        }
+        return found
+    }
+
+    private static func importAll(_ request: AdminRequest, _ input: Input<SubscriptionImportBody>)
+        async throws(Problem) -> Output<ImportOutcomeBody>
+    {
+        let tenant = try request.tenant()
+        let client = request.client
+        let items = try input.decode().subscriptions
+        try Problem.checkImportSize("subscriptions", items.count)
+        var sessions: [Wanted] = []
+        for (index, item) in items.enumerated() {
+            do throws(Problem) {
+                let wanted = try Wanted(item, in: tenant)
+                let place = sessions.lastIndex { $0.name == wanted.name } ?? sessions.count
+                if place == sessions.count { sessions.append(wanted) }
+                guard sessions[place].user == wanted.user else {
+                    throw .member("user", "the same for all subscriptions of a client")
+                }
+                sessions[place].subscriptions.append(try AdminSubscription(item.subscription))
+            } catch {
+                throw error.about("subscriptions", index)
+            }
+        }
+        request.audit.describe("\(items.count) subscriptions of \(sessions.count) sessions")
+        let outcomes = try await client.map(sessions) { one throws(Problem) in
+            try await store(one, client)
+        }
+        return ImportOutcome.response(outcomes.flatMap { $0 })
+    }
+
+    private static func store(_ wanted: Wanted, _ client: AdminClient) async throws(Problem)
+        -> [ImportOutcome]
+    {
+        let subject = "client '\(wanted.name.clientID.text)'"
+        do {
+            try await prepare(wanted, client)
+        } catch {
+            return Array(
+                repeating: try ImportOutcome(error, of: subject), count: wanted.subscriptions.count)
+        }
+        var outcomes: [ImportOutcome] = []
+        for subscription in wanted.subscriptions {
+            do throws(Problem) {
+                let response = try await client.queryOrThrow(.subscribe(wanted.name, subscription))
+                guard case .subscribed(_, let isNew) = response else { throw Problem(.unavailable) }
+                outcomes.append(isNew ? .created : .replaced)
+            } catch {
+                outcomes.append(
+                    try ImportOutcome(error, of: "\(subject), filter '\(subscription.filter.text)'")
+                )
+            }
+        }
+        return outcomes
+    }
+
+    /// Returns once the user has a persistent session with the client ID.
+    private static func prepare(_ wanted: Wanted, _ client: AdminClient) async throws(Problem) {
+        let found = await client.ask(.session(wanted.name), .any(0))
+        if case .refused(let refusal) = found, refusal != .notFound { throw Problem(refusal) }
+        if case .session(let session) = found {
+            guard session.isStored else {
+                throw Problem(.conflict, "conflict", "it is connected with a clean session")
+            }
+            guard session.user == wanted.user else {
+                throw Problem(
+                    .conflict, "conflict", "its session belongs to the user '\(session.user.text)'")
+            }
+            // An earlier preparation may have failed between its two commands.
+            let hasClient = session.owner.map { $0.token != SessionPreparation.connectionToken }
+            if !session.isOnline || hasClient == true { return }
+        }
+        let preparation = SessionPreparation(
+            wanted.name, user: wanted.user, expirySeconds: wanted.expirySeconds)
+        guard case .bytes(let result) = try await client.queryOrThrow(.data(.prepare(preparation)))
+        else { throw Problem(.unavailable) }
+        guard let failure = SessionPreparation.failure(in: result) else { return }
+        throw failure == .busy
+            ? Problem(.conflict, "conflict", "its session has just begun or ended; retry")
+            : .quota(
+                "the tenant allows no further persistent session (TotalPersistentSessions, "
+                    + "TotalPersistentSessionSpaceBytes or MaxSessionExpirySeconds)")
+    }
+}
