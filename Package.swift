@@ -34,6 +34,9 @@ let sourceSettings =
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 let sizeSettings: [SwiftSetting] =
     swiftSettings + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
+// For code that reads command lines and configuration files, and never runs on an event loop.
+let startupSettings: [SwiftSetting] =
+    swiftSettings + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 let cSettings: [CSetting] =
     [.enableWarning("all"), .enableWarning("extra")]
     + (strict ? [.treatAllWarnings(as: .error)] : [])
@@ -312,7 +315,7 @@ if !coreOnly {
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],
-            path: "Sources/ConfigurationFiles", swiftSettings: swiftSettings),
+            path: "Sources/ConfigurationFiles", swiftSettings: startupSettings),
         // A migration runs once, so a shorter build is worth more than its speed.
         .target(
             name: "Migration",
@@ -340,7 +343,7 @@ if !coreOnly {
             name: "CommandLines",
             dependencies: [
                 "Base", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Sources/CommandLines", swiftSettings: swiftSettings),
+            ], path: "Sources/CommandLines", swiftSettings: startupSettings),
         // `apus ctl` mostly waits for the network, so optimizing it would only slow the build.
         .target(
             name: "Ctl",
