@@ -46,10 +46,13 @@ extension RaftNode {
 
     mutating func didApply(upTo index: UInt64, weight: UInt64) {
         log.didApply(upTo: max(index, log.applied), weight: weight)
-        guard table.configuration.leavesAutomatically, log.applied >= pendingChangeIndex,
-            role == .leader
-        else { return }
-        // Retried with each applied entry, until the proposal succeeds or another leader makes it.
+        if table.configuration.leavesAutomatically { leaveJointConfiguration() }
+    }
+
+    /// A transfer of leadership drops this proposal. It is repeated with each applied entry, and
+    /// after each election timeout, because an idle group applies none.
+    mutating func leaveJointConfiguration() {
+        guard log.applied >= pendingChangeIndex, role == .leader else { return }
         if case .dropped = propose([RaftEntry(kind: .configurationChange)]) {
             lines.debug(
                 "not initiating automatic transition out of joint configuration "

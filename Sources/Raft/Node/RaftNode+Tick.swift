@@ -21,6 +21,7 @@ extension RaftNode {
             if options.checksQuorum { checkQuorum() }
             // Abandon a leadership transfer that did not finish in time.
             if role == .leader { transferee = .none }
+            if table.configuration.leavesAutomatically { leaveJointConfiguration() }
         }
         if role != .leader || heartbeatElapsedTicks < options.heartbeatTicks { return }
         heartbeatElapsedTicks = 0

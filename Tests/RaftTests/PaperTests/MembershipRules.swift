@@ -52,6 +52,17 @@ struct MembershipRules {
         #expect(joint?.voters.isJoint == true && joint?.leavesAutomatically == true)
     }
 
+    @Test("an idle group leaves its joint configuration after a transfer of leadership has failed")
+    func jointEndsAfterTransfer() {
+        let group = PaperGroup.led()
+        let two = [2, 3].map { ReplicaChange(.addLearner, ReplicaID($0)) }
+        #expect(group[1].propose(ConfigurationChange(two)) != .dropped)
+        group.play("transfer-leadership from=1 to=3", "stabilize 1 2", "deliver-msgs drop=3")
+        #expect(group[1].configuration.voters.isJoint)
+        group.play("tick-election 1", "stabilize 1 2")
+        #expect(!group[1].configuration.voters.isJoint)
+    }
+
     @Test("a learner receives the log, but neither counts towards the quorum nor campaigns")
     func learnersOnlyListen() {
         let group = PaperGroup.led(2)
