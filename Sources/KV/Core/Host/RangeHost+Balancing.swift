@@ -136,7 +136,8 @@ extension RangeHost {
         entry.load = replica.balance.meter.load
         let isMovable =
             options.isEnabled && mayChange(replica) && replica.balance.meter.isWindowFull
-        let isHeld = replica.isLeading && balancer.isHeld(entry.range)
+        let isCostly = entry.load < options.busyLoad && wouldOutwaitLease(replica)
+        let isHeld = replica.isLeading && (balancer.isHeld(entry.range) || isCostly)
         // Moving a leader's home may cost it the leadership. A home moves through the store.
         entry.canMoveHome =
             checkpointer.hasStore && isMovable && !isHeld
@@ -147,6 +148,16 @@ extension RangeHost {
         entry.voters = replica.members.voters
         entry.canTransfer = isMovable && !isHeld && tenure(of: replica) >= options.settleTime
         return entry
+    }
+
+    /// Whether a new leader would hold back its responses for up to a lease period. It must assume
+    /// that every member has a read lease, and a dead or slow one does not report in time. Equal
+    /// counts of ranges are not worth that pause of all SUBACKs.
+    private func wouldOutwaitLease(_ replica: RangeReplica) -> Bool {
+        usesReadLeases(replica)
+            && replica.members.nodes.contains {
+                clusterView.outside.contains($0.node) || clusterView.unfit[$0.node] != nil
+            }
     }
 
     func publish(_ update: LoadUpdate) {
