@@ -48,10 +48,10 @@ struct HandoverCoordinator {
         switch handover.phase {
         case .stopping:
             guard try isInForce() else { break }
-            // What the sink has sent must be in the stream before its start.
+            next.queueStarts = try progress().map(\.newestSequence)
+            // What the queues have had so far must be in the stream before its start.
             if !handover.leavesStream { try barrier.wait(atMost: Self.repeatTime) }
             next.streamStarts = try StreamPartitions(stream, channel).ends()
-            next.queueStarts = try progress().map(\.newestSequence)
             next.phase = .switching
         case .switching:
             guard try isInForce() else { break }

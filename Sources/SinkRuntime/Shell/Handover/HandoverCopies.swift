@@ -1,101 +1,71 @@
 import Base
-import Inbox
-import Policy
-import Queues
 import Sinks
 
-/// The messages that the new source of a `SinkHandover` got while the old one worked too, as far as
-/// the old one gives them to this partition. The new source keeps them until the handover ends, so
-/// the next owner finds the same.
+/// Decides which messages the old source of a `SinkHandover` may skip, because the new one has a
+/// copy. The new source keeps its copies until the handover ends, so the next owner finds the same.
 ///
-/// Confined to the partition's thread, and bounded by its share of the node's credit. A message
-/// that does not fit is sent twice.
-struct HandoverCopies {
+/// A skipped message is sent after the whole old source. It must not be overtaken by a later one
+/// that has no copy, as when a node fails between the two inserts of a message:
+/// ```
+///   old source   1 2 3 4 5      4 has no copy, so 1 to 4 are sent, and only 5 is skipped
+///   new source     2 3   5 6    2 and 3 are then sent twice
+/// ```
+/// Confined to the partition's thread, and bounded by `bytesMax`. A message that does not fit is
+/// sent twice.
+package struct HandoverCopies {
     /// Both copies of a message come from one record, so even their times are equal.
     private struct Fingerprint: Hashable {
         let time: WallTime
-        let names: UInt64
+        /// Stands for the publisher and the topic. Only their messages have the same order in both
+        /// sources.
+        let series: UInt64
+        let properties: UInt64
         let payload: UInt64
 
         init(_ message: SinkMessage) {
             time = message.id.time
-            names = BucketHash.hash(
-                Array([message.clientID, message.topic, message.properties].joined(separator: [0])))
+            series = BucketHash.hash(message.clientID + [0] + message.topic)
+            properties = BucketHash.hash(message.properties)
             payload = BucketHash.hash(message.payload)
         }
     }
 
-    /// The memory of an entry of `counts`, with the table's free space.
-    private static let entryBytes = 64
+    /// The memory of an entry in each of the two tables, with their free space.
+    private static let entryBytes = 96
 
-    private let run: PartitionRun
-    private let position: SinkPosition
-    private let stream: StoredStream
-    /// A publisher may send equal messages within a millisecond.
+    private let bytesMax: Int
+    /// The copies that are not taken yet. A publisher may send equal messages within a millisecond.
     private var counts: [Fingerprint: Int] = [:]
-    /// What is yet to be read.
-    private var spans: [StreamSpan] = []
-    private var queues: [(queue: ManagedQueue, next: UInt64, last: UInt64)] = []
+    /// For each series with copies, the first position in the old source that may be skipped.
+    private var firstSkipped: [UInt64: UInt64] = [:]
 
-    /// With `isUndone`, these are the copies of the earlier handover that this one undoes.
-    init(
-        _ handover: SinkHandover, isUndone: Bool, _ stream: StoredStream, _ position: SinkPosition,
-        _ run: PartitionRun
-    ) {
-        self.run = run
-        self.position = position
-        self.stream = stream
-        if handover.leavesStream, !isUndone {
-            queues = run.record.queues.enumerated().map {
-                (
-                    ManagedQueue($1, run.channel), handover.queueStarts[$0] + 1,
-                    handover.queueEnds[$0]
-                )
-            }
-        } else {
-            let bounds =
-                isUndone
-                ? zip(handover.undoneStarts, handover.undoneEnds)
-                : zip(handover.streamStarts, handover.streamEnds)
-            spans = bounds.enumerated().map { StreamSpan(partition: $0, offset: $1.0, end: $1.1) }
-        }
-    }
+    package init(bytesMax: Int) { self.bytesMax = bytesMax }
 
-    /// Reads one page. Returns false if there is none left.
-    mutating func load() throws(QueueError) -> Bool {
-        let isFull = counts.count * Self.entryBytes >= run.environment.creditShare
-        spans.removeAll { isFull || $0.isRead }
-        queues.removeAll { isFull || $0.next == 0 || $0.next > $0.last }
-        if let (queue, next, last) = queues.first {
-            let page = try queue.read(from: next, limit: StreamLimits.pageMessages)
-            queues[0].next = page.next
-            for (sequence, message) in page.entries where sequence <= last && readsKey(of: message)
-            {
-                counts[Fingerprint(message), default: 0] += 1
-            }
-            return true
-        }
-        guard !spans.isEmpty else { return false }
-        for message in try spans[0].read(stream, position.filters, run).messages
-        where run.record.partition(of: message.topic) == run.partition {
-            counts[Fingerprint(message), default: 0] += 1
-        }
-        return true
-    }
+    var isEmpty: Bool { counts.isEmpty }
+    var isFull: Bool { counts.count * Self.entryBytes >= bytesMax }
 
-    /// Returns whether the new source has a copy of this message. Each copy counts once.
-    mutating func take(_ message: SinkMessage) -> Bool {
+    /// Records a message of the new source.
+    package mutating func addCopy(_ message: SinkMessage) {
         let key = Fingerprint(message)
-        guard let count = counts[key] else { return false }
-        CoverageMark.sinkSkipsCopy.reach()
-        counts[key] = count > 1 ? count - 1 : nil
-        return true
+        counts[key, default: 0] += 1
+        firstSkipped[key.series] = 0
     }
 
-    private func readsKey(of message: SinkMessage) -> Bool {
-        message.topic.withUnsafeBytes {
-            let key = StreamLayout.key(of: $0, level: stream.keyLevel)
-            return position.reads(SinkQueueID.partition(of: key, among: stream.partitions))
-        }
+    /// Records a message of the old source. Call it after the last `addCopy`, in the order of that
+    /// source.
+    package mutating func addOriginal(_ message: SinkMessage, at position: UInt64) {
+        let key = Fingerprint(message)
+        guard counts[key] == nil, firstSkipped[key.series] != nil else { return }
+        firstSkipped[key.series] = position + 1
+    }
+
+    /// Returns whether the old source may skip this message. Each copy counts once.
+    package mutating func take(_ message: SinkMessage, at position: UInt64) -> Bool {
+        let key = Fingerprint(message)
+        guard let count = counts[key], count > 0, position >= firstSkipped[key.series, default: 0]
+        else { return false }
+        counts[key] = count - 1
+        CoverageMark.sinkSkipsCopy.reach()
+        return true
     }
 }

@@ -17,7 +17,7 @@ final class HandoverGate {
     private var held: [Entry] = []
     /// Entries that leave the queue unsent, because the stream has their copies.
     private var skipped: [QueueReceipt] = []
-    private var copies: HandoverCopies?
+    private var overlap: HandoverOverlap?
     private var remainder: StreamRemainder?
     /// The partitions that may still have messages from before an undone handover. Those divide the
     /// topics differently from the stream, so the `remainder` waits for all of them.
@@ -44,7 +44,7 @@ final class HandoverGate {
     }
 
     /// Whether no more messages come until some are finished.
-    var isExhausted: Bool { copies != nil && deadline != .zero }
+    var isExhausted: Bool { overlap != nil && deadline != .zero }
 
     func hold(_ message: SinkMessage, _ receipt: QueueReceipt) { held.append((message, receipt)) }
 
@@ -84,7 +84,7 @@ final class HandoverGate {
         guard let handover = run.orders.handover else {
             failure = nil
             guard remainder?.hasUnfinished != true else { return [] }
-            copies = nil
+            overlap = nil
             remainder = nil
             return exchange(&held, with: [])
         }
@@ -107,10 +107,10 @@ final class HandoverGate {
             return []
         }
         let isUndone = !undonePartitions.isEmpty
-        if copies == nil {
-            copies = HandoverCopies(handover, isUndone: isUndone, stream, position, run)
+        if overlap == nil {
+            overlap = HandoverOverlap(handover, isUndone: isUndone, stream, position, run)
         }
-        if try copies?.load() == true {
+        if try overlap?.load() == true {
             deadline = .zero
             return []
         }
@@ -127,7 +127,9 @@ final class HandoverGate {
             guard !isUndone else { return try awaitUndonePartitions(handover) }
             remainder = try StreamRemainder(handover, stream, position, run)
         }
-        let messages = try remainder?.next(window: window) { copies?.take($0) == true }
+        let messages = try remainder?.next(window: window) {
+            overlap?.copies.take($0, at: $0.id.sequence) == true
+        }
         guard let messages else { return [] }
         if !messages.isEmpty { CoverageMark.sinkSendsRestOfStream.reach() }
         deadline = .zero
@@ -153,14 +155,16 @@ final class HandoverGate {
             }
             undonePartitions.removeFirst()
         }
-        copies = nil
+        overlap = nil
         deadline = .zero
         return []
     }
 
     private func skipCopies(_ entries: [Entry]) -> [Entry] {
         entries.filter { entry in
-            guard copies?.take(entry.message) == true else { return true }
+            guard overlap?.copies.take(entry.message, at: entry.receipt.sequence) == true else {
+                return true
+            }
             skipped.append(entry.receipt)
             return false
         }
