@@ -11,8 +11,11 @@ struct FaultHistory {
     /// The nodes that have restarted because the cluster had declared them dead.
     var fenced: [Int] = []
     var rebooted: Set<Int> = []
-    /// The time for which no node was running.
-    var downtime = 0
+    /// The time for which no node was running, with the starts in between that were cut off before
+    /// any node served. Those have stored no time.
+    private(set) var downtime = 0
+    /// The time for which nodes have been starting after a downtime. Nil once one of them serves.
+    private var startTime: Int?
     var lost: Set<Int> = []
     /// Set by `ServiceChecker` while the cluster must serve despite an outage.
     var mustServe = false
@@ -40,6 +43,15 @@ struct FaultHistory {
     /// When the last fault or action of this kind ended, `Int.max` while one lasts, or nil if none
     /// has begun.
     func end(of kind: Fault.Kind) -> Int? { ends.filter { $0.kind == kind }.map(\.time).max() }
+
+    mutating func recordTime(_ span: Int, isAnyRunning: Bool, isAnyServing: () -> Bool) {
+        if !isAnyRunning {
+            downtime += (startTime ?? 0) + span
+            startTime = 0
+        } else if let earlier = startTime {
+            startTime = isAnyServing() ? nil : earlier + span
+        }
+    }
 
     mutating func recordStart(of kind: Fault.Kind) { ends.append((kind, .max)) }
 

@@ -92,9 +92,10 @@ final class ScenarioRun {
     private func step() {
         let before = world.now
         world.rig.step()
-        if world.rig.dead.count == world.rig.options.nodes {
-            world.history.downtime += world.now - before
-        }
+        let nodes = 0..<world.rig.options.nodes
+        world.history.recordTime(
+            world.now - before, isAnyRunning: world.rig.dead.count < nodes.count,
+            isAnyServing: { nodes.contains(where: world.rig.isServing) })
         for node in world.rig.reviveEnded() {
             note("fenced \(node)")
             world.history.fenced.append(node)
