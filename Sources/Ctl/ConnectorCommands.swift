@@ -5,6 +5,8 @@ import Policy
 /// `apus ctl sinks` or `apus ctl sources`.
 protocol ConnectorGroup: ParsableCommand {
     static var role: StoredConnector.Role { get }
+    /// A small definition, for the help of `import`.
+    static var example: String { get }
 }
 
 /// The subcommands that sinks and sources have in common.
@@ -32,7 +34,8 @@ enum ConnectorCommands<Group: ConnectorGroup> {
     struct Import: CtlSubcommand {
         static var configuration: CommandConfiguration {
             .init(
-                abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.")
+                abstract: "Create or replace a \(Group.role), or the bridges of a mosquitto.conf.",
+                discussion: Group.example)
         }
 
         @Argument(

@@ -51,7 +51,14 @@ struct RulesCommand: ParsableCommand {
     /// `apus ctl rules import`.
     struct Import: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Replace a rule set with the rules of a file.", aliases: ["set"])
+            abstract: "Replace a rule set with the rules of a file.",
+            discussion: """
+                The first rule that matches decides. In this file, %u stands for the user's name:
+
+                  default deny
+                  allow publish,subscribe users/%u/#
+                  allow subscribe news/#
+                """, aliases: ["set"])
 
         @Argument(help: "A rule file or an export, or - for standard input.", completion: .file())
         var file: String

@@ -6,6 +6,14 @@ import Policy
 /// `apus ctl sinks`.
 struct SinksCommand: ConnectorGroup {
     static let role = StoredConnector.Role.sink
+    static let example = """
+        This file posts the messages of some topics to a web server:
+
+          name: archive
+          topics: [devices/#]
+          http:
+            url: http://localhost:8080/messages
+        """
     static let configuration = CommandConfiguration(
         commandName: "sinks", abstract: "Send messages to HTTP, MQTT, Kafka or PostgreSQL.",
         subcommands: ConnectorCommands<Self>.all + [Test.self, Skip.self])
@@ -70,6 +78,14 @@ struct SinksCommand: ConnectorGroup {
 /// `apus ctl sources`.
 struct SourcesCommand: ConnectorGroup {
     static let role = StoredConnector.Role.source
+    static let example = """
+        This file fetches some topics from another MQTT broker:
+
+          name: weather
+          topics: [weather/#]
+          mqtt:
+            address: localhost:1884
+        """
     static let configuration = CommandConfiguration(
         commandName: "sources", abstract: "Publish messages from Kafka or another MQTT broker.",
         subcommands: ConnectorCommands<Self>.all)

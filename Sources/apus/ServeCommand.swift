@@ -11,6 +11,15 @@ struct ServeCommand: ParsableCommand {
             Without a configuration, the node serves only this host: MQTT on port 1883, and the \
             web console on http://127.0.0.1:8091/. 'man apus.yaml' lists the options.
 
+            This apus.yaml admits devices on other machines, as the users that 'apus ctl users \
+            set' adds. Their passwords travel unencrypted until you add a TLS listener.
+
+              listeners:
+                tcp: 0.0.0.0:1883
+                http: 127.0.0.1:8091
+              authentication:
+                order: [store]
+
             FILES:
               ./data                The default data directory.
               /etc/apus/apus.yaml   The configuration of the package's service.
