@@ -132,6 +132,12 @@ struct OptionTests {
         if let suggestion { #expect(text.contains("did you mean '\(suggestion)'")) }
     }
 
+    @Test("a value in place of a group's options is explained, and not offered its own name")
+    func valueOfGroup() {
+        let text = decode([("listeners", "tcp:0.0.0.0:1883")]).errors.first?.description ?? ""
+        #expect(text.contains("a space after the colon") && !text.contains("did you mean"))
+    }
+
     /// Each row has an address and its formatted form after parsing, or nil if it is invalid.
     static let addressTexts: [(text: String, expected: String?)] = [
         ("127.0.0.1:1883", "127.0.0.1:1883"), ("localhost:0", "127.0.0.1:0"),

@@ -115,9 +115,14 @@ package struct ConfigurationDecoder {
     private mutating func assignRow(_ assignment: OptionAssignment) {
         let path = assignment.path.joined(separator: ".")
         guard let row = OptionTable.rows.first(where: { $0.name == path }) else {
-            let isGroup = Self.groups.contains(path)
-            return isGroup && assignment.value.items.isEmpty
-                ? () : fail(assignment.mark, Self.unknown(path, among: Self.allNames))
+            guard Self.groups.contains(path) else {
+                return fail(assignment.mark, Self.unknown(path, among: Self.allNames))
+            }
+            if assignment.value.items.isEmpty { return }
+            return fail(
+                assignment.mark,
+                "unknown option '\(path)': it is a group, and takes no value; write each of its "
+                    + "options below it as 'NAME: VALUE', with a space after the colon")
         }
         if let problem = Self.emptyValueProblem(assignment, row, defaults: Configuration())
             ?? row.write(&outcome.configuration, assignment.value)
