@@ -19,6 +19,7 @@ struct AccessSummaryTests {
     static let cases: [(arguments: String, words: String)] = [
         ("loops=1", ""), ("listeners.tcp=0.0.0.0:1", "refuses every client that is not local"),
         ("listeners.tcp=:1 authentication.anonymous=everywhere", "anyone who reaches"),
+        ("authentication.order=store authentication.anonymous=everywhere", "has no effect"),
         ("listeners.tcp=:1 authentication.order=password authentication.passwordFile=p", ""),
         ("listeners.tcp=127.0.0.1:1 authentication.order=certificate", "does not request"),
         ("listeners.tcp.proxyProtocol=on listeners.tcp.trustedNetworks=::1", "refuses every"),

@@ -46,7 +46,19 @@ package enum AccessSummary {
                 unusedTLS(listener),
                 proxiedAPI(listener, configuration.admin),
             ].compactMap { $0 }
-        } + ExternalAccessRules.warnings(configuration)
+        } + unusedAnonymous(configuration) + ExternalAccessRules.warnings(configuration)
+    }
+
+    private static func unusedAnonymous(_ configuration: Configuration) -> [String] {
+        let standard = configuration.authentication
+        let orders = [standard.order] + configuration.listeners.map(\.authentication)
+        guard standard.anonymous == .everywhere, !orders.joined().contains(.anonymous) else {
+            return []
+        }
+        return [
+            "authentication.anonymous: everywhere has no effect; remove it, or add anonymous to "
+                + "authentication.order"
+        ]
     }
 
     private static func admission(
