@@ -47,6 +47,7 @@ struct HealthCommand: ParsableCommand {
             guard wait, Clocks.boot < end else {
                 Terminal.printError(
                     "error: " + (wait ? "after \(waitTimeout.text), " : "") + problem)
+                if wait { Terminal.printError("If the node did not start, its log says why.") }
                 throw ExitCode.failure
             }
             ThreadPause.wait(for: Self.pause)
