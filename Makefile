@@ -24,6 +24,12 @@ build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
 BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
 CHOSEN_TESTS = $(if $(FILTER),--filter $(FILTER)) $(if $(SKIP),--skip $(SKIP))
+# Builds and runs the tests of the targets that .ci/swift_targets.py prints for $(1). `--build-tests` would also build
+# the plugins of ArgumentParser, with a second copy of that package.
+test_targets = set -e; APUS_TESTS=$$(python3 -B .ci/swift_targets.py $(1)); export APUS_TESTS; \
+	for name in $$APUS_TESTS; do case $$name in apus | apus-perf) $(COMPILE) --product $$name;; esac; done; \
+	$(COMPILE) --product apusPackageTests; \
+	$(RUN_TESTS) $(CHOSEN_TESTS)
 DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO)
 COMPILE_DEBUG = $(ALLOCATOR) $(SWIFT) build $(DEBUG)
 # The test targets of `make check`.
@@ -53,9 +59,8 @@ build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INF
 	$(call build,apus)
 	$(call build,apus-perf)
 
-test: deps ## build and run the Swift tests [FILTER=Name] [SKIP=Name]
-	$(BUILD_TESTS)
-	$(RUN_TESTS) $(CHOSEN_TESTS)
+test: deps ## build and run the Swift tests; a filter builds only what it needs [FILTER=Name] [SKIP=Name]
+	$(call test_targets,$(FILTER))
 
 dev: deps ## like `run`, but unoptimized, and rebuilt in seconds [ARGS="--flag …"]
 	$(COMPILE_DEBUG) --product apus

@@ -10,7 +10,7 @@ import PackageDescription
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
 //   the fuzz slices, which depend on everything, unless it names `fuzz` or APUS_CORE is set.
-//   Used by `make check` and Tests/Mutants.
+//   Used by `make test`, `make check` and Tests/Mutants.
 func resolved(_ path: String) -> String {
     URL(fileURLWithPath: path).resolvingSymlinksInPath().path
 }

@@ -113,6 +113,7 @@ def ci_steps() -> list[Step]:
     others = [one.name for one in steps]
     return [
         *steps,
+        Step("perf-test", "make perf-test", SERIAL, 15, ["build-tests"], others),
         Step("test/timed", f"make test SKIP={deterministic}", SERIAL, 30, ["build-tests"], others),
         Step("rehearsal", "make rehearsal PREBUILT=.build/release ARGS=--short", SERIAL, 15, ["build-tests"], others),
         Step("bench-check/wakeups", f"make bench-wakeups PREBUILT={PROGRAMS}", SERIAL, 10, ["build-apus"], others),

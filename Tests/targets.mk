@@ -63,6 +63,10 @@ install-test: ## run `make install` in a new clone, delete the clone, and use th
 run-tests: ## run the Swift tests as `make build-tests` has built them [FILTER=Name] [SKIP=Name]
 	$(RUN_TESTS) $(CHOSEN_TESTS)
 
+.PHONY: perf-test
+perf-test: deps ## build and run the Swift tests of the load generator and the benchmarks [FILTER=Name] [SKIP=Name]
+	$(call test_targets,--perf)
+
 # Without Swift packages, the manifest differs, but the flags do not: the modules in .build are reused.
 core: deps ## build and test only the modules that need no Swift package [FILTER=Name]
 	APUS_CORE=1 $(BUILD_TESTS)

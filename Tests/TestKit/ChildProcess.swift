@@ -17,6 +17,12 @@ package final class ChildProcess {
     /// memory.
     fileprivate static let outputBytesMax = 16 << 20
 
+    /// The path of one of our programs, which is in the same directory as the test executable.
+    package static func builtProgram(_ name: String) -> String {
+        URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent()
+            .appendingPathComponent(name).path
+    }
+
     /// Starts the program; standard output and standard error are collected together.
     package init(
         path: String, arguments: [String] = [], environment: [String: String] = [:]

@@ -10,11 +10,7 @@ struct ServeTests {
 
     init() throws { directory = try TemporaryDirectory("serve") }
 
-    /// The path of the program, which is in the same directory as the test executable.
-    static var program: String {
-        URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent()
-            .appendingPathComponent("apus").path
-    }
+    static var program: String { ChildProcess.builtProgram("apus") }
 
     private func serve(
         _ arguments: [String], data: String? = nil, environment: [String: String] = [:]

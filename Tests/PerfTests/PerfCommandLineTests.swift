@@ -7,7 +7,8 @@ import Testing
 struct PerfCommandLineTests {
     private func perf(_ line: String, ends code: Int32) throws -> String {
         let process = try ChildProcess(
-            path: ServeTests.program + "-perf", arguments: line.components(separatedBy: " "))
+            path: ChildProcess.builtProgram("apus-perf"),
+            arguments: line.components(separatedBy: " "))
         let status = process.waitForExit()
         #expect(status == code, "\(line): \(process.output)")
         return process.output
@@ -28,7 +29,7 @@ struct PerfCommandLineTests {
         let rules = try directory.write("default deny\nallow publish #\n", to: "rules")
         let settings = ["loops=1", "listeners.tcp=unix:" + socket, "authorisation.file=" + rules]
         let node = try ChildProcess(
-            path: ServeTests.program,
+            path: ChildProcess.builtProgram("apus"),
             arguments: ["serve", "--data", directory.file("data"), "--ready-file", ready]
                 + settings.map { "--set=" + $0 }, environment: [:])
         try #require(node.waitForFile(ready) != nil, "\(node.output)")
