@@ -55,10 +55,9 @@ func module(_ name: String, _ imports: [String]) -> Target {
 
 // Most test suites take far longer to optimize than to run their own code. They are built without
 // optimization, while the code under test stays optimized. These suites compute a lot themselves.
-let optimisedTests = [
-    "BaseTests", "MQTTTests", "WebSocketTests", "RaftTests", "DistTests", "MicroTests", "Tidy",
-    "TestKitTests", "CheckerTests", "ClusterLinksTests",
-]
+let optimisedTests = ["RaftTests", "DistTests", "MicroTests", "Tidy"]
+// Without the last flag, the driver starts a second compiler for the module's interface.
+let unoptimized = SwiftSetting.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"])
 
 func tests(
     _ name: String, _ imports: [String], exclude: [String] = [], resources: [Resource] = []
@@ -67,7 +66,7 @@ func tests(
         name: name, dependencies: imports.map { .byName(name: $0) },
         path: "Tests/\(name)", exclude: exclude, resources: resources,
         swiftSettings: swiftSettings
-            + (optimisedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
+            + (optimisedTests.contains(name) ? [] : [unoptimized]))
 }
 
 func tool(_ name: String, path: String, _ imports: [String]) -> Target {
@@ -232,7 +231,7 @@ var targets: [Target] = [
         ]),
     .target(
         name: "PerfReport", dependencies: ["Base", "CLinux"], path: "Perf/Report",
-        swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
+        swiftSettings: swiftSettings + [unoptimized]),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
 ]
 
@@ -324,7 +323,7 @@ if !coreOnly {
                 "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ], path: "Sources/Migration",
-            swiftSettings: sourceSettings + [.unsafeFlags(["-Onone"])]),
+            swiftSettings: sourceSettings + [unoptimized]),
         tests(
             "MigrationTests",
             [
@@ -352,7 +351,7 @@ if !coreOnly {
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Sources/Ctl", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
+            ], path: "Sources/Ctl", swiftSettings: swiftSettings + [unoptimized]),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(
@@ -384,7 +383,7 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport", "CommandLines",
                 "Policy", "NodeSetup", "ConfigurationFiles",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Perf/apus-perf", swiftSettings: swiftSettings + [.unsafeFlags(["-Onone"])]),
+            ], path: "Perf/apus-perf", swiftSettings: swiftSettings + [unoptimized]),
     ]
 }
 
