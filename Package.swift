@@ -34,9 +34,13 @@ let sourceSettings =
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 let sizeSettings: [SwiftSetting] =
     swiftSettings + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
-// For code that reads command lines and configuration files, and never runs on an event loop.
-let startupSettings: [SwiftSetting] =
-    swiftSettings + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+// For tests, and for code that never runs on an event loop, such as that of command lines. Without
+// the last flag, the driver starts a second compiler for the module's interface.
+let unoptimized = SwiftSetting.unsafeFlags(
+    ["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
+// Sums within the lists of targets would take the type checker longer than it allows.
+let unoptimizedSettings = swiftSettings + [unoptimized]
+let unoptimizedSourceSettings = sourceSettings + [unoptimized]
 let cSettings: [CSetting] =
     [.enableWarning("all"), .enableWarning("extra")]
     + (strict ? [.treatAllWarnings(as: .error)] : [])
@@ -56,8 +60,6 @@ func module(_ name: String, _ imports: [String]) -> Target {
 // Most test suites take far longer to optimize than to run their own code. They are built without
 // optimization, while the code under test stays optimized. These suites compute a lot themselves.
 let optimisedTests = ["RaftTests", "DistTests", "MicroTests", "Tidy"]
-// Without the last flag, the driver starts a second compiler for the module's interface.
-let unoptimized = SwiftSetting.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"])
 
 func tests(
     _ name: String, _ imports: [String], exclude: [String] = [], resources: [Resource] = []
@@ -65,8 +67,7 @@ func tests(
     .testTarget(
         name: name, dependencies: imports.map { .byName(name: $0) },
         path: "Tests/\(name)", exclude: exclude, resources: resources,
-        swiftSettings: swiftSettings
-            + (optimisedTests.contains(name) ? [] : [unoptimized]))
+        swiftSettings: optimisedTests.contains(name) ? swiftSettings : unoptimizedSettings)
 }
 
 func tool(_ name: String, path: String, _ imports: [String]) -> Target {
@@ -231,7 +232,7 @@ var targets: [Target] = [
         ]),
     .target(
         name: "PerfReport", dependencies: ["Base", "CLinux"], path: "Perf/Report",
-        swiftSettings: swiftSettings + [unoptimized]),
+        swiftSettings: unoptimizedSettings),
     tests("PerfReportTests", ["PerfReport", "TestKit"]),
 ]
 
@@ -314,7 +315,7 @@ if !coreOnly {
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],
-            path: "Sources/ConfigurationFiles", swiftSettings: startupSettings),
+            path: "Sources/ConfigurationFiles", swiftSettings: unoptimizedSettings),
         // A migration runs once, so a shorter build is worth more than its speed.
         .target(
             name: "Migration",
@@ -323,7 +324,7 @@ if !coreOnly {
                 "SinkRuntime",
                 "ConfigurationFiles", "JSONCoding",
             ], path: "Sources/Migration",
-            swiftSettings: sourceSettings + [unoptimized]),
+            swiftSettings: unoptimizedSourceSettings),
         tests(
             "MigrationTests",
             [
@@ -342,7 +343,7 @@ if !coreOnly {
             name: "CommandLines",
             dependencies: [
                 "Base", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Sources/CommandLines", swiftSettings: startupSettings),
+            ], path: "Sources/CommandLines", swiftSettings: unoptimizedSettings),
         // `apus ctl` mostly waits for the network, so optimizing it would only slow the build.
         .target(
             name: "Ctl",
@@ -351,7 +352,7 @@ if !coreOnly {
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Sources/Ctl", swiftSettings: swiftSettings + [unoptimized]),
+            ], path: "Sources/Ctl", swiftSettings: unoptimizedSettings),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(
@@ -383,7 +384,7 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport", "CommandLines",
                 "Policy", "NodeSetup", "ConfigurationFiles",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Perf/apus-perf", swiftSettings: swiftSettings + [unoptimized]),
+            ], path: "Perf/apus-perf", swiftSettings: unoptimizedSettings),
     ]
 }
 
