@@ -5,10 +5,20 @@ extension RangeHost {
     /// The range that holds a key, if it is homed here and cannot have another leader unknown to
     /// this replica. Otherwise nil. The result is valid until `homeChanges` changes.
     package func home(of store: StoreKind, at key: [UInt8]) -> HomeRange? {
+        localReplica(of: store, at: key).flatMap { home($0) }
+    }
+
+    /// Whether `home(of:at:)` has a result.
+    package func hasHome(of store: StoreKind, at key: [UInt8]) -> Bool {
+        localReplica(of: store, at: key).map(isReadDirectly) ?? false
+    }
+
+    private func localReplica(of store: StoreKind, at key: [UInt8]) -> RangeReplica? {
+        // The variant for a span is inlined, so the descriptor is not copied for it.
         guard let range = map.range(store, at: key), let replica = replicaByID[range],
-            replica.descriptor.bounds.contains(key)
+            replica.descriptor.bounds.contains(key.span.bytes)
         else { return nil }
-        return home(replica)
+        return replica
     }
 
     /// Whether the range that holds a key is homed here and the local replica believes that it is
@@ -35,12 +45,16 @@ extension RangeHost {
         return reached == nil ? homes : nil
     }
 
-    private func home(_ replica: RangeReplica) -> HomeRange? {
+    private func isReadDirectly(_ replica: RangeReplica) -> Bool {
         // Fault injection is meant to exercise queries, so it disables direct access.
-        guard fault == nil, hasFencedEarlierEpochs(replica) else { return nil }
+        guard fault == nil, hasFencedEarlierEpochs(replica) else { return false }
         // For a range that uses read leases, the caller checks the lease itself.
         let isAlone = consensus == nil || !isShared(replica)
-        guard usesReadLeases(replica) || isAlone && replica.isLeading else { return nil }
+        return usesReadLeases(replica) || isAlone && replica.isLeading
+    }
+
+    private func home(_ replica: RangeReplica) -> HomeRange? {
+        guard isReadDirectly(replica) else { return nil }
         return HomeRange(
             bounds: replica.descriptor.bounds, machine: replica.machine, engine: replica.engine,
             number: replica.number)

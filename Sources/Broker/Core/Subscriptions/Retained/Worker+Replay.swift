@@ -139,7 +139,7 @@ extension Worker {
         let free = room - replays.requestedCount(session)
         if free <= 0 {
             replays.waitForPages(task)
-        } else if host.home(of: .retain, at: task.position.key) != nil {
+        } else if host.hasHome(of: .retain, at: task.position.key) {
             // Read page by page, so that other clients do not wait for the whole replay.
             replays.scheduleLocalPage(task, session)
         } else {
