@@ -71,8 +71,6 @@ final class StoredState {
 
     /// Whether the client has completed everything that was pushed.
     var isIdle: Bool { !hasWaiting && openSizes.isEmpty }
-    /// Whether messages that were queued before this connection have yet to be sent.
-    var hasEarlierBacklog: Bool { sentThrough + 1 < firstLive && depthEstimate.messages > 0 }
     /// The estimated size of the queued messages that have not been pushed.
     var unreadBytes: Int { depthEstimate.bytes - finished.bytes - (bytesPushed - bytesFinished) }
 
