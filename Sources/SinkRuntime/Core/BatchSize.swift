@@ -7,7 +7,7 @@ import Sinks
 /// |---|---|
 /// | a timeout | a quarter; it then grows only after a full batch in a third of that time |
 /// | a refusal, or a second failure that a message may cause | half, until that one is alone |
-/// | any other failure, such as a rate limit | unchanged |
+/// | any other failure, such as a rate limit | unchanged, except for a `SizeTrial` |
 /// | a success | doubled, once all messages of the failed batch are done |
 ///
 /// Owned by a `SinkMachine`. Invariant: `limit` is from 1 to the definition's `batch.messages`.
@@ -18,7 +18,8 @@ struct BatchSize {
     private static let timeoutDivisor = 4
 
     private let most: Int
-    private(set) var limit: Int
+    private var usual: Int
+    private var trial = SizeTrial()
     /// One of this many oldest messages has made a batch fail.
     private var suspects = 0
     private(set) var failuresInRow = 0
@@ -26,8 +27,10 @@ struct BatchSize {
 
     init(most: Int) {
         self.most = most
-        limit = most
+        usual = most
     }
+
+    var limit: Int { min(usual, trial.limit) }
 
     mutating func recordDone(_ count: Int) {
         suspects = max(suspects - count, 0)
@@ -35,10 +38,11 @@ struct BatchSize {
     }
 
     mutating func recordSuccess(of count: Int, after time: Duration) {
+        trial.recordSuccess(of: count)
         guard suspects == 0 else { return }
-        if let timeout, time * Self.timeoutMargin > timeout || 2 * count < limit { return }
-        limit = min(limit * 2, most)
-        if limit == most { timeout = nil }
+        if let timeout, time * Self.timeoutMargin > timeout || 2 * count < usual { return }
+        usual = min(usual * 2, most)
+        if usual == most { timeout = nil }
     }
 
     /// Returns whether the next batch is smaller than the `count` messages that have failed.
@@ -47,16 +51,18 @@ struct BatchSize {
     {
         failuresInRow += 1
         if failure.suspect == .size {
-            limit = max(count / Self.timeoutDivisor, 1)
+            usual = max(count / Self.timeoutDivisor, 1)
             suspects = 0
             timeout = max(time, timeout ?? .zero)
         } else if failure.kind == .message
             || failure.suspect == .content && failure.retryAfter == nil
                 && (failuresInRow > 1 || suspects > 0)
         {
-            limit = Blame.half(of: count)
+            usual = Blame.half(of: count)
             suspects = count
+        } else if failure.suspect == nil, failure.retryAfter == nil {
+            trial.recordFailure(of: count, inRow: failuresInRow)
         }
-        return limit < count
+        return usual < count
     }
 }

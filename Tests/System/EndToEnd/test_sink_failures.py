@@ -41,6 +41,18 @@ class DestinationTests(ConnectorTest):
         self.expect(backlog=0, delivered=30)
         self.assertEqual(len(web.accepted), 1)
 
+    def test_a_backlog_passes_a_limit_of_size_that_answers_429(self):
+        sizes = []
+
+        def respond(request):
+            sizes.append(len(request.body))
+            return 429 if sizes[-1] > sizes[0] // 3 else 200
+
+        web = running(self, Web(respond))
+        self.backlog(web, NUMBERS)
+        self.expect(backlog=0, delivered=30)
+        self.assertEqual([payload for _, payload in web.messages()], NUMBERS)
+
     def test_a_message_that_gets_500_does_not_stop_other_devices(self):
         web = running(self, Web(lambda request: 500 if b"boot" in request.body else 200))
         self.create(http={"url": web.url})
