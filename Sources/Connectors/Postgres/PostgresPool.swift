@@ -160,7 +160,9 @@ package final class PostgresPool: LoginDatabase {
     /// Returns whether another review must follow.
     private func review() -> Bool {
         let now = Deadline.now
-        closeIdle { now - $0.usedAt >= Self.idleTimeMax }
+        // The newest stays, so that logins go on while the server has no free connection.
+        let newest = state.withLock { $0.idle.last?.usedAt }
+        closeIdle { $0.usedAt != newest && now - $0.usedAt >= Self.idleTimeMax }
         let fallback = state.withLock { state -> Int? in
             guard state.isOnFallback, now - state.probedAt >= Self.probeInterval else { return nil }
             state.probedAt = now
@@ -168,7 +170,7 @@ package final class PostgresPool: LoginDatabase {
         }
         if let fallback { leave(fallback) }
         return state.withLock {
-            $0.hasThread = !$0.idle.isEmpty || $0.isOnFallback
+            $0.hasThread = $0.idle.count > 1 || $0.isOnFallback
             return $0.hasThread
         }
     }

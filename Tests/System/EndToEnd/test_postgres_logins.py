@@ -193,11 +193,17 @@ class PostgresLoginTests(ServiceTest):
         pump = self.client("pump")
         self.assertEqual([pump.subscribe("new"), pump.subscribe("old")], [1, NOT_AUTHORIZED])
 
-    def test_idle_connections_leave_the_pool(self):
-        self.use()
+    def test_all_idle_connections_but_one_leave_the_pool(self):
+        self.use(query=f"SELECT found.* FROM ({QUERY}) AS found, pg_sleep(1)")
+        users = [f"pump-{number}" for number in range(4)]
+        for user in users:
+            self.database.add_user(user)
         for _ in range(2):
-            self.assertEqual(self.code(), 0)
-            wait_until(lambda: self.database.login_connections() == 0, "the connection is closed")
+            with concurrent.futures.ThreadPoolExecutor(len(users)) as threads:
+                codes = threads.map(self.code, users)
+                wait_until(lambda: self.database.login_connections() > 1, "several connections are open")
+                self.assertEqual(list(codes), [0] * len(users))
+            wait_until(lambda: self.database.login_connections() == 1, "one connection is left")
 
     def test_logins_return_from_a_standby_to_the_primary(self):
         standby = self.enterContext(contextlib.closing(LoginDatabase()))
