@@ -90,24 +90,6 @@ import Testing
     @Test("an invalid option, or one that may restrict access, is an error", arguments: errors)
     func error(row: [String]) { Table.expectError(row[1]) { try migrate(row[0]) } }
 
-    @Test("without a root, a file that a container mounts is found beside the configuration")
-    func mountedFile() throws {
-        let folder = try TemporaryDirectory("migration")
-        defer { withExtendedLifetime(folder) {} }
-        try folder.write("topic read mounted/#\n", to: "acl")
-        let path = try folder.write(
-            "listener 1883 10.0.0.1\nallow_anonymous true\nacl_file /absent/config/acl\n",
-            to: "mosquitto.conf")
-        func migrate(root: String?) throws -> MosquittoMigration {
-            try MosquittoMigration(
-                MosquittoFiles(configuration: path, root: root), database: .configured,
-                version: .v2, hasIPv6Loopback: true, to: folder.file("out"),
-                now: WallTime(milliseconds: 1_700_000_000_000))
-        }
-        #expect(throws: Never.self) { try migrate(root: nil) }
-        Table.expectError("give --root") { try migrate(root: folder.path) }
-    }
-
     @Test("included files are read in mosquitto's order, if they end in .conf")
     func includes() throws {
         let files = [

@@ -18,21 +18,13 @@ package struct MosquittoFiles {
     }
 
     /// A relative path starts in the working directory, as in mosquitto, or else beside the
-    /// configuration. Without a root, an absolute path that does not exist is looked for there too,
-    /// because Compose often mounts single files of that folder.
+    /// configuration.
     func locate(_ path: String) -> String {
-        guard path.hasPrefix("/") else {
-            return FileBytes.exists(path) ? Self.absolute(path) : besideConfiguration(path)
+        if path.hasPrefix("/") { return root + path }
+        guard !FileBytes.exists(path), let slash = configuration.lastIndex(of: "/") else {
+            return Self.absolute(path)
         }
-        guard root.isEmpty, !FileBytes.exists(path), let name = path.split(separator: "/").last
-        else { return root + path }
-        let beside = besideConfiguration(String(name))
-        return FileBytes.exists(beside) ? beside : path
-    }
-
-    private func besideConfiguration(_ path: String) -> String {
-        let folder = configuration.lastIndex(of: "/").map { configuration[...$0] } ?? ""
-        return Self.absolute(folder + path)
+        return Self.absolute(configuration[...slash] + path)
     }
 
     func read(_ option: MosquittoOption) throws(PolicyFileError) -> (bytes: [UInt8], path: String) {
