@@ -7,8 +7,6 @@ from harness import ROOT
 ENUMS = ("QueueRole", "TopicPrefix", "PublishOrigin", "ProtocolVersion")
 # The names that no row covers, with the reason.
 EXCUSED = {
-    "DataRequest.swift": "It decodes the publish of another entrance.",
-    "NodeRequest.swift": "It decodes the publish of another entrance.",
     "BridgeWatch.swift": "It publishes only a bridge's state, on one topic.",
     "EventTopicPublisher.swift": "It publishes only the broker's events, on reserved topics.",
     "SysTopicPublisher.swift": "It publishes only the broker's statistics, on reserved topics.",
