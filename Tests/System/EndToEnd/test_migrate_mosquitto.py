@@ -203,7 +203,11 @@ class DataTests(MigrationTest):
 
     def test_a_running_mosquitto_stops_the_migration_but_a_stale_pid_file_does_not(self):
         self.configure("allow_anonymous true", "pid_file pid", "log_dest none")
-        self.old.start(), self.old.stop(), self.old.start()
+        self.old.start()
+        # mosquitto listens before it handles signals, and would then exit without its database.
+        self.old.connect().close()
+        self.old.stop(), self.old.start()
+        self.old.connect().close()
         self.assert_refused("give --accept-loss")
         self.old.stop()
         # The number may be free, belong to another program, or come from a container.
