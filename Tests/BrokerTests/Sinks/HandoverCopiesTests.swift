@@ -5,11 +5,11 @@ import Testing
 @Suite("Copies in the change of a sink's source")
 struct HandoverCopiesTests {
     /// A message is written as its publisher and a number. Returns those that `old` skips.
-    private func skipped(old: String, new: String) -> String {
+    private func skipped(old: String, new: String, publisher: String? = nil) -> String {
         func messages(_ text: String) -> [SinkMessage] {
             text.split(separator: " ").map {
                 var message = SinkMessage(topic: Array("plant/1".utf8), payload: Array($0.utf8))
-                message.clientID = Array($0.utf8.prefix(1))
+                message.clientID = Array((publisher ?? String($0.prefix(1))).utf8)
                 return message
             }
         }
@@ -34,6 +34,11 @@ struct HandoverCopiesTests {
     @Test("a publisher that reaches the new source later causes no repeat for another")
     func separatesPublishers() {
         #expect(skipped(old: "a1 b1 a2 b2", new: "a1 a2 b2") == "a1 a2 b2")
+    }
+
+    @Test("concurrent callers of the API cause no repeat for each other")
+    func separatesCallers() {
+        #expect(skipped(old: "a1 b1 a2 b2", new: "a1 a2 b2", publisher: "$api") == "a1 a2 b2")
     }
 
     @Test("each of several equal copies counts once")

@@ -56,6 +56,10 @@ package struct HandoverCopies {
     package mutating func addOriginal(_ message: SinkMessage, at position: UInt64) {
         let key = Fingerprint(message)
         guard counts[key] == nil, firstSkipped[key.series] != nil else { return }
+        // Concurrent callers share these names, so the two sources need not agree on their order.
+        if ["$api", "$embedded"].contains(String(decoding: message.clientID, as: UTF8.self)) {
+            return
+        }
         firstSkipped[key.series] = position + 1
     }
 
