@@ -59,7 +59,10 @@ func module(_ name: String, _ imports: [String]) -> Target {
 
 // Most test suites take far longer to optimize than to run their own code. They are built without
 // optimization, while the code under test stays optimized. These suites compute a lot themselves.
-let optimisedTests = ["RaftTests", "DistTests", "MicroTests", "Tidy"]
+let optimisedTests = [
+    "BaseTests", "MQTTTests", "WebSocketTests", "RaftTests", "DistTests", "MicroTests", "Tidy",
+    "TestKitTests", "CheckerTests", "ClusterLinksTests",
+]
 
 func tests(
     _ name: String, _ imports: [String], exclude: [String] = [], resources: [Resource] = []
