@@ -7,7 +7,8 @@ import Simulation
 struct IsolatedRun {
     static let marksPrefix = "reached: "
     static let owedPrefix = "owed: "
-    private static let secondsMax = 280
+    /// Counts processor time, so that a busy machine fails no scenario.
+    private static let cpuSecondsMax = 280
 
     let text: String
     let marks: [CoverageMark]
@@ -44,8 +45,8 @@ struct IsolatedRun {
     private static func execute(_ input: String) -> (output: String, status: Int32) {
         let (process, toChild, fromChild) = (Process(), Pipe(), Pipe())
         let ended = Latch()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/timeout")
-        process.arguments = ["\(secondsMax)", "/proc/\(getpid())/exe", "-"]
+        process.executableURL = URL(fileURLWithPath: "/usr/bin/prlimit")
+        process.arguments = ["--cpu=\(cpuSecondsMax)", "/proc/\(getpid())/exe", "-"]
         // A backtrace takes seconds.
         process.environment = ProcessInfo.processInfo.environment.merging([
             "SWIFT_BACKTRACE": "enable=no"
