@@ -21,14 +21,16 @@ struct HandOverTests {
     }
 
     /// Does the home worker's part of at most `steps` steps, and returns their messages.
-    private func handOver(_ host: InboxHarness, steps: Int = 100) -> [String] {
+    private func handOver(_ host: InboxHarness, steps: Int = 100, ended: [[UInt8]] = []) -> [String]
+    {
         var texts: [String] = []
         for _ in 0..<steps {
             for sent in host.take(.inboxCommand) {
                 guard let message = sent.body.withUnsafeBytes(LeaderCommandMessage.decode) else {
                     continue
                 }
-                let step = HandOverCommand(requestIn: message)
+                var step = HandOverCommand(requestIn: message)
+                step?.endedGroups = ended
                 texts += step?.messages.map { String(decoding: $0.record, as: UTF8.self) } ?? []
                 host.apply(bytes: (step?.completion ?? message).command)
             }
@@ -65,6 +67,15 @@ struct HandOverTests {
         #expect(!first.isEmpty && first + handOver(other) == texts)
         other.pass(seconds: 1)
         #expect(other.store.count < 10 && dropped(host) + dropped(other) == 0)
+    }
+
+    @Test("a group that one step finds to have ended gets nothing from later steps")
+    func endedGroup() {
+        for number in 0..<3_000 { host.insert("\(number)", to: [member.receiver(ids: [mark])]) }
+        member.disconnect(host, expiry: 0)
+        let first = handOver(host, steps: 1, ended: [[0] + filter])
+        #expect(!first.isEmpty && handOver(host).isEmpty)
+        #expect(first.count + Int(dropped(host)) == 3_000)
     }
 
     @Test("a member that has unsubscribed still hands over, also after a restart")

@@ -85,4 +85,23 @@ struct ReplacedMemberTests {
         rig.pass(1_000)
         #expect(new.payloads == ["open"])
     }
+
+    @Test("the only member gets none of its backlog after a clean start", arguments: [300, 3_000])
+    func cleanStartOfOnlyMember(count: Int) throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let old = rig.connect("only", expiry: 600)
+        #expect(rig.subscribe(old, "$oshare/g/q") == "0x2")
+        rig.end(old)
+        let publisher = rig.connect("publisher")
+        for number in 0..<count {
+            publisher.publish("q", "\(number)", qos: .atLeastOnce)
+            if number % 100 == 99 { rig.pass(10) }
+        }
+        let new = rig.connect("only")
+        #expect(rig.subscribe(new, "$oshare/g/q") == "0x2")
+        #expect(rig.publish(publisher, "q", "new") == "0x0")
+        rig.pass(2_000)
+        #expect(new.payloads == ["new"])
+        #expect(rig.drops(.sessionClosed) + rig.drops(.groupUnavailable) == count)
+    }
 }

@@ -18,11 +18,15 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
     var first: UInt64
     var end: UInt64
     /// How many entries of the step no group gets.
-    var dropped: UInt32
+    package var dropped: UInt32
     package var messages: [Message]
+    /// The end of the whole hand-over when the step was read.
+    var through: UInt64
+    /// The groups that the step has found to have ended. They get nothing from later steps.
+    package var endedGroups: [[UInt8]] = []
 
     package static var blank: Self {
-        Self(session: .blank, first: 0, end: 0, dropped: 0, messages: [])
+        Self(session: .blank, first: 0, end: 0, dropped: 0, messages: [], through: 0)
     }
 
     package mutating func code(_ wire: inout Wire) {
@@ -35,6 +39,8 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
             $0.field(&$1.identity)
             $0.bytes32(&$1.record)
         }
+        wire.field(&through)
+        wire.list(&endedGroups, .u16, blank: []) { $0.bytes16(&$1) }
     }
 }
 

@@ -92,7 +92,8 @@ extension InboxMachine {
         let name = name(index)
         let identity = InboxKeys.identity(tenant: name.tenant, clientID: name.clientID)
         var command = HandOverCommand(
-            session: name, first: first, end: first + UInt64(rows.count), dropped: 0, messages: [])
+            session: name, first: first, end: first + UInt64(rows.count), dropped: 0, messages: [],
+            through: handOver.sequences.upperBound)
         for (sequence, row) in zip(first..., rows) {
             // An acknowledged entry has no row, or that of a gap.
             guard let entry = row.flatMap(StoredEntry.decode),
@@ -120,6 +121,10 @@ extension InboxMachine {
         output.result.append(status: .ok)
         guard rest.sequences.lowerBound == command.first else { return }
         reportDropped(index, .leftBySession, Int(command.dropped), output)
+        // If another session has ended since, its groups may be new ones of the same names.
+        if rest.sequences.upperBound == command.through {
+            rest.groups.removeAll(where: command.endedGroups.contains)
+        }
         rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
         setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)
         extras(index).isHandingOver = false

@@ -239,6 +239,7 @@ extension Worker {
                 // A group without an inbox has no members.
                 if task.isForGroup(index) {
                     countStored(.groupUnavailable, task, 1, receiver: index)
+                    if let tracker = task.tracker { foundNoGroup(tracker) }
                 } else {
                     // The session's own intents will remove this route; that just has not happened
                     // yet.

@@ -262,6 +262,7 @@ extension Worker {
     /// Stores a returned message in its group's inbox. Returns false if the message was dropped, in
     /// which case no response follows.
     private func put(_ task: GroupReturn) -> Bool {
+        if task.step?.dropsMessage(for: task.group.clientID) == true { return false }
         var message = Message(
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
         guard let tenant = tenants.register(tenantOf: message) else { return false }
@@ -273,6 +274,13 @@ extension Worker {
         var progress = FanOutProgress(origin: origin, waits: true)
         storeForGroup(&message, task.group.clientID, origin, &progress)
         return progress.tracker != nil
+    }
+
+    /// Call it if the insert of a publish has found no inbox for its group.
+    @inline(never)
+    func foundNoGroup(_ tracker: TrackerRef) {
+        guard case .group(let task) = trackers[tracker].pointee.origin else { return }
+        task.step?.recordEnd(of: task.group.clientID)
     }
 
     /// Handles the outcome of returning a message to its group.
