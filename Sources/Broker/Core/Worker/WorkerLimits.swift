@@ -87,8 +87,6 @@ package enum WorkerLimits {
     /// The number of filters that one tenant's SUBSCRIBE and UNSUBSCRIBE packets may have in
     /// progress on a worker. Further packets wait in their connections.
     package static let subscribingFiltersMax = 512
-    /// The filters in one packet, unless the tenant's settings say otherwise.
-    static let filtersPerPacketMax = 65_535
     /// Retained messages fetched in one page.
     package static let retainedPageMessages = 256
     package static let retainedPageBytes = 1 << 20

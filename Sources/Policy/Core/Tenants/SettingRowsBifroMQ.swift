@@ -123,10 +123,10 @@ let bifroMQSettingRows: [SettingRow] = [
         "See MaxResendTimes."),
     SettingRow(
         29, "MaxTopicFiltersPerSub",
-        .number(\.topicFiltersPerSubscribeMax, 0...Int.max, unlimited: 0),
+        .number(\.topicFiltersPerSubscribeMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE. Without it, a packet may have "
-            + "65,535, or MaxTopicFiltersPerInbox if that is higher."),
+        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE. The default rises with "
+            + "MaxTopicFiltersPerInbox."),
     SettingRow(
         30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,

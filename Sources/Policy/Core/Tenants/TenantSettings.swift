@@ -79,7 +79,7 @@ package struct TenantSettings: Equatable, Sendable {
     package var userPropertiesMax = 64
     package var willBytesMax = 262_144_000
     package var packetBytesMax = 8 * 1_024 * 1_024
-    package var topicFiltersPerSubscribeMax = 0
+    package var topicFiltersPerSubscribeMax = 65_535
     package var topicFiltersPerSessionMax = 10_000
     package var topicAliasMax = 10
 

@@ -48,7 +48,7 @@ package struct StoredFeature: Hashable, Sendable {
             switch (setting.row.name, setting.value) {
             case ("CompatibleWithRelease6", _), ("RefuseWhenQueuesFull", _):
                 Self("stored values of \(setting.row.name)", .retention)
-            case ("MaxTopicFiltersPerSub", .number(let most)) where !(1...1_000).contains(most):
+            case ("MaxTopicFiltersPerSub", .number(let most)) where most > 1_000:
                 Self("stored values of MaxTopicFiltersPerSub above 1000", .fingerprints)
             default: nil
             }

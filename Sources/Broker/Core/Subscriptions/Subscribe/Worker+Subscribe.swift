@@ -230,7 +230,10 @@ extension TenantSettings {
     /// Without a setting, a client can restore all its subscriptions at once. The bound remains,
     /// because a packet of tiny filters would take a hundred times its size in memory.
     var filtersPerPacketMax: Int {
-        guard topicFiltersPerSubscribeMax == 0 else { return topicFiltersPerSubscribeMax }
-        return max(topicFiltersPerSessionMax, WorkerLimits.filtersPerPacketMax)
+        let most = topicFiltersPerSubscribeMax
+        guard topicFiltersPerSessionMax > most,
+            most == Self.standard.topicFiltersPerSubscribeMax
+        else { return most }
+        return topicFiltersPerSessionMax
     }
 }
