@@ -43,7 +43,7 @@ package struct FullQueueForecast {
             let verdict = verdict(messages: messages, bytes: bytes)
             if case .refuse = verdict.action {
                 if effect != .prevents {
-                    (effect, outcome) = (.prevents, "The message is refused.")
+                    (effect, outcome) = (.prevents, "The queue does not take this message.")
                 }
             } else if verdict.grows, effect == .prevents {
                 effect = .delays
