@@ -18,6 +18,7 @@ import format3  # noqa: E402
 import format4  # noqa: E402
 import format5  # noqa: E402
 import format6  # noqa: E402
+import format7  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -69,6 +70,7 @@ def fill(cluster):
     format4.create(node)
     format5.create(node)
     format6.create(node)
+    format7.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()

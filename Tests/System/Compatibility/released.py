@@ -23,8 +23,9 @@ The folders differ as follows:
 - From format-4 (0.6.0) on, it also has what format4.py describes.
 - From format-5 (0.7.0) on, it also has what format5.py describes.
 - From format-6 (0.8.0) on, it also has what format6.py describes.
+- From format-7 (0.9.0) on, it also has what format7.py describes.
 
-No message is in flight. expected.json is what the release itself reads from its data.
+Unless those files say so, no message is in flight. expected.json is what the release itself reads from its data.
 
 The test opens a copy, or restores the backup. It reads the content, publishes to every subscription, kills and restarts
 the nodes, reads it again and drains every queue. It then checks the lists in Interfaces. It exits with 1 at the first
@@ -51,6 +52,7 @@ import format3  # noqa: E402
 import format4  # noqa: E402
 import format5  # noqa: E402
 import format6  # noqa: E402
+import format7  # noqa: E402
 import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
@@ -110,6 +112,8 @@ def steps(cluster, release):
         yield "definitions", format5.drain(nodes[0])
     if format6.is_in(release):
         yield "queues", format6.drain(nodes[0])
+    if format7.is_in(release):
+        yield "fingerprints", format7.drain(nodes[0])
     if release in STREAM_RELEASES:
         yield "history", log_stream.drain(nodes)
     if release in (SINK_RELEASE, *STREAM_RELEASES):
