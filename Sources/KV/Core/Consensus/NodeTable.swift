@@ -182,8 +182,16 @@ extension ConsensusMachine {
         for group in groups.values
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {
             group.node.wake()
+            // A leader that still exists must wake too, or its followers would depose it.
+            requestHeartbeat(from: group.node.leader, in: group)
             markDirty(group)
         }
+    }
+
+    /// A quiescent leader that gets this unsolicited response wakes up, and sends heartbeats.
+    private func requestHeartbeat(from replica: ReplicaID, in group: RangeGroup) {
+        let (own, term) = (group.node.id, group.node.term)
+        send(RaftMessage(.heartbeatResponse, to: replica, from: own, term: term), of: group)
     }
 
     /// Reports silent and excluded nodes to the home worker of the `system` leader, which fences
@@ -235,9 +243,7 @@ extension ConsensusMachine {
             (peers.ticks - group.heardAt) % options.electionTicks == 1
         else { return }
         for (replica, _) in group.members.nodes where replica != own {
-            send(
-                RaftMessage(.heartbeatResponse, to: replica, from: own, term: group.node.term),
-                of: group)
+            requestHeartbeat(from: replica, in: group)
         }
     }
 
