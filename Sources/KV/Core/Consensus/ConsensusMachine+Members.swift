@@ -155,12 +155,14 @@ extension ConsensusMachine {
     func receiveReplicaGone(_ gone: ReplicaName, from peer: NodeID) {
         guard let group = groups[gone.range] else { return }
         if group.node.id == gone.replica, gone.lastIndex < group.forcedIndex { return }
-        if detectFork(in: gone.history, upTo: gone.lastIndex, group, from: peer) { return }
-        applyKnown(gone.history, upTo: gone.lastIndex, group)
-        if group.node.id == gone.replica { return retire(group) }
-        guard group.node.role == .leader, group.members.node(of: gone.replica) != nil else {
-            return
+        if !group.supersedes(gone.history, upTo: gone.lastIndex) {
+            if detectFork(in: gone.history, upTo: gone.lastIndex, group, from: peer) { return }
+            applyKnown(gone.history, upTo: gone.lastIndex, group)
+            if group.node.id == gone.replica { return retire(group) }
         }
+        guard group.node.role == .leader, group.node.id != gone.replica,
+            group.members.node(of: gone.replica) != nil
+        else { return }
         group.lost.insert(gone.replica)
         // Start a reconfiguration, so that the lost replica's node gets a new one.
         if group.reconfiguration == nil {

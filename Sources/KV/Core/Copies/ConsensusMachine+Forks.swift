@@ -28,9 +28,9 @@ extension ConsensusMachine {
     func detectFork(
         in history: TermHistory, upTo end: UInt64, _ group: RangeGroup, from peer: NodeID
     ) -> Bool {
-        let index = min(end, group.node.appliedIndex)
-        let entry = EntryID(term: history.term(at: index) ?? 0, index: index)
-        return group.contradicts(entry) && recordFork(at: entry, group, peer)
+        let entry = group.lastShared(with: history, upTo: end)
+        return group.contradicts(entry)
+            && (group.supersedes(history, upTo: end) || recordFork(at: entry, group, peer))
     }
 
     /// Tells a follower where this leader's log ends, if it has acknowledged a later entry. Probes
@@ -58,6 +58,20 @@ extension ConsensusMachine {
 }
 
 extension RangeGroup {
+    /// Whether a recovery has replaced the end of that history here. The operator has then accepted
+    /// its loss, and it says nothing about this replica.
+    func supersedes(_ other: TermHistory, upTo end: UInt64) -> Bool {
+        let entry = lastShared(with: other, upTo: end)
+        guard entry.term > 0, let own = committedTerm(at: entry.index) else { return false }
+        return entry.term / RecoveryLimits.termLeap < own / RecoveryLimits.termLeap
+    }
+
+    /// The other history's entry at the last index that this replica has applied too.
+    fileprivate func lastShared(with other: TermHistory, upTo end: UInt64) -> EntryID {
+        let index = min(end, node.appliedIndex)
+        return EntryID(term: other.term(at: index) ?? 0, index: index)
+    }
+
     /// Nil if the entry is not committed here, or is older than the history.
     fileprivate func committedTerm(at index: UInt64) -> UInt64? {
         if index <= node.appliedIndex { return history.term(at: index) }
