@@ -8,7 +8,10 @@ final class FleetDevice {
     private static let retryInterval = 250
 
     let actor: SimulatedActor
+    /// When it noticed that a connection had ended.
+    private(set) var connectionEnds: [Int] = []
     private let world: World
+    private var wasConnected = false
     private var wakesAt = 0
     private var hasUploaded = false
 
@@ -27,7 +30,12 @@ final class FleetDevice {
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         actor.receive(world.now, &journal)
+        if wasConnected, actor.client.link == nil {
+            wasConnected = false
+            connectionEnds.append(world.now)
+        }
         if actor.client.link == nil, world.now >= wakesAt {
+            wasConnected = true
             wakesAt = world.now + Self.retryInterval
             actor.connect(to: world.rig.anyWorker(of: nil, &random))
         }

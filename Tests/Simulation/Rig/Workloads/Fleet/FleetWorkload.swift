@@ -127,7 +127,8 @@ final class FleetWorkload: Workload {
         journal.recordAcknowledged(backend.actor)
         let commands = journal.acknowledged("commands/#")
         var missingCount = 0
-        for actor in devices.map(\.actor) {
+        for device in devices {
+            let actor = device.actor
             let (name, arrivals) = (actor.client.clientID, actor.firstArrivals)
             for complaint in actor.client.complaints { journal.failRegardless(complaint) }
             guard actor.client.tenant == tenant else {
@@ -139,7 +140,7 @@ final class FleetWorkload: Workload {
             }
             journal.checkReceived(actor)
             let queue = QueueJournal(
-                journal.messages("commands/#"), actor, settled: settled, mayLinger: mayLinger)
+                journal.messages("commands/#"), device, settled: settled, mayLinger: mayLinger)
             for command in commands {
                 journal.expectDelivery(
                     arrivals[command.payload] != nil,

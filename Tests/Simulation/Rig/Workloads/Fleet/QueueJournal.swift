@@ -13,17 +13,24 @@ struct QueueJournal {
     private var positions: [String: Int] = [:]
 
     /// `settled` gives the time by which an acknowledgement that is sent at some time has taken
-    /// effect. `mayLinger` tells whether a message may have been queued although it never arrived.
+    /// effect. `mayLinger` tells whether a message may leave the queue without being delivered.
     init(
-        _ messages: [SentMessage], _ device: SimulatedActor, settled: (Int) -> Int,
+        _ messages: [SentMessage], _ fleetDevice: FleetDevice, settled: (Int) -> Int,
         mayLinger: (SentMessage) -> Bool
     ) {
+        let device = fleetDevice.actor
         let firsts = device.firstArrivals
         let arrivals = zip(device.client.received.map(\.payload), device.receivedAt)
         let lasts = Dictionary(arrivals, uniquingKeysWith: max)
         for message in messages {
             positions[message.payload] = stays.count
-            let end = lasts[message.payload].map(settled) ?? (mayLinger(message) ? .max : 0)
+            let last = lasts[message.payload]
+            var end = last.map(settled) ?? 0
+            // A PUBACK can be lost with its connection. Only a redelivery would have shown that.
+            let mayBeOpen = last.map { last in
+                fleetDevice.connectionEnds.contains { (last...end).contains($0) }
+            }
+            if mayBeOpen != false, mayLinger(message) { end = .max }
             stays.append(Stay(message: message, firstArrival: firsts[message.payload], end: end))
         }
     }
