@@ -49,13 +49,11 @@ struct LivenessTracker: ~Copyable {
     /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant, leasedUntil: Instant) {
         // The estimate must not be late: a dead node's clients may have published elsewhere since.
-        var (end, span) = (leasedUntil, RangeLimits.leaseTime)
+        // The previous leader may have granted the lease just before it would have fenced a node.
+        var (end, span) = (leasedUntil, RangeLimits.leaseTime + RangeLimits.silenceMax)
         if leasedUntil == .zero {
             // This host has just started, and its peers may have served through several elections.
             (end, span) = (now, view == nil ? .zero : RangeLimits.workerStallMax)
-        } else if leasedUntil > now {
-            // The previous leader has handed over, perhaps just before it would have fenced a node.
-            span += RangeLimits.silenceMax
         }
         followedAt = Instant(
             nanoseconds: end.nanoseconds - min(UInt64(span.nanoseconds), end.nanoseconds))
