@@ -170,6 +170,31 @@ struct ClusterTests {
         #expect(second.disconnect?.reasonCode == .sessionTakenOver)
     }
 
+    @Test("new clients do not wait for the next lease after their range's leader has moved")
+    func connectAfterTransfer() throws {
+        let rig = Self.rig(3)
+        let name = SessionName(tenant: TenantName.standard.bytes, clientID: Array("client".utf8))
+        let key = InboxKeys.routingKey(name)
+        func range() -> RangeDescriptor? {
+            rig.rigWorkers[0].worker.client.map.descriptor(.inbox, at: key)
+        }
+        for _ in 0..<6 {
+            // Each move begins just after a regular renewal.
+            let start = (rig.now + .seconds(2)).nextMultiple(of: RangeLimits.leaseRenewAfter)
+            #expect(rig.run(20_000) { rig.now > start })
+            let old = try #require(range())
+            let leader = try #require(rig.rigWorkers.firstIndex { $0.worker.address == old.leader })
+            let next = rig.id(of: (leader / rig.options.workers + 1) % 3)
+            _ = RigAdminClient(rig).post(.changeRange(old.id, .transfer(to: next)), to: leader)
+            try #require(rig.run(20_000) { range()?.leader?.node == next })
+            let client = RigClient(rig, "client")
+            client.connect(to: 0)
+            #expect(rig.settle([client]) { client.isConnected })
+            #expect(rig.now < start + RangeLimits.leaseRenewAfter)
+            client.leave()
+        }
+    }
+
     @Test("an owner resync includes an owner that was established by a response in the same mail")
     func wantedBehindResponse() throws {
         let rig = Rig(seed: 7)

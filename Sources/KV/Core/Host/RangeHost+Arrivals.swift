@@ -30,9 +30,7 @@ extension RangeHost {
                 wakeBalancer()
             } else if kind == .routeLease {
                 let update = try LeaseUpdate(body)
-                if update.range.store == .system {
-                    nodeRegistryKnownAt = update.askedAt
-                }
+                if update.range.store == .system { confirmNodeRegistry(at: update.askedAt) }
             } else if kind == .clusterView {
                 let unfit = clusterView.unfit
                 try liveness.receiveView(body)

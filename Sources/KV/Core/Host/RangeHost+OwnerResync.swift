@@ -57,6 +57,20 @@ extension RangeHost {
         }
     }
 
+    /// A resync also needs a lease on `system` that its node requested after it began. If this
+    /// worker holds that lease, it does not let new clients wait for the next regular renewal.
+    package func renewNodeRegistry(for request: OwnerResyncRequest) {
+        guard request.leader.node == address.node, let system = replicaByID[.system] else { return }
+        system.lease.renewEarly()
+        leasesDue = min(leasesDue, system.lease.renewAt)
+    }
+
+    /// Records that the node registry was current at `time`, which may complete a resync.
+    func confirmNodeRegistry(at time: Instant) {
+        nodeRegistryKnownAt = time
+        if replicas.contains(where: { $0.ownerResync != nil }) { leasesDue = .zero }
+    }
+
     /// Handles a worker's `OwnerResyncDone`.
     func takeOwnerResync(_ item: HostItem, of replica: RangeReplica) {
         let bytes = RawSpan(_unsafeBytes: payload(of: item, replica))

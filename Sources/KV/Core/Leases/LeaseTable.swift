@@ -29,6 +29,10 @@ struct HeldLease {
         renewAt = now.nextMultiple(of: RangeLimits.leaseRenewAfter)
     }
 
+    mutating func renewEarly() {
+        renewAt = min(renewAt, askedAt.last.map { $0 + RangeLimits.earlyRenewAfter } ?? .zero)
+    }
+
     /// Assigns the next request number and records the send time.
     mutating func recordRequest(at now: Instant) {
         number += 1

@@ -84,8 +84,10 @@ extension RangeLimits {
     package static let leaseTime: Duration = .seconds(1)
     package static let leaseMargin: Duration = .milliseconds(100)
     package static let leaseRenewAfter: Duration = .milliseconds(300)
+    /// The least time between a lease request and one that is sent ahead of its schedule.
+    package static let earlyRenewAfter: Duration = .milliseconds(50)
     /// The most lease requests that may still be granted: as many as are sent within `leaseTime`.
-    package static let leaseRequestsMax = 4
+    package static let leaseRequestsMax = 24
     /// The most workers that hold a cache lease on one range. Further workers query every publish.
     package static let cacheLeasesMax = 4_096
     /// A worker stops renewing its cache leases after this long without a publish. A leader forgets

@@ -91,6 +91,7 @@ extension Worker {
             return
         }
         guard cluster.accept(wanted, client) else { return }
+        host.renewNodeRegistry(for: wanted)
         // A response from the previous leader may have arrived in the same mail. Process it first,
         // so that any connection that it made an owner is announced too.
         drainCompletions()
