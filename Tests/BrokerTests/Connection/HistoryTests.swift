@@ -172,6 +172,21 @@ struct HistoryTests {
         #expect(watcher.received.map(\.payload) == ["online", "offline", "back"])
     }
 
+    @Test("a will replaces what another client retained just before the leader of system died")
+    func willOfLostLeader() throws {
+        let stage = try stage(nodes: 3)
+        let leader = try #require(
+            stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.system, at: []) })
+        let other = (leader + 1) % 3
+        let (device, backend) = (device(stage, to: leader), stage.client("backend", to: other))
+        stage.pass([device, backend], for: .seconds(2))
+        backend.publish("status", "seen", qos: .atLeastOnce, retain: true)
+        stage.pass([device, backend], for: .milliseconds(500))
+        stage.rig.kill(leader, losesPower: false)
+        stage.pass([backend], for: .seconds(10))
+        #expect(retained(stage, at: other) == ["offline"])
+    }
+
     @Test(
         "a slow link to a subscriber lets nothing overtake a last publish or a will",
         arguments: [QoS.atMostOnce, .atLeastOnce], ["last", "offline"])

@@ -47,17 +47,20 @@ struct LivenessTracker: ~Copyable {
     func isExcluded(_ node: NodeID) -> Bool { view?.excluded.contains(node) == true }
 
     /// Starts liveness tracking when this host becomes the leader of `system`.
-    mutating func beginLeading(at now: Instant, leasedUntil: Instant) {
+    mutating func beginLeading(at now: Instant, after lease: HeldLease) {
+        aliveAt = [:]
         // The estimate must not be late: a dead node's clients may have published elsewhere since.
         // The previous leader may have granted the lease just before it would have fenced a node.
-        var (end, span) = (leasedUntil, RangeLimits.leaseTime + RangeLimits.silenceMax)
-        if leasedUntil == .zero {
+        var (end, span) = (lease.until, RangeLimits.leaseTime + RangeLimits.silenceMax)
+        if lease.until == .zero {
             // This host has just started, and its peers may have served through several elections.
             (end, span) = (now, view == nil ? .zero : RangeLimits.workerStallMax)
+        } else if lease.until <= now, let grantor = lease.grantor {
+            // The lost leader itself was alive when it granted the lease.
+            aliveAt[grantor] = lease.until + (.zero - RangeLimits.leaseTime)
         }
         followedAt = Instant(
             nanoseconds: end.nanoseconds - min(UInt64(span.nanoseconds), end.nanoseconds))
-        aliveAt = [:]
         leadingSince = now
         checkedAt = now
         silences = [:]

@@ -24,7 +24,7 @@ extension RangeHost {
                 // Queue it, so that it is processed after the announcements that it concludes.
                 enqueue(.ownerResync, from: sender, replica) { $0.append(body) }
             } else if kind == .leaseGrant {
-                try receiveGrant(body)
+                try receiveGrant(body, from: sender)
             } else if kind == .nodeRegistry {
                 try receiveNodeRegistry(body)
                 wakeBalancer()

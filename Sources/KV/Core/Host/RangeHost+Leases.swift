@@ -85,7 +85,7 @@ extension RangeHost {
         if replica.logIndex > replica.lease.reportedIndex { sendLeaseRequest(replica, number: 0) }
     }
 
-    func receiveGrant(_ body: RawSpan) throws(ByteShortage) {
+    func receiveGrant(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
         let grant = try LeaseGrant(body, reader: &reader)
         guard let replica = replicaByID[grant.range],
@@ -94,6 +94,7 @@ extension RangeHost {
         // An idle range has few entries, and one that an election has delayed would set its time
         // back.
         if !replica.isLeading { replica.clock.hear(grant.time, at: now, steadyTime) }
+        replica.lease.grantor = sender.node
         replica.lease.recordGrant(
             until: askedAt + .milliseconds(Int64(min(grant.milliseconds, 60_000))),
             behind: grant.commitIndex, grant.time, at: now)

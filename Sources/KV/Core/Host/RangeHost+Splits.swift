@@ -242,7 +242,7 @@ extension RangeHost {
             beginGranting(replica)
             beginOwnerResync(replica)
             if replica.descriptor.id == .system {
-                liveness.beginLeading(at: now, leasedUntil: replica.lease.until)
+                liveness.beginLeading(at: now, after: replica.lease)
             }
         }
         // A repeated fence would restart the wait of postponed wills.

@@ -18,6 +18,8 @@ struct HeldLease {
     /// request has been sent. At most `RangeLimits.leaseRequestsMax`.
     private var askedAt: [Instant] = []
     var renewAt = Instant.zero
+    /// The node that sent the latest grant.
+    var grantor: NodeID?
     /// The expiry time last reported to this node's workers.
     var reported = Instant.zero
     /// The value of `visibleIndex` last reported to the leader.
