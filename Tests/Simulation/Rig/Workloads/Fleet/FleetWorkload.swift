@@ -26,6 +26,7 @@ final class FleetWorkload: Workload {
     private var deniedFrom = Int.max
     private var deniedUntil = 0
     private var quotaSpan = 0..<0
+    private var deathTimes: [Int] = []
 
     init(_ world: World) {
         self.world = world
@@ -45,6 +46,7 @@ final class FleetWorkload: Workload {
     var isSettled: Bool { backend.actor.isSettled && devices.allSatisfy(\.actor.isSettled) }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
+        while deathTimes.count < world.rig.deaths { deathTimes.append(world.now) }
         backend.act(&random, &journal)
         for device in devices { device.act(&random, &journal) }
         guard backend.canPublish, sentBytes < Self.commandBytesMax, world.publishes(&random) else {
@@ -147,7 +149,7 @@ final class FleetWorkload: Workload {
                     isExcused: mayLose(command, queue),
                     "\(name) lost '\(command.payload)' of \(command.step) without a reason")
                 guard let time = arrivals[command.payload] else {
-                    missingCount += 1
+                    if !mayExpireUncounted(command) { missingCount += 1 }
                     continue
                 }
                 if command.payload.contains(Self.secretTopic), denial.contains(command.step),
@@ -171,6 +173,16 @@ final class FleetWorkload: Workload {
             scenario.has(.balancer) || scenario.has(.rangeChanges) || scenario.has(.homeMoves)
         return world.history.endOfCalm(
             movesLeaders ? World.spreadTime : Self.acknowledgementTime, from: time)
+    }
+
+    /// A leader counts an expiry when it applies its entry, so the count can die with the leader.
+    private func mayExpireUncounted(_ command: SentMessage) -> Bool {
+        guard world.scenario.has(.commandExpirySeconds) else { return false }
+        // The expiry is rounded to seconds.
+        let lifetime = 1_000 * world.scenario[.commandExpirySeconds]
+        let start = command.step + lifetime - 1_000
+        let end = settled(command.acknowledgedAt + lifetime + 1_000)
+        return deathTimes.contains { start <= $0 && $0 <= end }
     }
 
     private func mayLinger(_ command: SentMessage) -> Bool {
