@@ -305,8 +305,6 @@ if !coreOnly {
             name: "Integrations",
             dependencies: [
                 "Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
         module(
             "Connectors",

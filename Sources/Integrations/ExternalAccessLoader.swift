@@ -77,7 +77,7 @@ package final class ExternalAccessLoader: Sendable {
         var keySet: RemoteKeySet?
         let options = configuration.authentication
         if configuration.loginMethods.contains(.jwt) {
-            _ = BackgroundTasks.group
+            _ = BackgroundTasks.thread
             let keys = try TokenKeyFiles.read(options.jwt, warn: environment.warn)
             if !options.jwt.jwksURL.isEmpty {
                 keySet = try RemoteKeySet(

@@ -17,6 +17,7 @@ enum CallRules {
     /// The files that may read a clock. They pass the time on as an argument.
     static let clockReaders = [
         "Sources/EventLoops/", "Sources/apus/", "Sources/Ctl/", "Sources/ApusKit/",
+        "Sources/Integrations/HTTP/MonotonicClock",
     ]
     /// The files that may use system randomness. They pass a seed on as an argument.
     static let randomReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/Base/Crypto/"]

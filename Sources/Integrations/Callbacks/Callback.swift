@@ -55,8 +55,8 @@ final class Callback<Service: CallbackService>: Sendable {
                 queue: CallbackQueue(
                     slotsMax: limits.connections, waitingMax: CallbackLimits.waitingMax,
                     bytesMax: CallbackLimits.waitingBytesMax)))
-        // Callbacks are created off the loops, which later start their tasks through this group.
-        _ = BackgroundTasks.group
+        // Callbacks are created off the loops, which later start their tasks through this thread.
+        _ = BackgroundTasks.thread
     }
 
     /// Returns the outcome immediately, or returns nil and later calls `completion` exactly once.

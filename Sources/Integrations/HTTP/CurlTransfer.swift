@@ -1,6 +1,6 @@
+import Base
 import CCurl
 import COpenSSL
-import NIOCore
 
 /// One exchange as a libcurl easy handle, with the response so far. Confined to the thread of its
 /// `HTTPTransport`, and bounded by the limits of the exchange.
@@ -27,7 +27,7 @@ final class CurlTransfer {
     private var excess: HTTPFailure?
     private let isDownload: Bool
     /// Set for `HTTPExchange.allowsSlowTransfer`, which libcurl's own timeout cannot express.
-    private var progress: (bytes: Int, timeout: TimeAmount, deadline: NIODeadline)?
+    private var progress: (bytes: Int, timeout: Duration, deadline: Instant)?
 
     /// `milliseconds` is what remains of the exchange's timeout, and must be positive.
     init(
@@ -52,11 +52,11 @@ final class CurlTransfer {
         guard exchange.allowsSlowTransfer else { return }
         try set(CURLOPT_TIMEOUT_MS, 0)
         try check(apus_curl_limit_unsent(handle, Self.unsentBytesMax))
-        progress = (0, TimeAmount(exchange.timeout), .now() + .milliseconds(Int64(milliseconds)))
+        progress = (0, exchange.timeout, MonotonicClock.now + .milliseconds(milliseconds))
     }
 
     /// When the transport must end the transfer. Nil if libcurl does that.
-    func renewedDeadline(now: NIODeadline) -> NIODeadline? {
+    func renewedDeadline(now: Instant) -> Instant? {
         guard let (bytes, timeout, deadline) = progress else { return nil }
         let moved =
             isDownload ? body.count : Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))

@@ -2,7 +2,6 @@ import Base
 import CCurl
 import COpenSSL
 import Glibc
-import NIOCore
 
 /// The connections to one HTTP server, through the system's libcurl. Safe to use from any thread
 /// but a loop, whose CPU affinity its thread would inherit.
@@ -56,7 +55,7 @@ package final class HTTPTransport: Sendable {
 
     private struct Job: Sendable {
         let exchange: HTTPExchange
-        let deadline: NIODeadline
+        let deadline: Instant
         let completion: @Sendable (Outcome) -> Void
     }
 
@@ -68,7 +67,7 @@ package final class HTTPTransport: Sendable {
 
     private typealias Transfers = [UnsafeMutableRawPointer: (transfer: CurlTransfer, job: Job)]
 
-    private static let idleTime = TimeAmount.seconds(4)
+    private static let idleTime = Duration.seconds(4)
 
     private static let hasStartedLibrary: Bool = {
         // OpenSSL writes to sockets without MSG_NOSIGNAL.
@@ -120,7 +119,7 @@ package final class HTTPTransport: Sendable {
     ) {
         guard let multi else { return completion(.failure(.unreachable("libcurl cannot start"))) }
         let job = Job(
-            exchange: exchange, deadline: .now() + TimeAmount(exchange.timeout),
+            exchange: exchange, deadline: MonotonicClock.now + exchange.timeout,
             completion: completion)
         let hadThread = state.withLock { state in
             let previous = state.waiting.lastIndex { $0.deadline <= job.deadline }
@@ -158,14 +157,14 @@ package final class HTTPTransport: Sendable {
 
     private func transferUntilIdle(pool: UnsafeMutableRawPointer?) {
         var transfers = Transfers()
-        var idleEnd = NIODeadline.now() + Self.idleTime
+        var idleEnd = MonotonicClock.now + Self.idleTime
         while true {
             startWaiting(&transfers, pool: pool)
-            if !transfers.isEmpty { idleEnd = .now() + Self.idleTime }
+            if !transfers.isEmpty { idleEnd = MonotonicClock.now + Self.idleTime }
             var running: Int32 = 0
             curl_multi_perform(multi, &running)
             if finishEnded(&transfers) { continue }
-            guard NIODeadline.now() < idleEnd || !transfers.isEmpty else { return }
+            guard MonotonicClock.now < idleEnd || !transfers.isEmpty else { return }
             var next = min(state.withLock { $0.waiting.first?.deadline } ?? idleEnd, idleEnd)
             if finishSilent(&transfers, next: &next) { continue }
             // libcurl shortens the wait to its own next timeout.
@@ -175,7 +174,7 @@ package final class HTTPTransport: Sendable {
 
     /// Fails the waiting jobs whose time is up, and starts as many others as there is room for.
     private func startWaiting(_ transfers: inout Transfers, pool: UnsafeMutableRawPointer?) {
-        let (now, room) = (NIODeadline.now(), settings.connectionsMax - transfers.count)
+        let (now, room) = (MonotonicClock.now, settings.connectionsMax - transfers.count)
         let jobs = state.withLock { state in
             let expired = state.waiting.prefix { $0.deadline <= now }.count
             let jobs = Array(state.waiting.prefix(expired + room))
@@ -221,8 +220,8 @@ package final class HTTPTransport: Sendable {
 
     /// Fails the transfers that have stood still for their timeout, and returns whether there were
     /// any. Lowers `next` to the deadlines of the others.
-    private func finishSilent(_ transfers: inout Transfers, next: inout NIODeadline) -> Bool {
-        let (before, now) = (transfers.count, NIODeadline.now())
+    private func finishSilent(_ transfers: inout Transfers, next: inout Instant) -> Bool {
+        let (before, now) = (transfers.count, MonotonicClock.now)
         for (handle, running) in transfers {
             guard let deadline = running.transfer.renewedDeadline(now: now) else { continue }
             next = min(next, deadline)
@@ -242,7 +241,7 @@ package final class HTTPTransport: Sendable {
     }
 
     /// Rounds up, and is zero once the deadline has passed.
-    private static func milliseconds(until deadline: NIODeadline) -> Int {
-        Int((max((deadline - .now()).nanoseconds, 0) + 999_999) / 1_000_000)
+    private static func milliseconds(until deadline: Instant) -> Int {
+        Int((deadline.nanoseconds(since: MonotonicClock.now) + 999_999) / 1_000_000)
     }
 }

@@ -69,8 +69,8 @@ package final class OutboundHTTP: Sendable {
         self.settings = settings
         self.requestsMax = requestsMax
         self.route = route
-        // Clients are created off the loops, which later start their tasks through this group.
-        _ = BackgroundTasks.group
+        // Clients are created off the loops, which later start their tasks through this thread.
+        _ = BackgroundTasks.thread
     }
 
     /// Returns why `url` cannot be requested, or nil if it can.
