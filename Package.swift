@@ -247,8 +247,6 @@ if !coreOnly {
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
-        // Used only by Perf.
-        .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.1.3"),
     ]
     products += [
         .executable(name: "apus", targets: ["apus"]),
@@ -371,7 +369,6 @@ if !coreOnly {
             name: "PerfLoad",
             dependencies: [
                 "Base", "MQTT", "WebSocket", "EventLoops", "CLinux", "JSONCoding", "PerfReport",
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
             ], path: "Perf/Load", swiftSettings: swiftSettings),
         tests(
             "PerfTests",

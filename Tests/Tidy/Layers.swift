@@ -147,7 +147,7 @@ enum Layers {
     /// modules.
     static let librariesOfTests: Set<String> = [
         "Testing", "Foundation", "FoundationEssentials", "FoundationNetworking", "TestKit",
-        "Synchronization", "Glibc", "Histogram", "ArgumentParser",
+        "Synchronization", "Glibc", "ArgumentParser",
         // The tests of each module run a short sample of its fuzz targets.
         "fuzz",
         // The micro-benchmarks, whose ceilings and counters are tested.
