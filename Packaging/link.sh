@@ -34,19 +34,12 @@ essentials=$resources/linux/libFoundationEssentials.a
 # glibc 2.36.
 smaller=(-Xlinker --no-export-dynamic -Xlinker --icf=safe -Xlinker -z -Xlinker pack-relative-relocs)
 
-# Hummingbird 2.26 codes forms with the full Foundation, which needs ICU. Apus reads no forms, and the
-# linker takes an object from an archive only if something refers to it.
-forms='/Hummingbird\.build/(URLEncodedForm|URI\+decodeQuery)'
-find -H "$release" -regextype posix-extended -regex ".*$forms.*\.o" -print0 |
-    xargs --null ar rcs "$output/forms.a"
-
 link() { # product, further arguments
     local product=$1 module=${1//-/_}
     shift
-    grep -Ev "$forms" "$release/$product.product/Objects.LinkFileList" >"$output/objects"
     # Carried libraries are in lib/apus. Unlike RUNPATH, RPATH also finds their dependencies.
     swiftc -static-stdlib -use-ld=lld -emit-executable -module-name "$module" -o "$output/$product" \
-        "@$output/objects" "$output/forms.a" \
+        "@$release/$product.product/Objects.LinkFileList" \
         -Xlinker --defsym -Xlinker "main=${module}_main" -Xlinker --gc-sections \
         -Xlinker --build-id=sha1 -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now \
         -Xlinker --disable-new-dtags -Xlinker "-rpath=\$ORIGIN/../lib/apus" \
@@ -57,4 +50,4 @@ link() { # product, further arguments
 link apus "$output/commit.o" -Xlinker --export-dynamic-symbol=apus_build_commit \
     -ljemalloc -lrocksdb -lcurl -lyaml
 link apus-perf -lyaml
-rm "$output"/{commit.o,forms.a,objects}
+rm "$output/commit.o"

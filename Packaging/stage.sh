@@ -4,13 +4,12 @@
 #
 #   Packaging/stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY
 #
-# PROGRAM_DIRECTORY is the output of link.sh. CHECKOUTS is where the Swift packages' sources are.
+# PROGRAM_DIRECTORY is the output of link.sh.
 set -euo pipefail
 umask 022
 programs=${1:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 target=${2:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 repository=$(dirname "$0")/..
-checkouts=${CHECKOUTS:-$repository/.build/checkouts}
 # Raise this only with the reason in the commit. Full Foundation alone would add about 40 MB.
 apus_bytes_max=48000000
 
@@ -54,21 +53,10 @@ install -D -m 644 -t "$share/doc/apus/examples/scenarios" "$repository"/Perf/Sce
 install -D -m 644 -t "$share/doc/apus/examples/kubernetes" "$repository"/Packaging/kubernetes/*
 
 {
-    echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception) and"
-    echo "code from the following Swift packages."
-    for notice in "$checkouts"/*/{LICENSE,NOTICE}*; do
-        [ -f "$notice" ] || continue
-        printf '\n===== %s =====\n\n' "${notice#"$checkouts"/}"
-        cat "$notice"
-    done
+    echo "Apus links the Swift runtime (Apache License 2.0 with Runtime Library Exception)."
     printf '\n===== Chart.js, in the web console =====\n\n'
     cat "$repository/Sources/Admin/Resources/Console/vendor/LICENSE"
 } >"$share/doc/apus/THIRD-PARTY-NOTICES"
-
-# Package.swift allows newer versions, so a release can be rebuilt only with this list.
-for checkout in "$checkouts"/*/; do
-    echo "$(basename "$checkout") $(git -C "$checkout" describe --tags --always)"
-done >"$share/doc/apus/SWIFT-PACKAGES"
 
 rm -rf "$target"
 mv "$stage" "$target"
