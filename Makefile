@@ -24,11 +24,9 @@ build = $(if $(PREBUILT),,$(COMPILE) --product $(1))
 BUILD_TESTS = $(COMPILE) --build-tests
 RUN_TESTS = $(SWIFT) test $(RELEASE) --skip-build
 CHOSEN_TESTS = $(if $(FILTER),--filter $(FILTER)) $(if $(SKIP),--skip $(SKIP))
-# Builds and runs the tests of the targets that .ci/swift_targets.py prints for $(1). `--build-tests` would also build
-# the plugins of ArgumentParser, with a second copy of that package.
+# Builds and runs the tests of the targets that .ci/swift_targets.py prints for $(1).
 test_targets = set -e; APUS_TESTS=$$(python3 -B .ci/swift_targets.py $(1)); export APUS_TESTS; \
-	for name in $$APUS_TESTS; do case $$name in apus | apus-perf) $(COMPILE) --product $$name;; esac; done; \
-	$(COMPILE) --product apusPackageTests; \
+	$(BUILD_TESTS); \
 	$(RUN_TESTS) $(CHOSEN_TESTS)
 DEBUG = --scratch-path .build-debug -debug-info-format $(DEBUG_INFO)
 COMPILE_DEBUG = $(ALLOCATOR) $(SWIFT) build $(DEBUG)

@@ -67,8 +67,8 @@ run-tests: ## run the Swift tests as `make build-tests` has built them [FILTER=N
 perf-test: deps ## build and run the Swift tests of the load generator and the benchmarks [FILTER=Name] [SKIP=Name]
 	$(call test_targets,--perf)
 
-# Without Swift packages, the manifest differs, but the flags do not: the modules in .build are reused.
-core: deps ## build and test only the modules that need no Swift package [FILTER=Name]
+# APUS_CORE omits targets, but changes no flags: the modules in .build are reused.
+core: deps ## build and test only the core, without the control plane and the command lines [FILTER=Name]
 	APUS_CORE=1 $(BUILD_TESTS)
 	APUS_CORE=1 $(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
 
@@ -202,7 +202,7 @@ soak: deps ## check random traffic through one node, with both pollers [ARGS="SE
 	$(call build,check-history)
 	Tests/Conformance/soak.sh $(ARGS)
 
-# APUS_CORE keeps the large libraries out of these two builds.
+# APUS_CORE keeps the control plane out of these two builds, and `apus`, whose jemalloc replaces the allocator.
 sanitize: deps ## run the core tests under AddressSanitizer and ThreadSanitizer [FILTER=Name]
 	ASAN_OPTIONS=detect_leaks=0 APUS_CORE=1 $(SWIFT) test --sanitize=address --build-path .build-address \
 		$(if $(FILTER),--filter $(FILTER))

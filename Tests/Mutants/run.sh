@@ -54,7 +54,6 @@ perl -MFile::Find -MFile::Compare -MFile::Copy -MFile::Path -e '
 ' "$copy/fresh" "$copy/tree" || exit 1
 rm -rf "$copy/fresh"
 
-export APUS_CORE=1
 export SWIFT_BACKTRACE=enable=no # many mutants break an invariant, and a backtrace takes seconds
 unset APUS_STRICT APUS_MUTANT # a mutant may leave code without use
 words=("$@")
@@ -143,6 +142,13 @@ built=$copy/wanted
 [ -z "${APUS_MUTANTS_DIR:-}" ] || built=$copy/mutants
 modules="$(cut -f 2 "$built" | sed -E 's/^(simulate[a-z-]*) .*/\1/' | tr ' ' '\n' |
     grep -oE '^([A-Z][A-Za-z]*|simulate[a-z-]*)' | sort -u | xargs)"
+# APUS_TESTS omits the fuzz slices unless it names `fuzz`, and they detect some mutants.
+for module in $modules; do
+    if grep -rqsx 'import fuzz' "$copy/tree/Tests/$module"; then
+        modules+=" fuzz"
+        break
+    fi
+done
 echo "building $modules"
 (cd "$copy/tree" && APUS_TESTS="$modules" make -o deps build-tests >"$copy/build.log" 2>&1) || {
     grep -m 5 -A 3 'error:' "$copy/build.log"

@@ -10,7 +10,7 @@ rm -rf "$build/profiles"
 
 objects=()
 for product in simulate simulate-groups simulate-ranges; do
-    APUS_CORE=1 swift build -c release --build-path "$build" --product $product \
+    swift build -c release --build-path "$build" --product $product \
         -Xswiftc -profile-generate -Xswiftc -profile-coverage-mapping
     objects+=(-object "$build/release/$product")
 done
