@@ -2,7 +2,7 @@
 
 SwiftPM compiles a file again if its path or its modification time changes. The cache folder holds:
 
-    checkout/         the copy, with its own .build* folders and Package.resolved
+    checkout/         the copy, with its own .build* folders
     lock              locked for the length of a run
     swift-version     the compiler of the builds
     python-version    the interpreter of the virtual environments
@@ -62,7 +62,7 @@ def remove(path: Path) -> None:
 
 
 def is_generated(name: Path) -> bool:
-    return name.parts[0].startswith(".build") or name.parts[0] in (".git", "Package.resolved")
+    return name.parts[0].startswith(".build") or name.parts[0] == ".git"
 
 
 def source_files(root: Path) -> set[Path]:
@@ -135,7 +135,7 @@ def update(root: Path, checkout: Path) -> None:
         raise Unusable(f"{checkout} contains something other than Apus")
     files = source_files(root)
     swift = output(root, *shlex.split(os.environ.get("SWIFT") or "swift"), "--version")
-    discard_if_changed(swift_stamp, swift, [checkout / name for name in (".build", ".build-debug", "Package.resolved")])
+    discard_if_changed(swift_stamp, swift, [checkout / ".build", checkout / ".build-debug"])
     discard_if_changed(checkout.with_name("python-version"), f"{sys.base_prefix} {sys.version}\n",
                        [checkout / ".build-lint", checkout / ".build-python"])
     remove_stale(checkout, files)

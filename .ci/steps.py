@@ -64,7 +64,6 @@ def setup(*package_groups: str) -> Step:
     """Installs everything first, because apt and pip cannot run twice at a time."""
     commands = [f"Packaging/install-deps.sh --{group}" for group in package_groups]
     commands += ["make .build-lint/installed .build-python/installed"]
-    commands += [f"{RECOVERING} .build ${{SWIFT:-swift}} package resolve"]
     return Step("setup", "; ".join(commands), SERIAL, 20)
 
 

@@ -34,7 +34,7 @@ class CacheTests(unittest.TestCase):
         self.enterContext(mock.patch.dict(os.environ, {cache.VARIABLE: str(self.checkout.parent), "SWIFT": "echo 6"}))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
         write(self.root, ".ci/steps.py", "Sources/a", "Tests/b")
-        write(self.root, ".gitignore", text=".build*/\nPackage.resolved\ndata/\n")
+        write(self.root, ".gitignore", text=".build*/\ndata/\n")
         git(self.root, "init")
         git(self.root, "add", ".")
         git(self.root, "commit", "-m", "first")
@@ -72,9 +72,9 @@ class CacheTests(unittest.TestCase):
 
     def test_a_built_clone_is_adopted_and_only_changed_files_get_a_new_time(self) -> None:
         git(self.root, "clone", ".", str(self.checkout))
-        names = ["Sources/a", "Tests/b", ".build/a.o", ".build-debug/a.o", ".build-lint/installed", "Package.resolved"]
+        names = ["Sources/a", "Tests/b", ".build/a.o", ".build-debug/a.o", ".build-lint/installed"]
         write(self.checkout, *names)
-        write(self.root, "Sources/a", "Package.resolved", text="new")
+        write(self.root, "Sources/a", text="new")
         for path in [self.root / "Sources/a", *(self.checkout / name for name in names)]:
             os.utime(path, (1, 1))
         for _ in range(2):

@@ -13,7 +13,7 @@ enum RepositoryReader {
     }()
 
     /// Top-level files and folders that tools generate and git ignores.
-    private static let ignored: Set<String> = [".git", "Package.resolved", "data"]
+    private static let ignored: Set<String> = [".git", "data"]
     private static let textEndings: Set<String> = [
         "swift", "c", "h", "md", "yml", "yaml", "sh", "txt", "json", "js", "html", "css", "py",
         "service", "cfg", "modulemap", "suppressions", "scenario", "",
