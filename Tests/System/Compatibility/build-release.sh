@@ -14,6 +14,12 @@ if [ ! -x "$folder/apus" ]; then
             "run 'git fetch --unshallow', or set OLD_APUS to that release's program" >&2
         exit 1
     fi
+    manifest=$(git show "$commit:Package.swift")
+    if [[ $manifest == *".package("* ]]; then
+        echo "the release $commit needs Swift packages, as all releases before 0.9.1 do, and is not built here;" \
+            "set OLD_APUS to that release's program" >&2
+        exit 1
+    fi
     # The tree stays after an interruption, so that the next call continues the build.
     mkdir -p "$folder/tree"
     git archive "$commit" | tar -x -C "$folder/tree"
