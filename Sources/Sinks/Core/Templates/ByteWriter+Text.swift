@@ -20,23 +20,16 @@ extension ByteWriter {
         append(digits.utf8Start[Int(byte & 15)])
     }
 
-    /// Appends `2026-12-31T23:59:59.000Z`. The calculation starts years in March, so that the leap
-    /// day is the last day of a year, and divides time into eras of 400 years.
+    /// Appends `2026-12-31T23:59:59.000Z`.
     mutating func append(utc time: WallTime) {
-        let seconds = time.milliseconds / 1_000
-        let (era, day) = (seconds / 86_400 + 719_468).quotientAndRemainder(dividingBy: 146_097)
-        let leapDays: UInt64 = day / 1_460 - day / 36_524 + day / 146_096
-        let year = (day - leapDays) / 365
-        let yearStart: UInt64 = 365 * year + year / 4 - year / 100
-        let month: UInt64 = (5 * (day - yearStart) + 2) / 153
-        let monthStart: UInt64 = (153 * month + 2) / 5
+        let (seconds, date) = (time.milliseconds / 1_000, time.date)
         func part(_ value: UInt64, _ width: Int, _ separator: StaticString) {
             append(decimal: value, width: width)
             append(ascii: separator)
         }
-        part(era * 400 + year + month / 10, 4, "-")
-        part((month + 2) % 12 + 1, 2, "-")
-        part(day - yearStart - monthStart + 1, 2, "T")
+        part(date.year, 4, "-")
+        part(date.month, 2, "-")
+        part(date.day, 2, "T")
         part(seconds / 3_600 % 24, 2, ":")
         part(seconds / 60 % 60, 2, ":")
         part(seconds % 60, 2, ".")
