@@ -58,6 +58,7 @@ build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INF
 	$(call build,apus-perf)
 
 test: deps ## build and run the Swift tests; a filter builds only what it needs [FILTER=Name] [SKIP=Name]
+	@Packaging/install-deps.sh --tests
 	$(call test_targets,$(FILTER))
 
 dev: deps ## like `run`, but unoptimized, and rebuilt in seconds [ARGS="--flag …"]
@@ -79,7 +80,7 @@ lint: .build-lint/installed ## run swift format, shellcheck, ruff, mypy, ESLint 
 	$(if $(WORKFLOWS),Packaging/lint-workflows.sh)
 	Tests/Mutants/run.sh --check
 	Packaging/embed-console.sh --check
-	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES)
+	NODE_PATH=/usr/share/nodejs eslint --format unix --ignore-pattern vendor $(CONSOLE_FILES) Tests/HTTPTests/Node
 	tsc --project $(CONSOLE_FILES)
 
 # The list of routes comes from the OpenAPI document in the broker, so the broker is built after that document.

@@ -95,7 +95,8 @@ var targets: [Target] = [
 
     module("Base", ["CLinux", "COpenSSL", "CArgon2"]),
     module("MQTT", ["Base"]),
-    module("WebSocket", ["Base"]),
+    module("HTTP", ["Base"]),
+    module("WebSocket", ["Base", "HTTP"]),
     module("Raft", ["Base"]),
     module("EventLoops", ["Base", "CLinux", "COpenSSL"]),
     module("Cluster", ["Base", "EventLoops"]),
@@ -144,6 +145,11 @@ var targets: [Target] = [
     tests(
         "MQTTTests", ["Base", "MQTT", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
+    tests(
+        "HTTPTests", ["Base", "HTTP", "TestKit"] + fuzzing,
+        exclude: ["Node"] + fuzzSlice("FuzzSliceTests.swift")
+            + fuzzSlice("RequestDecoderTests.swift")
+            + fuzzSlice("LLHTTPComparisonTests.swift")),
     tests(
         "WebSocketTests", ["Base", "WebSocket", "TestKit"] + fuzzing,
         exclude: fuzzSlice("FuzzSliceTests.swift")),
@@ -220,8 +226,8 @@ var targets: [Target] = [
     tool(
         "fuzz", path: "Tests/Fuzz",
         [
-            "Base", "MQTT", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker", "Simulation",
-            "Inbox", "Backups", "Sinks", "COpenSSL", "TestKit",
+            "Base", "MQTT", "HTTP", "WebSocket", "EventLoops", "Cluster", "Policy", "Broker",
+            "Simulation", "Inbox", "Backups", "Sinks", "COpenSSL", "TestKit",
         ]),
     tool("simulate", path: "Tests/Simulation/Run", ["Base", "Simulation"]),
     tool("simulate-groups", path: "Tests/Simulation/Groups/Run", ["RaftSimulation"]),

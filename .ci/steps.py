@@ -90,7 +90,7 @@ def ci_steps() -> list[Step]:
     # The inner quotes are for the shell that make starts.
     deterministic = f"\"'{swift_suites.deterministic_pattern(ROOT)}'\""
     steps = [
-        setup("mosquitto", "connectors", "haproxy", "tls-clients", "examples", "cluster", "bench"),
+        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "examples", "cluster", "bench"),
         Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,

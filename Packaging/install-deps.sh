@@ -2,6 +2,7 @@
 # Installs what the build needs and does not find, through apt if that is possible.
 #
 #   Packaging/install-deps.sh            libraries and tools for building and testing
+#   Packaging/install-deps.sh --tests    also Node.js, with whose HTTP parser the Swift tests compare
 #   Packaging/install-deps.sh --clients  also the MQTT clients that `make clients` runs
 #   Packaging/install-deps.sh --cluster  also what `make cluster-test` and `make bad-input` need
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
@@ -116,6 +117,7 @@ if [ "${1:-}" = "--slow-examples" ]; then
         missing+=(golang-github-eclipse-paho.mqtt.golang-dev)
     python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
 fi
+[ "${1:-}" != "--tests" ] || need_command node nodejs
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
 [ "${1:-}" != "--bench" ] || need_command strace strace
 [ "${1:-}" != "--deb" ] || need_command dpkg-shlibdeps dpkg-dev

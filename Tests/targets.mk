@@ -69,6 +69,7 @@ perf-test: deps ## build and run the Swift tests of the load generator and the b
 
 # APUS_CORE omits targets, but changes no flags: the modules in .build are reused.
 core: deps ## build and test only the core, without the control plane and the command lines [FILTER=Name]
+	@Packaging/install-deps.sh --tests
 	APUS_CORE=1 $(BUILD_TESTS)
 	APUS_CORE=1 $(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
 
@@ -204,6 +205,7 @@ soak: deps ## check random traffic through one node, with both pollers [ARGS="SE
 
 # APUS_CORE keeps the control plane out of these two builds, and `apus`, whose jemalloc replaces the allocator.
 sanitize: deps ## run the core tests under AddressSanitizer and ThreadSanitizer [FILTER=Name]
+	@Packaging/install-deps.sh --tests
 	ASAN_OPTIONS=detect_leaks=0 APUS_CORE=1 $(SWIFT) test --sanitize=address --build-path .build-address \
 		$(if $(FILTER),--filter $(FILTER))
 	APUS_CORE=1 $(SWIFT) test --sanitize=thread --build-path .build-thread $(if $(FILTER),--filter $(FILTER))

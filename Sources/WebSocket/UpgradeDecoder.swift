@@ -1,4 +1,5 @@
 import Base
+import HTTP
 
 /// Parses an HTTP request and decides whether it is a valid WebSocket upgrade for MQTT (RFC 6455,
 /// 4.2.1).

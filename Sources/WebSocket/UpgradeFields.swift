@@ -1,4 +1,5 @@
 import Base
+import HTTP
 
 /// The parsed parts of an upgrade request, stored as offsets while the request is validated.
 struct UpgradeFields {
@@ -42,23 +43,19 @@ struct UpgradeFields {
 
     /// Returns the offset of the line's CR LF, or nil if another control character comes first.
     private func lineEnd(_ bytes: RawSpan, from start: Int) -> Int? {
-        var index = start
-        while HeaderText.isValueByte(bytes.byte(index)) { index += 1 }
+        let index = HeaderText.endOfText(bytes, start..<bytes.byteCount)
         return bytes.byte(index) == 0x0D && bytes.byte(index + 1) == 0x0A ? index : nil
     }
 
     private mutating func readRequestLine(
         _ bytes: RawSpan, _ line: Range<Int>
     ) -> UpgradeRefusal? {
-        guard let first = line.first(where: { bytes.byte($0) == 0x20 }),
-            let last = line.last(where: { bytes.byte($0) == 0x20 }), first < last
-        else { return .badRequest("malformed request line") }
-        method = line.lowerBound..<first
-        target = first + 1..<last
-        let version = last + 1..<line.upperBound
-        guard !target.isEmpty, target.allSatisfy({ bytes.byte($0) > 0x20 }) else {
+        guard let parts = HeaderText.splitRequestLine(bytes, line) else {
             return .badRequest("malformed request line")
         }
+        method = parts.method
+        target = parts.target
+        let version = parts.version
         guard HeaderText.equals(bytes, version, Array("HTTP/1.1".utf8), ignoringCase: false) else {
             let name = Array("HTTP/".utf8)
             let isHTTP =
@@ -70,12 +67,9 @@ struct UpgradeFields {
     }
 
     private mutating func readField(_ bytes: RawSpan, _ line: Range<Int>) -> UpgradeRefusal? {
-        guard let colon = line.first(where: { bytes.byte($0) == UInt8(ascii: ":") }),
-            colon > line.lowerBound,
-            (line.lowerBound..<colon).allSatisfy({ HeaderText.isTokenByte(bytes.byte($0)) })
-        else { return .badRequest("invalid header field name") }
-        let name = line.lowerBound..<colon
-        let value = HeaderText.trimmed(bytes, colon + 1..<line.upperBound)
+        guard let (name, value) = HeaderText.splitField(bytes, line) else {
+            return .badRequest("invalid header field name")
+        }
         note(bytes, name, value)
         return nil
     }
@@ -85,12 +79,7 @@ struct UpgradeFields {
             HeaderText.matches(bytes, name, lowercase: text)
         }
         func lists(_ text: StaticString) -> Bool {
-            var found = false
-            HeaderText.forEachElement(bytes, value) {
-                found = HeaderText.matches(bytes, $0, lowercase: text)
-                return !found
-            }
-            return found
+            HeaderText.lists(bytes, value, lowercase: text)
         }
         if named("host") {
             host = value

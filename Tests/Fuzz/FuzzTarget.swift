@@ -36,7 +36,7 @@ package enum FuzzTable {
             PacketFuzzing.target, TopicFuzzing.target, WebSocketFuzzing.target,
             ProxyFuzzing.target, SessionFuzzing.target, LinkFuzzing.target,
             GossipFuzzing.target, RecordFuzzing.target, MosquittoDatabaseFuzzing.target,
-            SparkplugFuzzing.target,
+            SparkplugFuzzing.target, HTTPFuzzing.target,
         ] + OperatorFileFuzzing.targets
     }
 }

@@ -14,8 +14,9 @@ enum Layers {
     static let rows: [Row] = [
         Row(module: "Base", layer: 1, imports: ["CArgon2", "CLinux", "COpenSSL"]),
         Row(module: "MQTT", layer: 2, imports: ["Base"]),
-        Row(module: "WebSocket", layer: 2, imports: ["Base"]),
+        Row(module: "HTTP", layer: 2, imports: ["Base"]),
         Row(module: "Raft", layer: 2, imports: ["Base"]),
+        Row(module: "WebSocket", layer: 3, imports: ["Base", "HTTP"]),
         Row(module: "EventLoops", layer: 3, imports: ["Base", "CLinux", "COpenSSL"]),
         Row(module: "Cluster", layer: 4, imports: ["Base", "EventLoops"]),
         Row(module: "Policy", layer: 4, imports: ["Base", "MQTT", "CCrypt"]),
