@@ -65,7 +65,9 @@ package struct BoundListener {
         return EventLoop.Listener(
             descriptor: descriptors[copy], address: local, isPaused: false, isOpen: isOpen,
             isAlwaysOpen: options.isAlwaysOpen,
-            handshakeTime: options.handshakeTime, proxy: options.proxy, tls: options.tls)
+            handshakeTime: options.handshakeTime, proxy: options.proxy, tls: options.tls,
+            admitsBeforeProxyHeader: options.admitsBeforeProxyHeader,
+            allowsHalfClose: options.allowsHalfClose, plainTextRefusal: options.plainTextRefusal)
     }
 
     private mutating func bindIP(_ wanted: PeerAddress, copies: Int) throws(LoopError) {

@@ -83,6 +83,7 @@ extension EventLoop {
         guard listeners[number].descriptor >= 0, listeners[number].isPaused else { return }
         listeners[number].isPaused = false
         handler?.acceptResumed(listener: number)
+        if listeners[number].isPaused { return }
         switch poller {
         case .epoll: watchListener(number)
         // A poll that is being cancelled still reports a final completion, which re-arms the

@@ -13,6 +13,16 @@ extension EventLoop {
         beginClose(connection.index, .closedByUs, flush: afterFlush)
     }
 
+    /// Handles the orderly end of a peer's input, which closes the connection unless its listener
+    /// has `allowsHalfClose`.
+    func endInput(_ index: Int32) {
+        let record = table[index]
+        guard record.pointee.flags.intersection([.announced, .closing, .outgoing]) == .announced,
+            listeners[Int(record.pointee.listener)].allowsHalfClose
+        else { return beginClose(index, .peerClosed, flush: true) }
+        handler?.inputEnded(table.id(of: index))
+    }
+
     /// Marks the connection as closing. With `flush`, queued output is still sent.
     func beginClose(_ index: Int32, _ reason: CloseReason, flush: Bool) {
         let record = table[index]

@@ -82,6 +82,11 @@ extension EventLoop {
             || System.hasInput(record.pointee.descriptor)
     }
 
+    /// The input that the loop has buffered for a connection, including an incomplete TLS record.
+    package func bufferedInputCount(_ connection: ConnectionID) -> Int {
+        findOpen(connection).map { Int($0.pointee.pendingCount) } ?? 0
+    }
+
     /// Whether the peer has closed or reset the connection, which a paused connection does not
     /// report. Input may still be unread. Costs a system call.
     package func hasPeerClosed(_ connection: ConnectionID) -> Bool {
@@ -436,14 +441,14 @@ extension EventLoop {
         if case .uring = poller, record.pointee.flags.contains(.peerEnded) {
             closeAfterPeerEOF(index)
         } else if hasReceivedStageEOF(record) {
-            beginClose(index, .peerClosed, flush: true)
+            endInput(index)
         }
     }
 
     private func closeAfterPeerEOF(_ index: Int32) {
         let failure = table[index].pointee.flags.failure
         if failure == 0 {
-            beginClose(index, .peerClosed, flush: true)
+            endInput(index)
         } else {
             beginClose(index, .reset(errno: failure), flush: false)
         }

@@ -45,9 +45,10 @@ extension EventLoop {
     func beginPipeline(_ index: Int32, peer: PeerAddress, local: PeerAddress) {
         let stage = table[index].pointee.stage
         state.pointee.acceptance = Acceptance(takenAt: now)
-        if stage != .proxy, !admitted(index, peer: peer) { return }
-        if stage == .open { return announce(index, peer: peer, local: local) }
         let number = Int(table[index].pointee.listener)
+        let knowsPeer = stage != .proxy || listeners[number].admitsBeforeProxyHeader
+        if knowsPeer, !admitted(index, peer: peer) { return }
+        if stage == .open { return announce(index, peer: peer, local: local) }
         let arrival = Arrival(peer: peer, local: local, takenAt: now)
         table[index].pointee.deadline = timers.schedule(
             at: now + (listeners[number].handshakeTime ?? options.handshakeTime),

@@ -46,6 +46,10 @@ package final class EventLoop {
         var handshakeTime: Duration?
         var proxy: ProxyOptions?
         var tls: TLSContextStore?
+        /// See `ListenerOptions` for these three.
+        var admitsBeforeProxyHeader: Bool
+        var allowsHalfClose: Bool
+        var plainTextRefusal: String?
         var untrustedPeers = UntrustedPeerGrace()
 
         /// The pipeline stage in which the listener's connections start.

@@ -133,7 +133,7 @@ private final class LoopStart: @unchecked Sendable {
 
     private func run() {
         let isWorker = Int(worker.rawValue) < options.workers
-        apus_name_thread(isWorker ? "loop-\(worker.rawValue)" : "cluster")
+        apus_name_thread(isWorker ? "\(options.threadName)-\(worker.rawValue)" : "cluster")
         apus_be_punctual()
         if options.pinsThreads, isWorker {
             let position = Int(worker.rawValue) % LoopGroup.processorCount

@@ -51,7 +51,7 @@ package protocol LoopHandler: AnyObject {
     /// A connection that `arrived` admitted has released its descriptor.
     func left(_ connection: ConnectionID, listener: Int)
     /// A listener has paused accepting, because descriptors ran out or the handler requested it.
-    /// `acceptResumed` is called when it resumes.
+    /// `acceptResumed` is called when it resumes, and may call `pauseAccepting` again.
     func acceptPaused(listener: Int, reason: AcceptPause)
     func acceptResumed(listener: Int)
     /// An incoming connection is ready for data: the PROXY header has been read and, on TLS
@@ -68,6 +68,9 @@ package protocol LoopHandler: AnyObject {
     func received(
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int
+    /// The peer has stopped sending, and `received` has seen all its input. Called only with
+    /// `ListenerOptions.allowsHalfClose`, and possibly more than once.
+    func inputEnded(_ connection: ConnectionID)
     /// Called exactly once for each connection that was accepted or connected. `slot(of:)` still
     /// works during the call.
     func closed(_ connection: ConnectionID, reason: CloseReason)
@@ -112,6 +115,7 @@ extension LoopHandler {
     package func datagram(
         _ bytes: UnsafeMutableRawBufferPointer, from peer: PeerAddress, socket: Int
     ) {}
+    package func inputEnded(_ connection: ConnectionID) {}
     package func left(_ connection: ConnectionID, listener: Int) {}
     package func acceptPaused(listener: Int, reason: AcceptPause) {}
     package func acceptResumed(listener: Int) {}

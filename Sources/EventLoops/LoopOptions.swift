@@ -21,6 +21,8 @@ package struct LoopOptions: Sendable {
     package var opensLater = false
     /// Whether each worker loop is pinned to one processor.
     package var pinsThreads = true
+    /// The name of each worker's thread, before its number.
+    package var threadName = "loop"
     /// The maximum number of connections per loop, including those that are still closing.
     package var connectionsMax = 1 << 21
     /// The maximum number of connections accepted per listener and turn.
@@ -155,6 +157,14 @@ package struct ListenerOptions: Sendable {
     package var proxy: ProxyOptions?
     /// If set, connections use TLS, which starts after the PROXY header if there is one.
     package var tls: TLSContextStore?
+    /// Whether `LoopHandler.arrived` is called before the PROXY header, with the proxy's address.
+    package var admitsBeforeProxyHeader = false
+    /// Whether a connection stays open for output after its peer has stopped sending. The handler
+    /// gets `inputEnded`, and must close the connection itself.
+    package var allowsHalfClose = false
+    /// If set, a peer that begins with a capital letter instead of a TLS record gets this text
+    /// without encryption, and is disconnected.
+    package var plainTextRefusal: String?
 
     package init(address: ListenerAddress) { self.address = address }
 }

@@ -270,6 +270,28 @@ struct ConnectionTests {
         #expect(rig.handler.ended.map(\.reason) == [.peerClosed])
     }
 
+    @Test(
+        "a listener that allows a half-close reports it after all input, and can respond later",
+        arguments: PollerKind.backends)
+    func responseAfterHalfClose(poller: PollerKind) throws {
+        var listener = ListenerOptions.loopback
+        listener.allowsHalfClose = true
+        let rig = try LoopRig(poller, listeners: [listener])
+        let (client, id) = rig.connect()
+        rig.loop.pauseReading(id)
+        client.send([7])
+        client.endSending()
+        rig.run(turns: 5) { false }
+        #expect(rig.handler.endedInputs.isEmpty)
+        rig.handler.echoBytes()
+        rig.loop.resumeReading(id)
+        #expect(rig.run { rig.handler.endedInputs == [id] })
+        #expect(rig.run { rig.loop.isIdle } && rig.handler.ended.isEmpty)
+        [UInt8(8)].withUnsafeBytes { rig.loop.append(id, $0) }
+        rig.loop.close(id, afterFlush: true)
+        #expect(rig.collect(client, count: 3) == [7, 8] && client.isEnded)
+    }
+
     @Test("a reset is reported with its errno", arguments: PollerKind.backends)
     func reset(poller: PollerKind) throws {
         let rig = try LoopRig(poller)

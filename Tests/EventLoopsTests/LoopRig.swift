@@ -9,6 +9,7 @@ final class ScriptedHandler: LoopHandler {
     var open: [ConnectionID] = []
     var peers: [(peer: PeerAddress, local: PeerAddress, listener: Int)] = []
     var ended: [(id: ConnectionID, reason: CloseReason)] = []
+    var endedInputs: Set<ConnectionID> = []
     var drainedIDs: [ConnectionID] = []
     var firedTokens: [UInt64] = []
     var receivedMail: [(bytes: [UInt8], from: WorkerIndex)] = []
@@ -63,6 +64,8 @@ final class ScriptedHandler: LoopHandler {
     func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {
         connectFailures.append((connection, failure))
     }
+
+    func inputEnded(_ connection: ConnectionID) { endedInputs.insert(connection) }
 
     func closed(_ connection: ConnectionID, reason: CloseReason) {
         open.removeAll { $0 == connection }

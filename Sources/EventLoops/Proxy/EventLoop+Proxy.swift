@@ -88,7 +88,8 @@ extension EventLoop {
     private func passProxy(_ index: Int32, sealed: Bool) {
         let slot = table[index].pointee.stageSlot
         table[index].pointee.stageSlot = -1
-        guard admitted(index, peer: arrivals[pointer: slot].pointee.peer) else {
+        let wasAdmitted = table[index].pointee.flags.contains(.admitted)
+        guard wasAdmitted || admitted(index, peer: arrivals[pointer: slot].pointee.peer) else {
             arrivals.remove(slot)
             return
         }

@@ -26,6 +26,14 @@ extension EventLoop {
             at: now + .milliseconds(1), token: UInt64(index), kind: TimerKind.certificates.rawValue)
     }
 
+    /// Checks one open connection at once. Returns false if that has closed it.
+    package func recheckCertificate(of connection: ConnectionID) -> Bool {
+        if findOpen(connection)?.pointee.stage == .sealed {
+            _ = recheckCertificate(connection.index)
+        }
+        return isOpen(connection)
+    }
+
     /// Closes the connection if its listener no longer accepts its certificate.
     func recheckCertificate(_ index: Int32) -> TLSEngine.Recheck {
         let record = table[index]

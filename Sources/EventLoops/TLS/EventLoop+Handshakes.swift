@@ -30,7 +30,7 @@ extension EventLoop {
         if tls.hasStarted(slot) {
             pauseReading(id)
             handshakes.pointee.queue.addStarted(id)
-        } else if !handshakes.pointee.queue.isWaitingToStart(id) {
+        } else if !handshakes.pointee.queue.isWaitingToStart(id), !refusesPlainText(index, bytes) {
             let listener = Int(record.pointee.listener)
             if handshakes.pointee.queue.addNew(id, listener: listener, now: now) {
                 setDeadline(index, now + options.tls.waitTimeMax)

@@ -63,9 +63,7 @@ extension EventLoop {
         if ready > 0, record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
             consumed = present(index, UnsafeMutableRawBufferPointer(rebasing: bytes[..<ready]))
         }
-        if tls.hasEnded(slot), !record.pointee.flags.contains(.paused) {
-            beginClose(index, .peerClosed, flush: true)
-        }
+        if tls.hasEnded(slot), !record.pointee.flags.contains(.paused) { endInput(index) }
         return tls.settle(slot, bytes, consumed: consumed)
     }
 
@@ -223,14 +221,21 @@ extension EventLoop {
     /// Appends the engine's output to the chain, which must have no plaintext part. Returns false
     /// if there is no output.
     private func takeSealed(_ record: UnsafeMutablePointer<ConnectionRecord>) -> Bool {
-        guard let start = tls.output.baseAddress, tls.output.count > 0 else {
-            return false
-        }
-        let count = tls.output.count
+        guard tls.output.count > 0 else { return false }
+        appendSealed(tls.output, to: record)
+        tls.clearOutput()
+        return true
+    }
+
+    /// Appends bytes that are sent as they are. They must not be empty.
+    @inline(__always)
+    private func appendSealed(
+        _ bytes: UnsafeRawBufferPointer, to record: UnsafeMutablePointer<ConnectionRecord>
+    ) {
+        let count = bytes.count
         let block = pool.take(atLeast: count)
         let base = block.baseAddress.unsafelyUnwrapped
-        base.copyMemory(from: start, byteCount: count)
-        tls.clearOutput()
+        base.copyMemory(from: bytes.baseAddress.unsafelyUnwrapped, byteCount: count)
         link(
             record,
             OutputSegment(
@@ -241,6 +246,17 @@ extension EventLoop {
         if record.pointee.outputCount > options.outputHigh {
             record.pointee.flags.insert(.aboveHigh)
         }
+    }
+
+    /// Returns true if the first bytes of a connection get `ListenerOptions.plainTextRefusal`.
+    func refusesPlainText(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Bool {
+        let record = table[index]
+        guard (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(bytes[0]),
+            let text = listeners[Int(record.pointee.listener)].plainTextRefusal
+        else { return false }
+        Array(text.utf8).withUnsafeBytes { appendSealed($0, to: record) }
+        record.pointee.flags.insert(.lingers)
+        beginClose(index, .handshakeFailed("TLS: the peer sent plain text"), flush: true)
         return true
     }
 
