@@ -308,7 +308,8 @@ if !coreOnly {
         .target(
             name: "Integrations",
             dependencies: [
-                "Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL",
+                "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "NodeServices", "CCurl",
+                "COpenSSL",
             ], path: "Sources/Integrations", swiftSettings: swiftSettings),
         module(
             "Connectors",
@@ -316,7 +317,9 @@ if !coreOnly {
                 "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "Sinks", "Integrations",
                 "CLinux", "CKafka", "CPostgres",
             ]),
-        tests("IntegrationsTests", ["Base", "Policy", "NodeSetup", "Integrations"]),
+        tests(
+            "IntegrationsTests",
+            ["Base", "EventLoops", "Policy", "NodeSetup", "NodeServices", "Integrations"]),
         .target(
             name: "ConfigurationFiles",
             dependencies: ["Base", "Policy", "NodeSetup", "CYAML"],

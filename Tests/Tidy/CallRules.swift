@@ -17,7 +17,6 @@ enum CallRules {
     /// The files that may read a clock. They pass the time on as an argument.
     static let clockReaders = [
         "Sources/EventLoops/", "Sources/apus/", "Sources/Ctl/", "Sources/ApusKit/",
-        "Sources/Integrations/HTTP/MonotonicClock",
     ]
     /// The files that may use system randomness. They pass a seed on as an argument.
     static let randomReaders = ["Sources/EventLoops/", "Sources/apus/", "Sources/Base/Crypto/"]
@@ -45,7 +44,7 @@ enum CallRules {
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",
         "Sources/Queues/Shell/", "Sources/NodeServices/Shell/SystemWakeup",
-        "Sources/NodeServices/Shell/SearchTurns",
+        "Sources/NodeServices/Shell/SearchTurns", "Sources/NodeServices/Shell/TimerThread",
         // The responses of seed nodes, passed from the startup thread to a worker.
         "Sources/NodeRuntime/Shell/SeedSearch",
         // State that the host program's tasks share with an embedded node.
@@ -93,7 +92,7 @@ enum CallRules {
 
     private static let concurrency =
         ["DispatchQueue", "DispatchSource", "DispatchSemaphore", "DispatchGroup"].map {
-            Ban(token: $0, remedy: "run on a loop, or on Admin's own event loops")
+            Ban(token: $0, remedy: "run on a loop, or on a TimerThread")
         }
         + ["Task {", "Task.detached", "async", "await", "actor", "withTaskGroup"].map {
             Ban(

@@ -62,7 +62,10 @@ enum Layers {
             ]),
         Row(
             module: "Integrations", layer: 10,
-            imports: ["Base", "MQTT", "Policy", "NodeSetup", "CCurl", "COpenSSL"]),
+            imports: [
+                "Base", "MQTT", "EventLoops", "Policy", "NodeSetup", "NodeServices", "CCurl",
+                "COpenSSL",
+            ]),
         Row(
             module: "ConfigurationFiles", layer: 10,
             imports: ["Base", "Policy", "NodeSetup", "CYAML"]),

@@ -1,3 +1,7 @@
+import Base
+import EventLoops
+import NodeServices
+
 /// Starts asynchronous work on behalf of a loop, and owns the thread that starts it.
 enum BackgroundTasks {
     /// Must first be used on a thread that is not a loop; see `start`.
@@ -12,7 +16,7 @@ enum BackgroundTasks {
     /// Waits for the whole span, even if the task is cancelled.
     static func pause(_ span: Duration) async {
         await withCheckedContinuation { continuation in
-            thread.run(after: span) { continuation.resume() }
+            thread.run(at: Clocks.boot + span) { continuation.resume() }
         }
     }
 }

@@ -1,6 +1,7 @@
 import Base
 import CCurl
 import COpenSSL
+import EventLoops
 
 /// One exchange as a libcurl easy handle, with the response so far. Confined to the thread of its
 /// `HTTPTransport`, and bounded by the limits of the exchange.
@@ -52,7 +53,7 @@ final class CurlTransfer {
         guard exchange.allowsSlowTransfer else { return }
         try set(CURLOPT_TIMEOUT_MS, 0)
         try check(apus_curl_limit_unsent(handle, Self.unsentBytesMax))
-        progress = (0, exchange.timeout, MonotonicClock.now + .milliseconds(milliseconds))
+        progress = (0, exchange.timeout, Clocks.boot + .milliseconds(milliseconds))
     }
 
     /// When the transport must end the transfer. Nil if libcurl does that.

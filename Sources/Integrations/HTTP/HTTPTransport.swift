@@ -1,6 +1,7 @@
 import Base
 import CCurl
 import COpenSSL
+import EventLoops
 import Glibc
 
 /// The connections to one HTTP server, through the system's libcurl. Safe to use from any thread
@@ -119,7 +120,7 @@ package final class HTTPTransport: Sendable {
     ) {
         guard let multi else { return completion(.failure(.unreachable("libcurl cannot start"))) }
         let job = Job(
-            exchange: exchange, deadline: MonotonicClock.now + exchange.timeout,
+            exchange: exchange, deadline: Clocks.boot + exchange.timeout,
             completion: completion)
         let hadThread = state.withLock { state in
             let previous = state.waiting.lastIndex { $0.deadline <= job.deadline }
@@ -157,14 +158,14 @@ package final class HTTPTransport: Sendable {
 
     private func transferUntilIdle(pool: UnsafeMutableRawPointer?) {
         var transfers = Transfers()
-        var idleEnd = MonotonicClock.now + Self.idleTime
+        var idleEnd = Clocks.boot + Self.idleTime
         while true {
             startWaiting(&transfers, pool: pool)
-            if !transfers.isEmpty { idleEnd = MonotonicClock.now + Self.idleTime }
+            if !transfers.isEmpty { idleEnd = Clocks.boot + Self.idleTime }
             var running: Int32 = 0
             curl_multi_perform(multi, &running)
             if finishEnded(&transfers) { continue }
-            guard MonotonicClock.now < idleEnd || !transfers.isEmpty else { return }
+            guard Clocks.boot < idleEnd || !transfers.isEmpty else { return }
             var next = min(state.withLock { $0.waiting.first?.deadline } ?? idleEnd, idleEnd)
             if finishSilent(&transfers, next: &next) { continue }
             // libcurl shortens the wait to its own next timeout.
@@ -174,7 +175,7 @@ package final class HTTPTransport: Sendable {
 
     /// Fails the waiting jobs whose time is up, and starts as many others as there is room for.
     private func startWaiting(_ transfers: inout Transfers, pool: UnsafeMutableRawPointer?) {
-        let (now, room) = (MonotonicClock.now, settings.connectionsMax - transfers.count)
+        let (now, room) = (Clocks.boot, settings.connectionsMax - transfers.count)
         let jobs = state.withLock { state in
             let expired = state.waiting.prefix { $0.deadline <= now }.count
             let jobs = Array(state.waiting.prefix(expired + room))
@@ -221,7 +222,7 @@ package final class HTTPTransport: Sendable {
     /// Fails the transfers that have stood still for their timeout, and returns whether there were
     /// any. Lowers `next` to the deadlines of the others.
     private func finishSilent(_ transfers: inout Transfers, next: inout Instant) -> Bool {
-        let (before, now) = (transfers.count, MonotonicClock.now)
+        let (before, now) = (transfers.count, Clocks.boot)
         for (handle, running) in transfers {
             guard let deadline = running.transfer.renewedDeadline(now: now) else { continue }
             next = min(next, deadline)
@@ -242,6 +243,6 @@ package final class HTTPTransport: Sendable {
 
     /// Rounds up, and is zero once the deadline has passed.
     private static func milliseconds(until deadline: Instant) -> Int {
-        Int((deadline.nanoseconds(since: MonotonicClock.now) + 999_999) / 1_000_000)
+        Int((deadline.nanoseconds(since: Clocks.boot) + 999_999) / 1_000_000)
     }
 }
