@@ -247,12 +247,7 @@ var targets: [Target] = [
 
 if !coreOnly {
     dependencies += [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(
-            url: "https://github.com/hummingbird-project/hummingbird", from: "2.26.0", traits: []),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.6.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
+        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2")
     ]
     products += [
         .executable(name: "apus", targets: ["apus"]),
@@ -275,14 +270,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
                 "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
-                "APIModel", "CResources",
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "HummingbirdCore", package: "hummingbird"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Logging", package: "swift-log"),
+                "APIModel", "HTTP", "CResources",
             ], path: "Sources/Admin", exclude: ["Resources"], swiftSettings: swiftSettings),
         // These routes serve operators, whose requests are rare. They are optimized for size,
         // because -Onone would take the binary to its ceiling.
@@ -291,9 +279,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
                 "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
-                "APIModel", "Admin", "CResources",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
+                "APIModel", "HTTP", "Admin", "CResources",
             ], path: "Sources/AdminEndpoints", swiftSettings: sizeSettings),
         tests(
             "AdminTests",

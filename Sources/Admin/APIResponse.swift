@@ -1,29 +1,28 @@
 import APIModel
 import Base
 import FoundationEssentials
-import HTTPTypes
-import HummingbirdCore
+import HTTP
 import JSONCoding
-import NIOCore
 
 /// An HTTP response: the status, a few headers and the complete body.
 package struct APIResponse: Sendable {
-    package var status: HTTPResponse.Status
+    package var status: HTTPStatus
     package var contentType: String?
-    package var headers: [(name: HTTPField.Name, value: String)] = []
+    /// Besides the fields that every response has.
+    package var headers: [HTTPField] = []
     package var body: [UInt8] = []
     /// If true, the connection is closed after this response, without reading the rest of the
     /// client's input.
     var endsConnection = false
 
-    package init(status: HTTPResponse.Status, contentType: String? = nil, body: [UInt8] = []) {
+    package init(status: HTTPStatus, contentType: String? = nil, body: [UInt8] = []) {
         self.status = status
         self.contentType = contentType
         self.body = body
     }
 
     /// Encodes `value` as JSON. Properties that are nil are omitted.
-    package static func json(_ value: some Encodable, status: HTTPResponse.Status = .ok)
+    package static func json(_ value: some Encodable, status: HTTPStatus = .ok)
         -> APIResponse
     {
         guard let body = try? JSONEncoder.api.encode(value) else {
@@ -32,35 +31,19 @@ package struct APIResponse: Sendable {
         }
         return APIResponse(status: status, contentType: "application/json", body: Array(body))
     }
-
-}
-
-extension Response {
-    init(_ response: APIResponse) {
-        self.init(
-            status: response.status,
-            body: response.body.isEmpty
-                ? ResponseBody() : ResponseBody(byteBuffer: ByteBuffer(bytes: response.body)))
-        headers[.contentType] = response.contentType
-        headers[.contentLength] = response.status == .noContent ? nil : String(response.body.count)
-        headers[.cacheControl] = "no-store"
-        headers[.xContentTypeOptions] = "nosniff"
-        if response.endsConnection { headers[.connection] = "close" }
-        for (name, value) in response.headers { headers[name] = value }
-    }
 }
 
 /// An API error, sent as `application/problem+json` (RFC 9457).
 package struct Problem: Error, Sendable {
-    package var status: HTTPResponse.Status
+    package var status: HTTPStatus
     /// A stable, machine-readable error code.
     package var code: String
     /// A human-readable explanation.
     package var detail: String
-    package var headers: [(name: HTTPField.Name, value: String)] = []
+    package var headers: [HTTPField] = []
     var endsConnection = false
 
-    package init(_ status: HTTPResponse.Status, _ code: String, _ detail: String) {
+    package init(_ status: HTTPStatus, _ code: String, _ detail: String) {
         self.status = status
         self.code = code
         self.detail = detail
@@ -76,7 +59,7 @@ package struct Problem: Error, Sendable {
 
     package var retryAfterOneSecond: Problem {
         var problem = self
-        problem.headers.append((name: .retryAfter, value: "1"))
+        problem.headers.append(HTTPField("Retry-After", "1"))
         return problem
     }
 

@@ -1,5 +1,4 @@
 import Base
-import NIOCore
 import NodeAPI
 import NodeServices
 
@@ -36,14 +35,14 @@ extension AdminClient {
     /// response is `unknown` on a timeout.
     func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async -> [AdminResponse] {
         let (stream, sink) = AsyncStream.makeStream(of: (Int, AdminResponse).self)
-        let timer = eventLoop.scheduleTask(deadline: deadline) { sink.finish() }
+        let timer = TimerThread.handlers.run(at: deadline) { sink.finish() }
         let series = adminGateway.makeSeries(of: requests.map(\.0))
         let tickets = requests.enumerated().compactMap { index, request in
             adminGateway.ask(request.0, request.1, series: series) { sink.yield((index, $0)) }
         }
         var responses = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
         for await (index, response) in stream.prefix(requests.count) { responses[index] = response }
-        timer.cancel()
+        TimerThread.handlers.cancel(timer)
         tickets.forEach(adminGateway.giveUp)
         return responses
     }

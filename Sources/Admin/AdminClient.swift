@@ -1,14 +1,12 @@
 import Base
-import NIOCore
 import NodeAPI
 import NodeServices
 
 /// Sends admin requests to a node's `AdminGateway` from async code, with a timeout.
 package struct AdminClient: Sendable {
     package let adminGateway: AdminGateway
-    package let eventLoop: any EventLoop
     /// The deadline of the HTTP request.
-    package let deadline: NIODeadline
+    package let deadline: Instant
     /// How long a worker may take to report its status.
     package let healthTime: Duration
 
@@ -16,22 +14,13 @@ package struct AdminClient: Sendable {
     package func ask(
         _ request: NodeRequest, _ target: AdminGateway.Target, within limit: Duration? = nil
     ) async -> AdminResponse {
-        let wait = AdminWait()
-        return await withCheckedContinuation { continuation in
-            wait.begin(continuation)
-            let end = limit.map { .now() + .nanoseconds($0.nanoseconds) } ?? deadline
-            let ticket = Guarded<UInt64?>(nil)
-            let timer = eventLoop.scheduleTask(deadline: min(end, deadline)) { [adminGateway] in
-                if let ticket = ticket.withLock({ $0 }) { adminGateway.giveUp(ticket) }
-                wait.end(.refused(.unknown))
-            }
-            let series = adminGateway.makeSeries(of: [request])
-            let asked = adminGateway.ask(request, target, series: series) { response in
-                timer.cancel()
-                wait.end(response)
-            }
-            ticket.withLock { $0 = asked }
-        }
+        let first = FirstValue<AdminResponse?>()
+        let end = limit.map { min(.current + $0, deadline) } ?? deadline
+        let series = adminGateway.makeSeries(of: [request])
+        let ticket = adminGateway.ask(request, target, series: series) { first.set($0) }
+        if let response = await first.wait(until: end, fallback: nil) { return response }
+        if let ticket { adminGateway.giveUp(ticket) }
+        return .refused(.unknown)
     }
 
     /// Sends a request, and throws a `Problem` if it is rejected.
@@ -52,23 +41,21 @@ package struct AdminClient: Sendable {
     }
 
     package func pause(_ span: Duration = AdminLimits.pollInterval) async {
-        let time = TimeAmount.nanoseconds(span.nanoseconds)
-        try? await eventLoop.scheduleTask(in: time) {}.futureResult.get()
+        await FirstValue().wait(until: .current + span, fallback: ())
     }
 
     /// The end of a wait of at most `time`. It leaves half of the request's remaining time for
     /// the last step and the response.
-    package func limit(_ time: Duration) -> NIODeadline {
-        let now = NIODeadline.now()
-        return now + .nanoseconds(min(time.nanoseconds, (deadline - now).nanoseconds / 2))
+    package func limit(_ time: Duration) -> Instant {
+        let now = Instant.current
+        return now + min(time, (deadline - now) / 2)
     }
 
     /// This client with a deadline of at most `time` from now, for all its requests together.
     package func limited(to time: Duration) -> AdminClient {
         AdminClient(
-            adminGateway: adminGateway, eventLoop: eventLoop,
-            deadline: min(deadline, .now() + .nanoseconds(time.nanoseconds)), healthTime: healthTime
-        )
+            adminGateway: adminGateway, deadline: min(deadline, .current + time),
+            healthTime: healthTime)
     }
 
     package func activeVersion() async throws(Problem) -> ClusterVersion {
@@ -90,24 +77,6 @@ package struct AdminClient: Sendable {
             return responses
         }
         return Array(zip(addresses, responses)).map { ($0, $1) }
-    }
-}
-
-/// A continuation that is resumed exactly once, by the response or the timeout, whichever comes
-/// first.
-private final class AdminWait: Sendable {
-    private let continuation = Guarded<CheckedContinuation<AdminResponse, Never>?>(nil)
-
-    func begin(_ continuation: CheckedContinuation<AdminResponse, Never>) {
-        self.continuation.withLock { $0 = continuation }
-    }
-
-    func end(_ response: AdminResponse) {
-        let waiting = continuation.withLock { waiting in
-            defer { waiting = nil }
-            return waiting
-        }
-        waiting?.resume(returning: response)
     }
 }
 

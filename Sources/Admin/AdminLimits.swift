@@ -9,8 +9,12 @@ package enum AdminLimits {
     /// queue, which has room for a burst of requests for replies.
     package static let connectionsExcessMax = 32
     package static let backlog = 4_096
+    /// The listener also stops accepting while this many requests wait for a thread. It notices
+    /// that only after a turn, so it accepts few connections in each.
+    static let queuedTasksMax = 32
+    static let acceptsPerTurn = 16
     /// A new connection that sends more without completing a request head counts as idle. With TLS,
-    /// there must be room for the handshake and a whole record.
+    /// it is also charged for its handshake and a whole record.
     static let newConnectionBytes = 8 << 10
     static let newTLSConnectionBytes = 32 << 10
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
@@ -33,14 +37,22 @@ package enum AdminLimits {
     /// `smallBodyBytes` of each. A request that exceeds it gets status 503.
     package static let openBodyBytesMax = 64 << 20
     package static let smallBodyBytes = 64 << 10
-    /// The request timeout, from the end of the request head to the end of the response.
+    /// How long a request head may take, from its first byte or from the start of the connection.
+    package static let headTime = Duration.seconds(10)
+    /// How long the body of a request or a response may go without progress.
+    package static let silenceTime = Duration.seconds(15)
+    /// The deadline of a handler, from the end of the request's body.
     package static let requestTime = Duration.seconds(15)
-    /// A connection is closed if it sends no complete request head for this long.
-    package static let idleTime = Duration.seconds(10)
+    /// The connection is closed if a handler overruns its deadline by this much.
+    static let overrunTime = Duration.milliseconds(500)
+    /// How long a connection stays open between requests. Clients must close first, or a request
+    /// could cross the close. This is no usual period of a program, and exceeds Go's 90 s.
+    package static let idleTime = Duration.seconds(125)
+    /// How much of that time a connection keeps its entry in the `RequestTable`, for the caller's
+    /// next request.
+    static let parkedIdleTime = Duration.seconds(10)
     /// How long a worker may take to respond to a health check.
     package static let healthTime = Duration.milliseconds(1_000)
-    /// How long a rejected connection stays open so that the client can read the response.
-    package static let lingerTime = Duration.milliseconds(500)
     /// How long connections may take to close when the listener stops.
     package static let stopTime = Duration.seconds(2)
     /// The default and maximum number of items in one page.

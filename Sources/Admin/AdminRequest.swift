@@ -1,5 +1,5 @@
 import Base
-import HTTPTypes
+import HTTP
 import Policy
 
 /// An HTTP request as an endpoint sees it: its target and body, and the client for querying the
@@ -9,7 +9,7 @@ package struct AdminRequest: Sendable {
     /// The decoded path segments that correspond to the route's parameters.
     package var parameters: [String] = []
     package let body: [UInt8]
-    package let headers: HTTPFields
+    package let headers: [HTTPField]
     package let caller: Caller
     package let client: AdminClient
     package let admin: AdminState

@@ -1,9 +1,9 @@
-import HTTPTypes
+import HTTP
 import Queues
 
 extension Problem {
     package init(_ error: QueueError) {
-        let status: HTTPResponse.Status =
+        let status: HTTPStatus =
             switch error.kind {
             case .unavailable: .serviceUnavailable
             case .unknown: .gatewayTimeout

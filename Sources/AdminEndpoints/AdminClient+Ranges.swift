@@ -1,7 +1,6 @@
 import Admin
 import Base
 import KV
-import NIOCore
 import NodeAPI
 import NodeServices
 
@@ -35,7 +34,7 @@ extension AdminClient {
                 target = .address(leader)
                 continue
             }
-            guard NIODeadline.now() < end else { return outcome }
+            guard Instant.current < end else { return outcome }
             await pause()
             redirects = 0
             target = .any(0)
@@ -46,7 +45,7 @@ extension AdminClient {
     /// request sees it.
     func waitForRanges(until isShown: ([AdminRange]) -> Bool) async {
         let end = limit(AdminLimits.rangeUpdateTime)
-        while let ranges = try? await ranges(), !isShown(ranges), NIODeadline.now() < end {
+        while let ranges = try? await ranges(), !isShown(ranges), Instant.current < end {
             await pause()
         }
     }

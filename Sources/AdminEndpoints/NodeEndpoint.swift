@@ -2,7 +2,6 @@ import APIModel
 import Admin
 import Base
 import JSONCoding
-import NIOCore
 import NodeSetup
 import Policy
 
@@ -32,14 +31,9 @@ enum NodeEndpoint {
     }
 
     static func reload(_ request: AdminRequest) async throws(Problem) -> Output<ReloadBody> {
-        // A promise keeps its first result.
-        let promise = request.client.eventLoop.makePromise(of: ReloadOutcome?.self)
-        let timer = request.client.eventLoop.scheduleTask(deadline: request.client.deadline) {
-            promise.succeed(nil)
-        }
-        defer { timer.cancel() }
-        request.admin.process.reload { promise.succeed($0) }
-        switch try? await promise.futureResult.get() {
+        let outcome = FirstValue<ReloadOutcome?>()
+        request.admin.process.reload { outcome.set($0) }
+        switch await outcome.wait(until: request.client.deadline, fallback: nil) {
         case nil: throw Problem(.unknown)
         case .starting: throw Problem(.starting)
         case .busy: throw .busy

@@ -2,7 +2,6 @@ import APIModel
 import Admin
 import Base
 import KV
-import NIOCore
 import NodeAPI
 
 /// Splits a store in advance, until it has a given number of ranges.
@@ -32,7 +31,7 @@ enum PresplitEndpoint {
         var ranges = try await client.ranges().filter { $0.id.store == store }
         let initialCount = ranges.count
         var obstacle: Problem?
-        while ranges.count < count, NIODeadline.now() < end {
+        while ranges.count < count, Instant.current < end {
             obstacle = await splitOnce(ranges, store, count, client)
             if obstacle != nil { await client.pause() }
             ranges = try await client.ranges().filter { $0.id.store == store }

@@ -58,7 +58,7 @@ enum SelfRestart {
     }
 
     /// After a restart, closes what other threads opened between `releaseDescriptors` and `execv`.
-    /// The HTTP server accepts without close-on-exec, and such a client would wait forever. Call it
+    /// libcurl connects without close-on-exec, and such a socket would stay open forever. Call it
     /// before the process opens a file or starts a thread.
     static func closeInheritedDescriptors() {
         guard MainThread.hasExecutedItself(program: CommandLine.arguments[0]) else { return }

@@ -107,8 +107,8 @@ struct HostileTests {
     @Test("an incomplete head or body times out and affects only its own connection")
     func slow() throws {
         let rig = try AdminRig { options in
-            options.idleTime = .milliseconds(100)
-            options.requestTime = .milliseconds(100)
+            options.headTime = .milliseconds(100)
+            options.silenceTime = .milliseconds(100)
         }
         let head = HTTPConnection(port: rig.httpPort)
         head.send("GET /healthz HTTP/1.1\r\nHost: loc")
@@ -140,6 +140,7 @@ struct HostileTests {
     func burst() throws {
         let rig = try AdminRig {
             $0.connectionsMax = 4
+            $0.headTime = .seconds(3_600)
             $0.idleTime = .seconds(3_600)
         }
         let opened = (0..<50).map { _ in HTTPConnection(port: rig.httpPort) }
@@ -157,7 +158,7 @@ struct HostileTests {
         limits.reportRecallableDescriptors = { count in lent.withLock { $0 = count } }
         let rig = try AdminRig(requestLimits: limits) {
             $0.connectionsMax = 4
-            $0.idleTime = .seconds(3_600)
+            $0.headTime = .seconds(3_600)
         }
         let silent = (0..<50).map { _ in HTTPConnection(port: rig.httpPort) }
         #expect(Patience.waits { lent.withLock { $0 } == 50 })
@@ -180,7 +181,7 @@ struct HostileTests {
 
     @Test("random bytes and damaged requests never stop the port", arguments: Seed.series(3))
     func random(seed: Seed) throws {
-        let rig = try AdminRig { $0.idleTime = .milliseconds(100) }
+        let rig = try AdminRig { $0.headTime = .milliseconds(100) }
         var random = seed.random()
         for _ in 0..<40 {
             let (request, _) = Self.requests[random.below(Self.requests.count)]

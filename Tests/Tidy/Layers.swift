@@ -78,14 +78,14 @@ enum Layers {
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
                 "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "APIModel",
-                "CResources",
+                "HTTP", "CResources",
             ]),
         Row(
             module: "AdminEndpoints", layer: 14,
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
                 "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "APIModel",
-                "Admin", "CResources",
+                "HTTP", "Admin", "CResources",
             ]),
         Row(
             module: "Connectors", layer: 12,
@@ -133,16 +133,13 @@ enum Layers {
     /// Toolchain modules and libraries, grouped by the lowest layer that may use them. Lower layers
     /// reach the C library only through CLinux, so that all calls are in one place.
     static let librariesOfControlPlane: Set<String> = [
-        "FoundationEssentials", "Glibc", "Synchronization", "Logging", "Hummingbird",
-        "HummingbirdCore", "HummingbirdRouter", "HummingbirdWebSocket", "HTTPTypes",
-        "ServiceLifecycle", "NIOCore", "NIOPosix", "NIOHTTP1",
+        "FoundationEssentials", "Glibc", "Synchronization",
     ]
     static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
 
     /// The libraries that link ICU, which would double the size of `apus`.
     static let librariesWithICU: Set<String> = [
         "Foundation", "FoundationInternationalization", "FoundationNetworking",
-        "NIOFoundationCompat",
     ]
     /// The modules that are not part of `apus`, and may therefore use `librariesWithICU`.
     static let modulesWithICU: Set<String> = ["ApusKit"]
@@ -162,13 +159,12 @@ enum Layers {
         "Checker",
         // Run records and their reports, and the load generator.
         "PerfReport", "PerfLoad",
-        "HummingbirdTesting", "Logging", "HTTPTypes", "NIOCore",
     ]
 
     /// Modules in this range of layers have a `Core` folder and a `Shell` folder.
     static let firstLayerWithCore = 4
     static let lastLayerWithCore = 9
-    /// Modules from this layer on may use Foundation, Swift concurrency and packages.
+    /// Modules from this layer on may use Foundation and Swift concurrency.
     static let firstControlPlaneLayer = 10
     static let firstCommandLineLayer = 15
 

@@ -1,290 +1,202 @@
 import Base
-import NIOCore
+import EventLoops
 
-/// The connections of one HTTP listener. Shared by threads.
+/// Counts the connections of one HTTP listener, and chooses those that must give way. Confined to
+/// the listener's loop.
 ///
 /// ```
-///   accepted ──> new ───first head──> queued ──> busy <──> idle
-///                                                 ↑↓
-///                                               parked
+///   accepted ──> new ───first head──> busy <──> idle
+///                                      ↓↑        ↑
+///                                     parked ────┘
 /// ```
 /// Above `AdminOptions.connectionsMax`, a connection replaces an idle one, so that a health
 /// check never waits for other clients to leave. The listener stops accepting at
-/// `AdminLimits.connectionsExcessMax` more, or while that many are queued for a task.
+/// `AdminLimits.connectionsExcessMax` more. A connection that is sending a response is idle,
+/// because a client without a key could refuse to read.
 ///
-/// New, queued and parked connections count towards neither of the first two limits. A connection
-/// is parked while it has an entry in the `RequestTable`. That table also bounds the new ones,
-/// which clients open by the hundred before they write to any. Further ones begin as idle, and the
-/// oldest become idle when MQTT clients or the table's entries need their descriptors.
-final class OpenConnections: Sendable {
+/// New and parked connections count towards neither limit. A connection is parked while it has an
+/// entry in the `RequestTable`. That table also bounds the new ones, which clients open by the
+/// hundred before they write to any. Further ones begin as idle, and the oldest become idle when
+/// MQTT clients or the table's entries need their descriptors.
+final class OpenConnections {
     private struct Entry {
-        let channel: any Channel
-        /// The address of the socket's peer; empty for a Unix socket.
-        let peer: String
-        /// Nil while a request is being handled.
-        var idleSince: NIODeadline?
-        var isInputClosed = false
-
-        func isIdleLonger(than other: Entry) -> Bool {
-            idleSince ?? .distantFuture < other.idleSince ?? .distantFuture
-        }
+        /// The address of the socket's peer; nil for a Unix socket.
+        let peer: IPAddress?
+        /// The value of `useCount` at the connection's last use. Nil while it is busy.
+        var lastUse: UInt64?
     }
 
     private struct Parked {
-        var entry: Entry
+        let peer: IPAddress?
         let request: WaitingRequest
-        var hasResponded = false
+        var isInputEnded = false
     }
 
-    private struct State {
-        /// The idle and the busy connections.
-        var entries: [ObjectIdentifier: Entry] = [:]
-        var new: [ObjectIdentifier: Entry] = [:]
-        var queued: [ObjectIdentifier: Entry] = [:]
-        var parked: [ObjectIdentifier: Parked] = [:]
-        /// The parked connections whose input has ended, oldest first.
-        var halfClosed: [RequestTable.Owner: [ObjectIdentifier]] = [:]
-        /// Set while the listener does not accept.
-        var pausedListener: (any Channel)?
-        var nextLogTime = NIODeadline.distantPast
-        var isLoanReviewScheduled = false
+    private static let logInterval = Duration.seconds(10)
 
-        /// Removes the connection that has been idle longest, of the peer with the most idle ones.
-        mutating func evict(sparing spared: ObjectIdentifier) -> Entry? {
-            let idle = entries.filter { $0.value.idleSince != nil && $0.key != spared }
-            var counts: [String: Int] = [:]
-            for entry in idle.values { counts[entry.peer, default: 0] += 1 }
-            let most = counts.values.max()
-            let oldest = idle.filter { counts[$0.value.peer] == most }.min {
-                $0.value.isIdleLonger(than: $1.value)
-            }
-            return oldest.flatMap { entries.removeValue(forKey: $0.key) }
-        }
-
-        func hasRoom(_ options: AdminOptions) -> Bool {
-            entries.count < options.connectionsMax + AdminLimits.connectionsExcessMax
-                && queued.count < AdminLimits.connectionsExcessMax
-        }
-
-        mutating func unpark(_ key: ObjectIdentifier) -> Parked? {
-            guard let found = parked.removeValue(forKey: key) else { return nil }
-            let owner = found.request.owner
-            if found.entry.isInputClosed { halfClosed[owner]?.removeAll { $0 == key } }
-            if halfClosed[owner]?.isEmpty == true { halfClosed[owner] = nil }
-            return found
-        }
-
-        /// Notes that the input of a parked connection has ended. Returns a request to give up.
-        mutating func addHalfClosed(_ key: ObjectIdentifier, limit: Int) -> WaitingRequest? {
-            guard let owner = parked[key]?.request.owner else { return nil }
-            halfClosed[owner, default: []].append(key)
-            guard (halfClosed[owner]?.count ?? 0) > limit else { return nil }
-            let oldest = halfClosed[owner]?.removeFirst()
-            return oldest.flatMap { parked[$0]?.request }
-        }
-    }
-
-    private static let logInterval = TimeAmount.seconds(10)
-    /// MQTT clients may wait this long for a descriptor that a new connection has borrowed.
-    private static let loanReviewInterval = TimeAmount.milliseconds(20)
-
-    private let state = Guarded(State())
     private let options: AdminOptions
     private let admin: AdminState
+    /// The idle and the busy connections.
+    private var entries: [ConnectionID: Entry] = [:]
+    private var new: [ConnectionID: Entry] = [:]
+    private var parked: [ConnectionID: Parked] = [:]
+    /// The parked connections whose input has ended, oldest first.
+    private var halfClosed: [RequestTable.Owner: [ConnectionID]] = [:]
+    /// Orders the uses of connections. Those above `lastUseOfPastTurns` are in this turn.
+    private var useCount: UInt64 = 0
+    private var lastUseOfPastTurns: UInt64 = 0
+    /// True if a connection has begun to count in this turn.
+    private var hasArrivals = false
+    private var nextLogTime = Instant.zero
 
     init(_ options: AdminOptions, state: AdminState) {
         self.options = options
         admin = state
     }
 
-    /// Whether the listener may accept. If not, it resumes reading when there is room.
-    func accepts(on listener: any Channel) -> Bool {
-        state.withLock { state in
-            let hasRoom = state.hasRoom(options)
-            state.pausedListener = hasRoom ? nil : listener
-            return hasRoom
-        }
-    }
+    /// Whether the listener may accept.
+    var hasRoom: Bool { entries.count < options.connectionsMax + AdminLimits.connectionsExcessMax }
 
-    /// How much a connection may send, and still count as new.
-    var newConnectionBytes: Int {
+    var hasNew: Bool { !new.isEmpty }
+
+    /// The memory that a new connection is charged with.
+    private var newConnectionBytes: Int {
         options.tls == nil ? AdminLimits.newConnectionBytes : AdminLimits.newTLSConnectionBytes
     }
 
-    func add(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        let entry = Entry(
-            channel: channel, peer: channel.remoteAddress?.ipAddress ?? "", idleSince: .now())
-        let isNew = admin.requests.addNewConnection(bytes: newConnectionBytes)
-        state.withLock { state in
-            if isNew { state.new[key] = entry } else { state.entries[key] = entry }
-        }
-        channel.closeFuture.whenComplete { _ in self.remove(key) }
-        evict(above: options.connectionsMax, sparing: key)
-        scheduleLoanReview(on: channel.eventLoop)
+    private func use() -> UInt64 {
+        useCount += 1
+        return useCount
     }
 
-    private func takeNew(_ key: ObjectIdentifier, from state: inout State) -> Entry? {
-        guard let entry = state.new.removeValue(forKey: key) else { return nil }
+    func add(_ id: ConnectionID, peer: IPAddress?) {
+        let entry = Entry(peer: peer, lastUse: use())
+        if admin.requests.addNewConnection(bytes: newConnectionBytes) {
+            new[id] = entry
+        } else {
+            entries[id] = entry
+        }
+        hasArrivals = true
+    }
+
+    /// Forgets a connection whose descriptor is closed.
+    func remove(_ id: ConnectionID) {
+        parked[id]?.request.hangUp()
+        _ = take(id)
+    }
+
+    private func take(_ id: ConnectionID) -> Entry? {
+        entries.removeValue(forKey: id) ?? takeNew(id) ?? takeParked(id)
+    }
+
+    private func takeNew(_ id: ConnectionID) -> Entry? {
+        guard let entry = new.removeValue(forKey: id) else { return nil }
         admin.requests.removeNewConnection(bytes: newConnectionBytes)
         return entry
     }
 
-    /// Makes a connection idle if it is still new after more than `newConnectionBytes`.
-    func inputExceeded(_ channel: any Channel) { makeIdleIfNew(ObjectIdentifier(channel)) }
-
-    private func makeIdleIfNew(_ key: ObjectIdentifier) {
-        let wasNew = state.withLock { state in
-            guard let entry = takeNew(key, from: &state) else { return false }
-            state.entries[key] = entry
-            return true
-        }
-        if wasNew { evict(above: options.connectionsMax, sparing: key) }
+    /// Lets a new connection count as idle.
+    func makeIdleIfNew(_ id: ConnectionID) {
+        guard let entry = takeNew(id) else { return }
+        entries[id] = entry
+        hasArrivals = true
     }
 
-    private func remove(_ key: ObjectIdentifier) {
-        let parked = state.withLock { state in
-            _ = takeNew(key, from: &state)
-            state.entries[key] = nil
-            state.queued[key] = nil
-            return state.unpark(key)
-        }
-        parked?.request.hangUp()
-        resumeAccepting()
+    /// Lets a new or parked connection count as idle. Call it before each request.
+    func beginRequest(_ id: ConnectionID) {
+        if entries[id] != nil { return }
+        makeIdleIfNew(id)
+        unpark(id)
     }
 
-    /// Keeps a connection from being replaced before a task has seen its first request.
-    func headArrived(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        state.withLock { state in
-            if let entry = takeNew(key, from: &state) ?? state.entries.removeValue(forKey: key) {
-                state.queued[key] = entry
-            }
-        }
-        resumeAccepting()
-    }
+    /// Keeps a connection from being replaced.
+    func markBusy(_ id: ConnectionID) { entries[id]?.lastUse = nil }
 
-    /// Records that the handling of a request has begun or ended.
-    func setBusy(_ isBusy: Bool, _ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        let isFirst = state.withLock { state in
-            let isFirst = state.queued[key] != nil
-            if isBusy, let entry = state.queued.removeValue(forKey: key) ?? state.unpark(key)?.entry
-            {
-                state.entries[key] = entry
-            }
-            state.entries[key]?.idleSince = isBusy ? nil : .now()
-            return isFirst
-        }
-        // While the listener does not accept, no new connection would make room.
-        let excess = isFirst ? 0 : AdminLimits.connectionsExcessMax - 1
-        evict(above: options.connectionsMax + excess, sparing: key)
-        resumeAccepting()
-    }
+    /// Makes a busy or idle connection the last one to be replaced.
+    func markIdle(_ id: ConnectionID) { entries[id]?.lastUse = use() }
 
     // MARK: Waiting requests
 
-    /// Exempts a busy connection from the listener's limits, until its next request.
-    func park(_ channel: any Channel, for request: WaitingRequest) {
-        let key = ObjectIdentifier(channel)
-        let gone = state.withLock { state -> WaitingRequest? in
-            guard let entry = state.entries.removeValue(forKey: key) else { return request }
-            state.parked[key] = Parked(entry: entry, request: request)
-            guard entry.isInputClosed else { return nil }
-            return state.addHalfClosed(key, limit: admin.requests.limits.halfClosedMax)
-        }
-        gone?.hangUp()
-        resumeAccepting()
+    /// Exempts a connection from the listener's limits.
+    func park(_ id: ConnectionID, for request: WaitingRequest) {
+        guard let entry = take(id) else { return request.hangUp() }
+        parked[id] = Parked(peer: entry.peer, request: request)
     }
 
-    func inputClosed(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        let gone = state.withLock { state -> WaitingRequest? in
-            state.entries[key]?.isInputClosed = true
-            state.new[key]?.isInputClosed = true
-            state.queued[key]?.isInputClosed = true
-            guard state.parked[key]?.entry.isInputClosed == false else { return nil }
-            state.parked[key]?.entry.isInputClosed = true
-            return state.addHalfClosed(key, limit: admin.requests.limits.halfClosedMax)
-        }
-        gone?.hangUp()
+    /// The entry of the `RequestTable` for which a connection is parked.
+    func waitingRequest(of id: ConnectionID) -> WaitingRequest? { parked[id]?.request }
+
+    /// Ends that entry, and lets the connection count as idle.
+    func unpark(_ id: ConnectionID) {
+        if let entry = takeParked(id) { entries[id] = entry }
     }
 
-    /// Records that a response has been passed to the channel.
-    func responded(_ channel: any Channel) {
-        let key = ObjectIdentifier(channel)
-        guard let request = state.withLock({ $0.parked[key]?.request }) else { return }
-        // The writes come first on the event loop.
-        channel.eventLoop.execute {
-            self.state.withLock { state in
-                if state.parked[key]?.request === request { state.parked[key]?.hasResponded = true }
-            }
-            self.reviewOutput(channel)
-        }
+    private func takeParked(_ id: ConnectionID) -> Entry? {
+        guard let found = parked.removeValue(forKey: id) else { return nil }
+        let owner = found.request.owner
+        if found.isInputEnded { halfClosed[owner]?.removeAll { $0 == id } }
+        if halfClosed[owner]?.isEmpty == true { halfClosed[owner] = nil }
+        return Entry(peer: found.peer, lastUse: use())
     }
 
-    /// Releases the memory that is counted for a response, as far as the socket has taken it.
-    func reviewOutput(_ channel: any Channel) {
-        guard let parked = state.withLock({ $0.parked[ObjectIdentifier(channel)] }),
-            parked.hasResponded
+    /// Gives up the oldest request of an owner that has too many on half-closed connections.
+    func endInput(_ id: ConnectionID) {
+        guard let found = parked[id], !found.isInputEnded else { return }
+        parked[id]?.isInputEnded = true
+        let owner = found.request.owner
+        halfClosed[owner, default: []].append(id)
+        guard halfClosed[owner, default: []].count > admin.requests.limits.halfClosedMax,
+            let oldest = halfClosed[owner]?.removeFirst()
         else { return }
-        parked.request.respond(isWritten: channel.isWritable)
+        parked[oldest]?.request.hangUp()
     }
 
     // MARK: Making room
 
-    private func resumeAccepting() {
-        let listener = state.withLock { $0.hasRoom(options) ? $0.pausedListener.take() : nil }
-        listener?.read()
-    }
-
-    /// The timer runs only while there are new connections.
-    private func scheduleLoanReview(on eventLoop: any EventLoop) {
-        let isDue = state.withLock {
-            !$0.new.isEmpty && !exchange(&$0.isLoanReviewScheduled, with: true)
-        }
-        guard isDue else { return }
-        eventLoop.scheduleTask(in: Self.loanReviewInterval) {
-            self.state.withLock { $0.isLoanReviewScheduled = false }
-            self.returnNeededDescriptors()
-            self.scheduleLoanReview(on: eventLoop)
-        }
-    }
-
-    private func returnNeededDescriptors() {
+    /// Makes the oldest new connections idle, as far as others need their descriptors.
+    func returnNeededDescriptors() {
         guard admin.requests.hasTooManyNewConnections else { return }
-        let oldestFirst = state.withLock { $0.new }.sorted { $0.value.isIdleLonger(than: $1.value) }
-        for (key, _) in oldestFirst {
-            makeIdleIfNew(key)
+        for (id, _) in new.sorted(by: { $0.value.lastUse ?? 0 < $1.value.lastUse ?? 0 }) {
+            makeIdleIfNew(id)
             guard admin.requests.hasTooManyNewConnections else { return }
         }
     }
 
-    private func evict(above limit: Int, sparing key: ObjectIdentifier) {
-        let (evicted, isLogged) = state.withLock { state in
-            var evicted: [Entry] = []
-            while state.entries.count > limit, let idle = state.evict(sparing: key) {
-                evicted.append(idle)
-            }
-            let isLogged = !evicted.isEmpty && .now() >= state.nextLogTime
-            if isLogged { state.nextLogTime = .now() + Self.logInterval }
-            return (evicted, isLogged)
-        }
-        guard let peer = evicted.first?.peer else { return }
-        admin.countEvictedConnections(evicted.count)
-        for entry in evicted { entry.channel.close(promise: nil) }
-        guard isLogged else { return }
-        options.logRefusal(
-            "HTTP listener on \(options.address): \(options.connectionsMax) connections are open; "
-                + "closing idle ones of \(peer.isEmpty ? "this host" : peer); use smaller "
-                + "connection pools")
+    /// Removes the connections above the limit, which the caller must close. Call it at the end of
+    /// each turn. It spares those that were used in the turn, because their output is not yet sent.
+    func evict(now: Instant) -> [ConnectionID] {
+        // While the listener does not accept, no new connection would make room.
+        let allowed = exchange(&hasArrivals, with: false) ? 0 : AdminLimits.connectionsExcessMax - 1
+        let lastUse = exchange(&lastUseOfPastTurns, with: useCount)
+        let excess = entries.count - options.connectionsMax - allowed
+        guard excess > 0 else { return [] }
+        let chosen = chooseIdle(excess, lastUsedBy: lastUse)
+        guard let first = chosen.first.flatMap({ entries[$0] }) else { return [] }
+        for id in chosen { entries[id] = nil }
+        admin.countEvictedConnections(chosen.count)
+        logEviction(of: first.peer, now: now)
+        return chosen
     }
 
-    func closeAll() {
-        let channels = state.withLock { state in
-            [state.entries, state.new, state.queued].flatMap { $0.values.map(\.channel) }
-                + state.parked.values.map(\.entry.channel)
+    /// Repeatedly takes the connection that has been idle longest, of the peer with the most.
+    private func chooseIdle(_ count: Int, lastUsedBy limit: UInt64) -> [ConnectionID] {
+        var byPeer: [IPAddress?: [(lastUse: UInt64, id: ConnectionID)]] = [:]
+        for (id, entry) in entries {
+            guard let lastUse = entry.lastUse, lastUse <= limit else { continue }
+            byPeer[entry.peer, default: []].append((lastUse, id))
         }
-        for channel in channels { channel.close(promise: nil) }
+        // A connection's rank is the number of its peer's connections that were used after it.
+        let ranked = byPeer.values.flatMap { $0.sorted { $0.lastUse > $1.lastUse }.enumerated() }
+        return ranked.sorted { ($0.offset, $1.element.lastUse) > ($1.offset, $0.element.lastUse) }
+            .prefix(count).map(\.element.id)
+    }
+
+    private func logEviction(of peer: IPAddress?, now: Instant) {
+        guard now >= nextLogTime else { return }
+        nextLogTime = now + Self.logInterval
+        options.logRefusal(
+            "HTTP listener on \(options.address): \(options.connectionsMax) connections are open; "
+                + "closing idle ones of \(peer?.description ?? "this host"); use smaller "
+                + "connection pools")
     }
 }

@@ -1,8 +1,7 @@
 import APIModel
 import Base
-import HTTPTypes
+import HTTP
 import MQTT
-import NIOCore
 import NodeAPI
 import NodeServices
 
@@ -37,7 +36,7 @@ package enum BatchEndpoint {
         let client = request.client
         let end = client.limit(DataLimits.batchTime)
         var results: [PublishResult] = []
-        while results.count < publishes.count, NIODeadline.now() < end {
+        while results.count < publishes.count, Instant.current < end {
             let next = publishes[results.count...].prefix(DataLimits.concurrency)
             if let key {
                 results += try await publishOnce(next, batchKey: key, client)
@@ -55,8 +54,8 @@ package enum BatchEndpoint {
 
     /// Returns the key in the `Idempotency-Key` header or in the body, if there is one.
     static func key(of request: AdminRequest, inBody: String? = nil) throws(Problem) -> [UInt8]? {
-        let inHeader = request.headers.filter { $0.name.canonicalName == "idempotency-key" }
-        let texts = Set(inHeader.map(\.value) + [inBody].compactMap { $0 })
+        let inHeader = request.headers.values("idempotency-key")
+        let texts = Set(inHeader + [inBody].compactMap { $0 })
         guard texts.count <= 1 else {
             throw .badRequest(
                 "idempotencyKeyInvalid", "the request has different idempotency keys; send one")
@@ -144,7 +143,7 @@ package enum BatchEndpoint {
             if state == .data(.keyed(.queueFull)) {
                 throw Problem(ReasonCode.quotaExceeded, isRetained: false)
             }
-            guard NIODeadline.now() < client.deadline else { throw Problem(.unknown) }
+            guard Instant.current < client.deadline else { throw Problem(.unknown) }
             await client.pause(pause)
             pause = min(pause * 2, AdminLimits.pollInterval)
         }

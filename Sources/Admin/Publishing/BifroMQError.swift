@@ -1,17 +1,17 @@
-import HTTPTypes
+import HTTP
 
 /// A failure in the form of BifroMQ's API: a status, and a body that is plain text or empty.
 package struct BifroMQError: Error, Sendable {
     /// The maximum number of characters of `detail` in a response.
     private static let detailLengthMax = 512
 
-    package var status: HTTPResponse.Status
+    package var status: HTTPStatus
     package var body: String
     /// The explanation for people. It is sent in the header `Apus-Detail`, because scripts compare
     /// the body.
     package var detail: String
 
-    package init(_ status: HTTPResponse.Status, _ body: String = "", detail: String = "") {
+    package init(_ status: HTTPStatus, _ body: String = "", detail: String = "") {
         self.status = status
         self.body = body
         self.detail = detail
@@ -20,7 +20,7 @@ package struct BifroMQError: Error, Sendable {
     /// Converts a failure for which BifroMQ has no word. BifroMQ reports all failures of the server
     /// as 500.
     package init(_ problem: Problem) {
-        let isServerError = problem.status.kind == .serverError
+        let isServerError = problem.status.isServerError
         self.init(isServerError ? .internalServerError : problem.status, problem.detail)
     }
 
@@ -33,7 +33,7 @@ package struct BifroMQError: Error, Sendable {
 
     /// The form of BifroMQ 2.0, in which only errors of the server have a body.
     package var withoutWord: BifroMQError {
-        guard status.kind != .serverError else { return self }
+        guard !status.isServerError else { return self }
         return BifroMQError(status, detail: detail.isEmpty ? body : detail)
     }
 
@@ -49,14 +49,13 @@ package struct BifroMQError: Error, Sendable {
 
 extension APIResponse {
     /// A response of BifroMQ's API with a result word such as `OK`, or without a body.
-    package static func word(_ text: String = "", status: HTTPResponse.Status = .ok) -> APIResponse
-    {
+    package static func word(_ text: String = "", status: HTTPStatus = .ok) -> APIResponse {
         APIResponse(
             status: status, contentType: text.isEmpty ? nil : "text/plain; charset=UTF-8",
             body: Array(text.utf8))
     }
 
     package mutating func addHeader(_ name: String, _ value: String) {
-        if let name = HTTPField.Name(name) { headers.append((name: name, value: value)) }
+        headers.append(HTTPField(name, value))
     }
 }

@@ -1,6 +1,6 @@
 import Base
 import FoundationEssentials
-import HTTPTypes
+import HTTP
 import NodeAPI
 import NodeServices
 import Policy
@@ -32,9 +32,7 @@ package struct BifroMQRequest: Sendable {
 
     // MARK: Headers
 
-    private func values(_ name: String) -> [String] {
-        base.headers.filter { $0.name.canonicalName == name }.map(\.value)
-    }
+    private func values(_ name: String) -> [String] { base.headers.values(name) }
 
     package func has(_ name: String) -> Bool { !values(name).isEmpty }
 
@@ -74,9 +72,9 @@ package struct BifroMQRequest: Sendable {
     }
 
     package func describeForAudit() {
-        let fields = base.headers.filter { Self.auditedHeaders.contains($0.name.canonicalName) }
+        let fields = base.headers.filter { Self.auditedHeaders.contains($0.name) }
         let parts = fields.prefix(Self.auditedHeaders.count).map {
-            "\($0.name.canonicalName) '\($0.value.prefix(Self.auditedLengthMax))'"
+            "\($0.name) '\($0.value.prefix(Self.auditedLengthMax))'"
         }
         base.audit.describe(parts.joined(separator: ", "))
     }

@@ -1,7 +1,6 @@
 import APIModel
 import Base
 import MQTT
-import NIOCore
 import NodeAPI
 import Policy
 import SinkRuntime
@@ -36,7 +35,7 @@ package enum RequestEndpoint {
         defer { registration.cancel() }
         let deadline = try await publish(command, waiting, request.client)
         let cause: String
-        switch await waiting.outcome(by: deadline, request.client) {
+        switch await waiting.outcome(by: deadline) {
         case .reply(let message): return response(with: message)
         case .timedOut: cause = "in \(command.seconds) s"
         case .callerGone: cause = "before the caller closed its side of the connection"
@@ -51,10 +50,10 @@ package enum RequestEndpoint {
     /// Returns the end of the wait for a reply.
     private static func publish(
         _ command: Command, _ waiting: WaitingRequest, _ client: AdminClient
-    ) async throws(Problem) -> NIODeadline {
+    ) async throws(Problem) -> Instant {
         try await waiting.beginPublish()
         defer { waiting.endPublish(in: command.publish.tenant) }
-        let start = NIODeadline.now()
+        let start = Instant.current
         guard start < client.deadline else { throw .requestTableFull }
         guard try await PublishEndpoint.send(command.publish, client) else {
             throw Problem(

@@ -1,8 +1,8 @@
 import Base
-import NIOCore
+import NodeServices
 
 /// The first of several outcomes, for one task that waits. Any thread may set it.
-final class FirstValue<Value: Sendable>: Sendable {
+package final class FirstValue<Value: Sendable>: Sendable {
     private struct State {
         var value: Value?
         var waiting: CheckedContinuation<Value, Never>?
@@ -10,11 +10,13 @@ final class FirstValue<Value: Sendable>: Sendable {
 
     private let state = Guarded(State())
 
+    package init() {}
+
     var isSet: Bool { state.withLock { $0.value != nil } }
 
     /// Returns false if there is a value already.
     @discardableResult
-    func set(_ value: Value) -> Bool {
+    package func set(_ value: Value) -> Bool {
         let (isFirst, waiting) = state.withLock { state in
             let isFirst = state.value == nil
             if isFirst { state.value = value }
@@ -35,11 +37,10 @@ final class FirstValue<Value: Sendable>: Sendable {
     }
 
     /// The value is `fallback` if no other is set by the deadline.
-    func wait(until deadline: NIODeadline, on loop: any EventLoop, fallback: Value) async -> Value {
+    package func wait(until deadline: Instant, fallback: Value) async -> Value {
         guard !isSet else { return await wait() }
-        let timer = loop.scheduleTask(deadline: deadline) { _ = self.set(fallback) }
-        // Cancelling searches all timers of the loop, and in vain for one that has fired.
-        defer { if NIODeadline.now() < deadline { timer.cancel() } }
+        let timer = TimerThread.handlers.run(at: deadline) { self.set(fallback) }
+        defer { TimerThread.handlers.cancel(timer) }
         return await wait()
     }
 }

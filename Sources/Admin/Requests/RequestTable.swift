@@ -5,7 +5,7 @@ import SinkRuntime
 /// The requests that wait on this node for the reply of a device. They need no `RequestSlots`.
 ///
 /// ```
-///   entry          from the request's head until its connection closes or has another request
+///   entry          from the request's head until its connection closes, is reused or idles
 ///   request bytes  from the request's head until the response
 ///   reply bytes    from the reply until the socket has taken the response
 /// ```

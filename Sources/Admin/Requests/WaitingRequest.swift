@@ -1,5 +1,5 @@
 import APIModel
-import NIOCore
+import Base
 import Policy
 import Queues
 import SinkRuntime
@@ -77,8 +77,8 @@ final class WaitingRequest: Sendable {
 
     func endPublish(in tenant: TenantName) { table.turns.end(in: tenant) }
 
-    func outcome(by deadline: NIODeadline, _ client: AdminClient) async -> Outcome {
-        await ending.wait(until: deadline, on: client.eventLoop, fallback: .timedOut)
+    func outcome(by deadline: Instant) async -> Outcome {
+        await ending.wait(until: deadline, fallback: .timedOut)
     }
 }
 

@@ -1,6 +1,5 @@
 import Base
-import HTTPTypes
-import HummingbirdCore
+import HTTP
 import Policy
 
 /// Identifies the caller of each request to one listener. Thread-safe.
@@ -21,13 +20,13 @@ struct Gatekeeper: Sendable {
         refusals = RefusalLog(options.logRefusal)
     }
 
-    func caller(of request: Request, _ route: Route, from origin: RequestOrigin) throws(Problem)
+    func caller(of request: RequestHead, _ route: Route, from origin: RequestOrigin) throws(Problem)
         -> Caller
     {
         let fileKeys = state.keyTable
         // Without a key file, this host is served without a key, under its loopback names only.
         let servesHost = fileKeys.isEmpty && isLocalListener
-        let key = route.isOpen ? nil : Self.key(in: request.headers)
+        let key = route.isOpen ? nil : Self.key(in: request.fields)
         if let key, let caller = try owner(of: key, fileKeys) {
             guard let end = caller.expiresAt, end <= .current else { return caller }
             refusals.note(route, origin)
@@ -48,10 +47,10 @@ struct Gatekeeper: Sendable {
         throw .unauthorized("keyInvalid", "\(detail) (client: \(origin.text))")
     }
 
-    private static func key(in headers: HTTPFields) -> String? {
-        let parts = headers[.authorization]?.split(separator: " ", maxSplits: 1) ?? []
+    private static func key(in headers: [HTTPField]) -> String? {
+        let parts = headers["authorization"]?.split(separator: " ", maxSplits: 1) ?? []
         if parts.count == 2, parts[0].lowercased() == "bearer" { return String(parts[1]) }
-        return headers[.apiKey]
+        return headers["x-api-key"]
     }
 
     /// Looks in the key file first, whose keys also work while the cluster has no quorum.
@@ -76,14 +75,14 @@ struct Gatekeeper: Sendable {
     /// Protects a listener without API keys from web pages in a local browser. A page could reach
     /// the port under its own host name that resolves to loopback (DNS rebinding), or send a
     /// cross-site request whose response it does not need.
-    private func checkHost(_ request: Request) throws(Problem) {
-        if request.method != .get, request.method != .head, request.isFromForeignPage {
+    private func checkHost(_ request: RequestHead) throws(Problem) {
+        if request.method != "GET", request.method != "HEAD", request.isFromForeignPage {
             throw Problem(
                 .forbidden, "originForbidden",
                 "without API keys, requests from other web pages are limited to GET and HEAD"
             ).endingConnection
         }
-        guard let authority = request.head.authority else { return }
+        guard let authority = request.host else { return }
         var host = authority[...]
         if let colon = host.lastIndex(of: ":"), !host.hasSuffix("]") { host = host[..<colon] }
         if ["localhost", "[::1]"].contains(host) || IPAddress(host)?.isLoopback == true { return }
@@ -94,14 +93,10 @@ struct Gatekeeper: Sendable {
     }
 }
 
-extension HTTPField.Name {
-    fileprivate static let apiKey = HTTPField.Name("X-API-Key") ?? .authorization
-}
-
 extension Problem {
     fileprivate static func unauthorized(_ code: String, _ detail: String) -> Problem {
         var problem = Problem(.unauthorized, code, detail)
-        problem.headers.append((name: .wwwAuthenticate, value: "Bearer"))
+        problem.headers.append(HTTPField("WWW-Authenticate", "Bearer"))
         return problem.endingConnection
     }
 }

@@ -1,4 +1,4 @@
-import HTTPTypes
+import HTTP
 
 /// The body of a request. The handler decides when to decode it, because a foreign tenant or a
 /// missing record must be reported before a fault of the body.
@@ -20,7 +20,7 @@ package struct Input<Body>: Sendable {
     /// This prevents cross-site requests: a browser sends this content type to another origin only
     /// after a CORS preflight, which the server rejects.
     private func requireJSON() throws(Problem) {
-        let type = request.headers[.contentType]?.split(separator: ";").first.map {
+        let type = request.headers["content-type"]?.split(separator: ";").first.map {
             $0.filter { $0 != " " }.lowercased()
         }
         guard type == "application/json" else {

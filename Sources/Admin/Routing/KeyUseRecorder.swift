@@ -1,5 +1,4 @@
 import Base
-import NIOCore
 import NodeAPI
 import Policy
 
@@ -14,7 +13,7 @@ final class KeyUseRecorder: Sendable {
     private static let attemptsMax = 256
 
     /// The writes that are in progress or have failed, each with the earliest time for the next.
-    private let attempts = Guarded<[StoredKey: NIODeadline]>([:])
+    private let attempts = Guarded<[StoredKey: Instant]>([:])
 
     func record(_ caller: Caller, _ client: AdminClient) {
         guard caller.source == .store,
@@ -37,9 +36,9 @@ final class KeyUseRecorder: Sendable {
         }
     }
 
-    private func begin(_ key: StoredKey, until end: NIODeadline) -> Bool {
+    private func begin(_ key: StoredKey, until end: Instant) -> Bool {
         attempts.withLock { attempts in
-            let now = NIODeadline.now()
+            let now = Instant.current
             if let next = attempts[key], now < next { return false }
             attempts = attempts.filter { now < $0.value }
             guard attempts.count < Self.attemptsMax else { return false }

@@ -1,5 +1,5 @@
 import APIModel
-import HTTPTypes
+import HTTP
 
 /// The response of a handler. Its type names the body for the OpenAPI document, and is `Never` for
 /// a response without one.
@@ -8,18 +8,18 @@ package struct Output<Body>: Sendable {
 }
 
 extension Output where Body: Encodable {
-    package static func json(_ body: Body, status: HTTPResponse.Status = .ok) -> Self {
+    package static func json(_ body: Body, status: HTTPStatus = .ok) -> Self {
         Self(response: .json(body, status: status))
     }
 
     /// A record with its revision as the ETag.
     package static func versioned(
-        _ body: Body, _ revision: UInt64?, status: HTTPResponse.Status = .ok
+        _ body: Body, _ revision: UInt64?, status: HTTPStatus = .ok
     )
         -> Self
     {
         var output = json(body, status: status)
-        if let revision { output.response.headers.append((name: .eTag, value: "\"\(revision)\"")) }
+        if let revision { output.response.headers.append(HTTPField("ETag", "\"\(revision)\"")) }
         return output
     }
 }

@@ -1,11 +1,10 @@
 import Base
-import NIOCore
 
 /// Logs requests that lack a valid API key, with the client's address. Thread-safe. Writes at most
 /// `linesPerSecond` lines per second, and reports the number of suppressed lines in the next line.
 final class RefusalLog: Sendable {
     private struct State {
-        var windowEnd = NIODeadline.distantPast
+        var windowEnd = Instant.zero
         var lines = 0
         var suppressed = 0
     }
@@ -19,7 +18,7 @@ final class RefusalLog: Sendable {
 
     func note(_ route: Route, _ origin: RequestOrigin) {
         let suppressed = state.withLock { state -> Int? in
-            let now = NIODeadline.now()
+            let now = Instant.current
             if now >= state.windowEnd { (state.windowEnd, state.lines) = (now + .seconds(1), 0) }
             state.lines += 1
             if state.lines <= Self.linesPerSecond { return exchange(&state.suppressed, with: 0) }

@@ -3,6 +3,8 @@
 struct RequestTarget: Equatable {
     /// The decoded path segments. Empty for `/`.
     var segments: [String] = []
+    /// The same segments as the request spells them.
+    private(set) var encodedSegments: [String] = []
     /// The decoded query parameters, in order.
     var query: [(name: String, value: String)] = []
     /// For each value with a `+` that may be a space, the value with spaces; see `SpacedNames`.
@@ -14,33 +16,41 @@ struct RequestTarget: Equatable {
     }
 
     init(_ target: String) throws(Problem) {
-        let pairs = target.drop { $0 != "?" }.dropFirst().split(separator: "&")
-        let cursorBytes = pairs.first { $0.hasPrefix("cursor=") }?.utf8.count ?? 0
+        let path = target[...].utf8.prefix { $0 != UInt8(ascii: "?") }
+        let pairs = target[path.endIndex...].utf8.dropFirst().split(separator: UInt8(ascii: "&"))
+        let cursorBytes = pairs.first { $0.starts(with: "cursor=".utf8) }?.count ?? 0
         guard target.utf8.count - cursorBytes <= AdminLimits.targetBytesMax,
             cursorBytes <= AdminLimits.cursorBytesMax
         else {
             throw Problem(.uriTooLong, "targetTooLong", "the path and query are too long")
         }
-        guard target.hasPrefix("/") else {
+        try readPath(path)
+        try readQuery(pairs)
+    }
+
+    private mutating func readPath(_ path: Substring.UTF8View) throws(Problem) {
+        let slash = UInt8(ascii: "/")
+        guard path.first == slash else {
             throw .badRequest("targetInvalid", "the path must begin with /")
         }
-        let parts = target.split(
-            separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
-        for segment in parts[0].dropFirst().split(
-            separator: "/", omittingEmptySubsequences: false)
-        {
-            segments.append(try Self.decoded(segment))
+        guard path.count > 1 else { return }
+        for segment in path.dropFirst().split(separator: slash, omittingEmptySubsequences: false) {
+            let encoded = String(Substring(segment))
+            encodedSegments.append(encoded)
+            segments.append(
+                segment.contains(UInt8(ascii: "%")) ? try Self.decoded(encoded[...]) : encoded)
         }
-        if segments == [""] { segments = [] }
-        guard parts.count > 1 else { return }
-        for pair in parts[1].split(separator: "&") {
-            let halves = pair.split(
-                separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            let name = try Self.decoded(halves[0])
-            guard !query.contains(where: { $0.name == name }) else {
+    }
+
+    private mutating func readQuery(_ pairs: [Substring.UTF8View]) throws(Problem) {
+        var names: Set<String> = []
+        for pair in pairs {
+            let encodedName = pair.prefix { $0 != UInt8(ascii: "=") }
+            let name = try Self.decoded(Substring(encodedName))
+            guard names.insert(name).inserted else {
                 throw .badRequest("queryInvalid", "duplicate query parameter '\(name)'")
             }
-            try add(name, halves.count > 1 ? halves[1] : "")
+            try add(name, Substring(pair[encodedName.endIndex...].dropFirst()))
         }
     }
 

@@ -63,7 +63,7 @@ struct SpacedNames {
         query += [(name, value), ("limit", "1")]
         var probe = request
         probe.target.query = query
-        while .now() < request.client.deadline {
+        while .current < request.client.deadline {
             let body = try await list.handle(probe).body
             let page = try? JSONReader.decode(body)
             if page?["items"]?.list?.isEmpty == false { return true }

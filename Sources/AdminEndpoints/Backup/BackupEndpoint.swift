@@ -3,7 +3,6 @@ import Admin
 import Backups
 import Base
 import KV
-import NIOCore
 import NodeAPI
 import NodeServices
 
@@ -63,7 +62,7 @@ enum BackupEndpoint {
             case .notLeader?, .part?, .closed?, .refused?, .failed?, nil: break
             }
             await client.pause(pollInterval)
-        } while NIODeadline.now() < end
+        } while Instant.current < end
         throw Problem(
             .serviceUnavailable, "unavailable", "a range of \(store) \(problem); retry later"
         ).retryAfterOneSecond
@@ -82,7 +81,7 @@ enum BackupEndpoint {
             else { throw Problem(backup: .noExport) }
             bytes += part.bytes
             isLast = part.isLast
-        } while !isLast && bytes.count < responseBytes && NIODeadline.now() < end
+        } while !isLast && bytes.count < responseBytes && Instant.current < end
         let checksum = withUnsafeBytes(of: Checksum.crc32c(bytes).bigEndian) { [UInt8]($0) }
         bytes.insert(contentsOf: [isLast ? 1 : 0] + checksum, at: 0)
         return .bytes(bytes, contentType: "application/octet-stream")

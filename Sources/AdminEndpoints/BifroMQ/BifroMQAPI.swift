@@ -1,5 +1,4 @@
 import Admin
-import HTTPTypes
 import Policy
 
 /// The HTTP API of BifroMQ 2.0 and 4.0, served if `admin.bifromqAPI` is true.

@@ -1,6 +1,5 @@
 import Admin
 import Base
-import NIOCore
 import NodeAPI
 import NodeServices
 import Policy
@@ -12,7 +11,7 @@ import Policy
 /// until it is complete or the HTTP request's time is nearly over. It is safe to repeat.
 enum BifroMQBulkChanges {
     /// The time before the request's deadline at which no further part is started.
-    private static let responseMargin = TimeAmount.seconds(1)
+    private static let responseMargin = Duration.seconds(1)
 
     private static let incomplete = BifroMQError(
         .tooManyRequests, detail: "the operation is not complete; repeat the request")
@@ -99,7 +98,7 @@ enum BifroMQBulkChanges {
     ) async throws {
         var list = list
         repeat {
-            guard NIODeadline.now() + responseMargin < request.client.deadline else {
+            guard Instant.current + responseMargin < request.client.deadline else {
                 throw incomplete
             }
             let (data, target) = part(list)

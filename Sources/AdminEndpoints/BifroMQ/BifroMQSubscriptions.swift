@@ -60,7 +60,7 @@ enum BifroMQSubscriptions {
             let result = try await add(
                 filter, qos, to: session, request, invalid: BifroMQError(.forbidden))
             code = String(result.qos.rawValue)
-        } catch let error as BifroMQError where error.status.kind == .clientError {
+        } catch let error as BifroMQError where error.status.isClientError {
             // A missing header is an error of the request, not a failed subscription.
             _ = try request.required("topic_filter")
             response = error.withoutWord.response

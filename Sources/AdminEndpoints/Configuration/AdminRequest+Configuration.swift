@@ -1,7 +1,7 @@
 import APIModel
 import Admin
 import Base
-import HTTPTypes
+import HTTP
 import Policy
 import Queues
 
@@ -49,7 +49,7 @@ extension AdminRequest {
 
     /// The condition in `If-Match` or `If-None-Match`; `always` if the request has neither.
     func condition() throws(Problem) -> StoredChange.Condition {
-        switch (headers[.ifMatch], headers[.ifNoneMatch]) {
+        switch (headers["if-match"], headers["if-none-match"]) {
         case (nil, nil): return .always
         case (nil, "*"?): return .absent
         case ("*"?, nil): return .present

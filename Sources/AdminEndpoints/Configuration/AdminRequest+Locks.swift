@@ -1,6 +1,5 @@
 import Admin
 import Base
-import HTTPTypes
 import Policy
 
 /// Keeps a tenant's keys from undoing the bans and rules that the cluster's administrator wrote.

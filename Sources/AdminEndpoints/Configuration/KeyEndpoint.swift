@@ -1,7 +1,6 @@
 import APIModel
 import Admin
 import Base
-import HTTPTypes
 import NodeAPI
 import Policy
 
@@ -77,9 +76,7 @@ enum KeyEndpoint {
                     + "admin.apiKeyFile to require one")
         }
         view.warnings = warnings.nonEmpty
-        var output = applied.response(view)
-        output.response.headers.append((name: .cacheControl, value: "no-store"))
-        return output
+        return applied.response(view)
     }
 
     static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {

@@ -1,6 +1,5 @@
 import Admin
 import Base
-import NIOCore
 import Policy
 
 /// The password of a user in a request: given, given as a hash, or generated.
@@ -36,7 +35,7 @@ struct UserCredential {
         let deadline = request.client.deadline
         return try await SlowWork.run(for: request.caller) { () throws(Problem) in
             // Under a flood of requests, do not hash for those that have already timed out.
-            guard .now() < deadline,
+            guard .current < deadline,
                 let entry = PasswordEntry.make(
                     algorithm, password: Array(password.utf8),
                     salt: SecureRandom.bytes(PasswordEntry.saltCount))

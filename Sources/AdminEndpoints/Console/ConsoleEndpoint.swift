@@ -1,5 +1,5 @@
 import Admin
-import HTTPTypes
+import HTTP
 
 /// Serves the web console. Its files are the same on every node and hold no data, so they need no
 /// API key. The pages get their data from the API, with the user's key.
@@ -21,7 +21,7 @@ enum ConsoleEndpoint {
     private static func response(for name: String) throws(Problem) -> APIResponse {
         guard let file = ConsoleFile.all[name] else { throw .pathUnknown }
         var response = APIResponse(status: .ok, contentType: file.contentType, body: file.bytes)
-        response.headers.append((name: .contentSecurityPolicy, value: contentSecurityPolicy))
+        response.headers.append(HTTPField("Content-Security-Policy", contentSecurityPolicy))
         return response
     }
 }

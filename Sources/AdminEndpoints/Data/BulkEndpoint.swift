@@ -1,7 +1,6 @@
 import APIModel
 import Admin
 import Base
-import NIOCore
 import NodeAPI
 
 /// Endpoints that disconnect many clients, or expire a tenant's sessions or retained messages.
@@ -52,7 +51,7 @@ enum BulkEndpoint {
             else { throw Problem(.unavailable) }
             total += count
             list.cursor = next
-        } while !list.cursor.isEmpty && NIODeadline.now() < end
+        } while !list.cursor.isEmpty && Instant.current < end
         return .json(BulkProgressBody(total, cursor: PageCursor(next: list.cursor)?.text))
     }
 
@@ -84,7 +83,7 @@ enum BulkEndpoint {
             code: "memberInvalid")
         var cursor: PageCursor? = try PageCursor(body.cursor)
         let end = client.limit(DataLimits.bulkTime)
-        while let position = cursor, NIODeadline.now() < end {
+        while let position = cursor, Instant.current < end {
             list.cursor = position.inner
             if let node = position.node,
                 case .data(.removed(let count, let next))? = try await client.askWorker(

@@ -1,6 +1,5 @@
 import Admin
 import Base
-import NIOCore
 import NodeAPI
 import Policy
 
@@ -24,7 +23,7 @@ struct ClusterSessionSearch {
         let login =
             request.inspector.rule.fromUsername
             ? request.query("user").flatMap(TenantName.split) : nil
-        let end = NIODeadline.now() + .nanoseconds(DataLimits.searchTime.nanoseconds)
+        let end = Instant.current + DataLimits.searchTime
         for (index, (tenant, usage)) in tenants.enumerated() {
             var search = pattern
             search.list.tenant = tenant
@@ -34,7 +33,7 @@ struct ClusterSessionSearch {
             }
             var position: PageCursor? = try PageCursor(tenant == start?.tenant ? start?.user : nil)
             while let next = position {
-                guard index < AdminLimits.pageMax, found.count < pattern.list.limit, .now() < end
+                guard index < AdminLimits.pageMax, found.count < pattern.list.limit, .current < end
                 else {
                     cursor = PageCursor(inner: Array("\(tenant)/\(next.text)".utf8))
                     return

@@ -1,6 +1,5 @@
 import Admin
 import Base
-import NIOCore
 import NodeAPI
 
 /// Sends a `DiagnosticRequest` to many workers.

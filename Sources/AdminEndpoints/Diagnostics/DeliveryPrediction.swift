@@ -1,7 +1,6 @@
 import Admin
 import Base
 import MQTT
-import NIOCore
 import NodeAPI
 import NodeServices
 import Policy
@@ -11,7 +10,7 @@ struct DeliveryPrediction {
     /// The most pages of shared groups that are searched for the members of one group.
     private static let groupPagesMax = 8
     private static let attemptsMax = 10
-    private static let retryDelay = TimeAmount.milliseconds(100)
+    private static let retryDelay = Duration.milliseconds(100)
     private static let lookupTime = Duration.seconds(5)
 
     private let query: WhyQuery
@@ -52,7 +51,7 @@ struct DeliveryPrediction {
                 guard error.code == "moved" else { throw error }
             }
             // A range learns of a closed connection a moment after its worker.
-            try? await client.eventLoop.scheduleTask(in: Self.retryDelay) {}.futureResult.get()
+            await client.pause(Self.retryDelay)
         }
         add(
             "connectionChanging", .mayPrevent,

@@ -2,7 +2,6 @@ import APIModel
 import Admin
 import Base
 import KV
-import NIOCore
 import NodeAPI
 import NodeServices
 
@@ -65,7 +64,7 @@ extension AdminClient {
                 target = .address(leader)
                 continue
             }
-            guard NIODeadline.now() < end else { return status }
+            guard Instant.current < end else { return status }
             await pause()
             redirects = 0
             target = .any(0)

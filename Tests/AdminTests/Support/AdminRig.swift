@@ -23,6 +23,7 @@ final class AdminRig {
         change: (inout AdminOptions) -> Void = { _ in },
         node changeNode: (inout NodeOptions) -> Void = { _ in }
     ) throws {
+        Self.waitForThreadPool()
         var options = NodeOptions()
         options.loops = LoopOptions(poller: .epoll, workers: 2)
         options.loops.pinsThreads = false
@@ -38,6 +39,8 @@ final class AdminRig {
             bodyBytesMax: bodyBytesMax, process: process.control, requestLimits: requestLimits)
         var admin = AdminOptions(address: .ip(.v4Loopback, port: 0))
         admin.requestTime = Patience.span
+        admin.headTime = Patience.span
+        admin.silenceTime = Patience.span
         admin.idleTime = Patience.span
         admin.healthTime = Patience.span
         change(&admin)
@@ -48,6 +51,14 @@ final class AdminRig {
         var port: UInt16 = 0
         if case .ip(let address) = node.listeners[0].address { port = address.port }
         mqttPort = port
+    }
+
+    /// All tests of a run are queued on Swift's pool at its start. A handler would wait behind them
+    /// for minutes, which is longer than a test waits for a response.
+    private static func waitForThreadPool() {
+        let reached = Latch()
+        Task.detached { reached.open() }
+        reached.wait()
     }
 
     deinit {

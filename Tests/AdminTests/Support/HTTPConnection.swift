@@ -22,6 +22,10 @@ final class HTTPConnection {
 
     func send(_ text: String) { send(Array(text.utf8)) }
 
+    func endSending() { socket.endSending() }
+
+    func failsToSend() -> Bool { socket.failsToSend() }
+
     /// Reads some bytes into the buffer. Returns false at the end of the stream or on timeout.
     private func fill() -> Bool {
         guard case .bytes(let bytes) = socket.receive() else { return false }

@@ -1,0 +1,273 @@
+import Base
+import EventLoops
+import HTTP
+
+/// One connection of the HTTP listener, which serves one request at a time. Confined to the
+/// listener's loop.
+///
+/// ```
+///   phase     ends with                        timeout (AdminOptions)
+///   idle      the first byte of a request      idleTime
+///   head      the end of the head              headTime; a connection begins here
+///   body      the end of the body              silenceTime without input
+///   handling  the handler's response           requestTime, which the handler itself keeps
+///   writing   the kernel has taken all output  silenceTime without progress
+/// ```
+/// Invariant: input is decoded only up to the end of the current request. Further bytes pause
+/// reading until the response is written, so a client that does not read holds one response.
+/// Reading goes on until then, because a paused connection would not notice that its caller left.
+final class ClientConnection {
+    /// What the connections of a listener share.
+    final class Context {
+        let connections: OpenConnections
+        let tasks: HandlerTasks
+        fileprivate let loop: EventLoop
+        fileprivate let admission: Admission
+        fileprivate let writer: ResponseWriter
+
+        init(_ loop: EventLoop, _ admission: Admission) {
+            self.loop = loop
+            self.admission = admission
+            connections = OpenConnections(admission.options, state: admission.state)
+            tasks = HandlerTasks(reportingTo: loop.handle)
+            writer = ResponseWriter(loop)
+        }
+    }
+
+    private enum Phase {
+        case idle
+        case head
+        case body(RouteCall)
+        case handling
+        case writing
+        case closed
+    }
+
+    private static let decoderLimits = RequestDecoder.Limits(
+        headBytesMax: AdminLimits.headBytesMax, fieldsMax: AdminLimits.headerFieldsMax)
+    private static let bodyIncomplete = Problem.badRequest(
+        "bodyIncomplete", "the request body was not received completely")
+
+    private let id: ConnectionID
+    private let origin: ConnectionOrigin
+    private let context: Context
+    private var phase = Phase.head
+    private var decoder = RequestDecoder(decoderLimits)
+    /// The form of the current request's response.
+    private var form = ResponseWriter.Form()
+    /// The timeout of the phase. There is none yet while a request arrives in one read.
+    private var timer = TimerID.none
+    private var progress: TransferProgress
+    /// All input that the decoder has consumed.
+    private var consumedByteCount = 0
+    private var isInputEnded = false
+
+    private var loop: EventLoop { context.loop }
+    private var options: AdminOptions { context.admission.options }
+
+    init(_ id: ConnectionID, peer: PeerAddress, _ context: Context) {
+        self.id = id
+        self.context = context
+        origin = ConnectionOrigin(
+            address: peer.ip, hasProxyHeader: context.admission.options.proxyProtocol)
+        progress = TransferProgress(now: context.loop.now)
+        loop.setInputLimit(id, AdminLimits.headBytesMax)
+        setTimer(at: loop.acceptTime + options.headTime)
+    }
+
+    // MARK: Requests
+
+    /// Returns the number of bytes consumed.
+    func receive(_ bytes: UnsafeRawBufferPointer) -> Int {
+        // The client may have read the last response before the loop has reported that.
+        reviewOutput()
+        var offset = 0
+        while true {
+            switch phase {
+            case .idle, .head, .body:
+                guard decodeNext(bytes, &offset) else { return offset }
+            case .handling, .writing:
+                guard form.keepsConnection else { return bytes.count }
+                if offset < bytes.count { loop.pauseReading(id) }
+                return offset
+            case .closed: return bytes.count
+            }
+        }
+    }
+
+    /// Returns false if the request needs more input.
+    private func decodeNext(_ bytes: UnsafeRawBufferPointer, _ offset: inout Int) -> Bool {
+        let start = offset
+        let event: RequestDecoder.Event?
+        do {
+            event = try decoder.next(in: RawSpan(_unsafeBytes: bytes), at: &offset)
+        } catch {
+            refuse(Problem(error))
+            return true
+        }
+        consumedByteCount += offset - start
+        do throws(Problem) {
+            switch event {
+            case .head(let head): try begin(head)
+            case .body(let part): try call?.append(UnsafeRawBufferPointer(rebasing: bytes[part]))
+            case .end: startHandler()
+            case nil: try awaitInput(buffered: bytes.count - offset)
+            }
+        } catch {
+            refuse(error)
+            return true
+        }
+        return event != nil
+    }
+
+    /// The request whose body is being read.
+    private var call: RouteCall? {
+        if case .body(let call) = phase { call } else { nil }
+    }
+
+    private func begin(_ head: RequestHead) throws(Problem) {
+        form = ResponseWriter.Form(head)
+        context.connections.beginRequest(id)
+        switch context.admission.decide(head, from: origin) {
+        case .respond(let response):
+            if head.hasBody { form.keepsConnection = false }
+            decoder = RequestDecoder(Self.decoderLimits)
+            respond(response)
+        case .call(let call):
+            enter(.body(call))
+            try call.begin()
+            if let waiting = call.waiting { context.connections.park(id, for: waiting) }
+            // Anybody may send a body to an open route, and could take forever.
+            call.isOpen ? context.connections.markIdle(id) : context.connections.markBusy(id)
+            if head.expectsContinue { context.writer.writeContinue(to: id) }
+        }
+    }
+
+    private func awaitInput(buffered: Int) throws(Problem) {
+        if let call {
+            try call.takeSlot()
+            if timer == .none { beginTransfer() }
+        } else if case .idle = phase {
+            if decoder.isInsideRequest || buffered > 0 { enter(.head, for: options.headTime) }
+        } else if consumedByteCount + buffered > AdminLimits.newConnectionBytes {
+            context.connections.makeIdleIfNew(id)
+        }
+    }
+
+    private func startHandler() {
+        guard let call else { return }
+        let replySeconds =
+            call.waiting == nil ? 0 : context.admission.state.requests.limits.timeoutSecondsMax
+        enter(
+            .handling, for: options.requestTime + .seconds(replySeconds) + AdminLimits.overrunTime)
+        context.connections.markBusy(id)
+        context.tasks.start(call, for: id, at: loop.now)
+    }
+
+    /// Responds before the request has been read to its end, and serves no further one.
+    private func refuse(_ problem: Problem) {
+        if let call { return respond(call.fail(problem)) }
+        form = ResponseWriter.Form()
+        context.connections.beginRequest(id)
+        respond(problem.response)
+    }
+
+    func endInput() {
+        switch phase {
+        case .idle, .head: close(afterFlush: true)
+        case .body: refuse(Self.bodyIncomplete)
+        case .handling, .writing:
+            isInputEnded = true
+            context.connections.endInput(id)
+        case .closed: break
+        }
+    }
+
+    // MARK: Responses
+
+    func respond(_ response: APIResponse) {
+        if case .closed = phase { return }
+        if response.endsConnection { form.keepsConnection = false }
+        context.writer.write(response, form, to: id)
+        context.connections.waitingRequest(of: id)?.respond(isWritten: false)
+        context.connections.markIdle(id)
+        enter(.writing)
+        beginTransfer()
+        // A client that is still sending may not read until it has finished.
+        if !form.keepsConnection { loop.resumeReading(id) }
+    }
+
+    /// Ends the response if the kernel has taken all of it.
+    func reviewOutput() {
+        guard case .writing = phase, loop.outputCount(id) == 0 else { return }
+        let waiting = context.connections.waitingRequest(of: id)
+        waiting?.respond(isWritten: true)
+        guard form.keepsConnection, !isInputEnded else { return close(afterFlush: true) }
+        enter(.idle, for: waiting == nil ? options.idleTime : AdminLimits.parkedIdleTime)
+        loop.resumeReading(id)
+    }
+
+    // MARK: Timeouts
+
+    private func enter(_ next: Phase, for time: Duration? = nil) {
+        phase = next
+        setTimer(at: time.map { loop.now + $0 })
+    }
+
+    private func setTimer(at deadline: Instant?) {
+        loop.cancel(timer)
+        timer = deadline.map { loop.schedule(at: $0, token: id.rawValue) } ?? .none
+    }
+
+    private func beginTransfer() {
+        progress = TransferProgress(now: loop.now)
+        scheduleSample()
+    }
+
+    private func scheduleSample() {
+        let interval = options.silenceTime.nanoseconds / Int64(TransferProgress.samplesPerTimeout)
+        setTimer(at: loop.now + .nanoseconds(interval))
+    }
+
+    func timerFired() {
+        switch phase {
+        case .idle where context.connections.waitingRequest(of: id) != nil:
+            context.connections.unpark(id)
+            setTimer(at: loop.now + (options.idleTime - AdminLimits.parkedIdleTime))
+        case .idle, .head, .handling: close(afterFlush: false)
+        case .body: continueTransfer(sample: consumedByteCount + loop.bufferedInputCount(id))
+        case .writing:
+            continueTransfer(sample: loop.outputCount(id) + loop.kernelOutputCount(id))
+            if progress.movedAt == loop.now { context.connections.markIdle(id) }
+        case .closed: break
+        }
+    }
+
+    private func continueTransfer(sample: Int) {
+        progress.record(sample, now: loop.now)
+        loop.now < progress.movedAt + options.silenceTime
+            ? scheduleSample() : close(afterFlush: false)
+    }
+
+    // MARK: Closing
+
+    /// Closes the connection, unless it owes a response. It then closes after that.
+    func closeAfterResponse() {
+        switch phase {
+        case .idle, .head, .body: close(afterFlush: false)
+        case .handling, .writing: form.keepsConnection = false
+        case .closed: break
+        }
+    }
+
+    private func close(afterFlush: Bool) {
+        release()
+        loop.close(id, afterFlush: afterFlush)
+    }
+
+    /// Ends the timer, and the request whose body is incomplete. A handler runs to its end.
+    func release() {
+        _ = call?.fail(Self.bodyIncomplete)
+        enter(.closed)
+    }
+}
