@@ -5,8 +5,7 @@ import JSONCoding
 
 /// A blocking client of the HTTP API that uses one connection per request.
 ///
-/// A request is bounded by `timeout`, from connect to the last byte, and by `bodyBytesMax`. For a
-/// `download`, the timeout starts again while bytes arrive.
+/// A request is bounded by `bodyBytesMax`, and by `timeout`, which starts again while a body moves.
 /// The client never retries, because not every request is idempotent.
 struct APIClient {
     private static let bodyBytesMax = 64 << 20
@@ -68,14 +67,14 @@ struct APIClient {
 
     /// Returns the body of the response to a GET request, which need not be JSON.
     func download(_ path: String) throws(CtlError) -> [UInt8] {
-        let response = try request(.get, path, nil, [], allowsSlowTransfer: true)
+        let response = try request(.get, path, nil, [])
         if response.status == 200 { return response.body }
         throw failure(response.status, try? JSONReader.decode(response.body))
     }
 
     private func request(
         _ method: HTTPExchange.Method, _ path: String, _ body: JSONValue?,
-        _ further: HTTPExchange.Headers, allowsSlowTransfer: Bool = false
+        _ further: HTTPExchange.Headers
     ) throws(CtlError) -> HTTPExchange.Response {
         var headers = [("Host", address.authority)] + further
         if body != nil { headers.append(("Content-Type", "application/json")) }
@@ -83,7 +82,7 @@ struct APIClient {
         var exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
             timeout: timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
-        exchange.allowsSlowTransfer = allowsSlowTransfer
+        exchange.allowsSlowTransfer = true
         let isQuery = method == .get || path.hasPrefix("export/")
         return try transport.sendAndWait(exchange).mapError { failure($0, isQuery: isQuery) }.get()
     }

@@ -26,7 +26,6 @@ final class CurlTransfer {
     private var body: [UInt8] = []
     /// Set when the response exceeds a limit.
     private var excess: HTTPFailure?
-    private let isDownload: Bool
     /// Set for `HTTPExchange.allowsSlowTransfer`, which libcurl's own timeout cannot express.
     private var progress: (bytes: Int, timeout: Duration, deadline: Instant)?
 
@@ -42,7 +41,6 @@ final class CurlTransfer {
         self.handle = handle
         bodyBytesMax = exchange.responseBytesMax
         needsOnlyStatus = exchange.needsOnlyStatus
-        isDownload = exchange.method == .get
         errorText.initialize(to: 0)
         try check(apus_curl_set_pointer(handle, CURLOPT_ERRORBUFFER, errorText))
         try check(apus_curl_set_pointer(handle, CURLOPT_SHARE, pool))
@@ -59,8 +57,8 @@ final class CurlTransfer {
     /// When the transport must end the transfer. Nil if libcurl does that.
     func renewedDeadline(now: Instant) -> Instant? {
         guard let (bytes, timeout, deadline) = progress else { return nil }
-        let moved =
-            isDownload ? body.count : Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))
+        let sent = Int(apus_curl_large_number(handle, CURLINFO_SIZE_UPLOAD_T))
+        let moved = sent + (needsOnlyStatus ? 0 : body.count)
         guard moved > bytes else { return deadline }
         progress = (moved, timeout, now + timeout)
         return now + timeout

@@ -34,8 +34,8 @@ package struct HTTPExchange: Sendable {
     /// If true, a body that is too long, too slow or cut off does not fail the request. The
     /// response then has as much of it as has arrived.
     package var needsOnlyStatus = false
-    /// If true, `timeout` starts again whenever the connection has taken more of the body, or
-    /// for a GET, whenever more of the response has arrived.
+    /// If true, `timeout` starts again whenever the connection has taken more of the body, and
+    /// whenever more has arrived of a response body that is needed.
     package var allowsSlowTransfer = false
 
     /// `body` is ignored for a GET request. A header replaces an earlier one of the same name.

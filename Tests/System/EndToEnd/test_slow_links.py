@@ -34,6 +34,19 @@ class SlowLinkTests(ConnectorTest):
                              environment={"APUSCTL_URL": f"http://{link.address}"})
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_retained_messages_are_exported_and_imported(self):
+        self.client.publish("image", LARGE, retain=True)
+        link = self.enterContext(contextlib.closing(SlowLink(int(self.node.listeners["http"].split(":")[1]), RATE)))
+        slow = {"APUSCTL_URL": f"http://{link.address}"}
+        exported = self.node.ctl("retained", "export", "--timeout", TIMEOUT, environment=slow)
+        self.assertEqual(exported.returncode, 0, exported.stderr)
+        file = self.cluster.directory / "retained.jsonl"
+        file.write_text(exported.stdout)
+        done = self.node.ctl("retained", "import", str(file), "--tenant", "copy", "--timeout", TIMEOUT,
+                             environment=slow)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(self.node.api("GET", "/retained/image?tenant=copy").json["payload"], LARGE)
+
     @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
     def test_a_bridge_carries_large_messages_in_both_directions_over_one_connection(self):
         remote = running(self, Mosquitto())
