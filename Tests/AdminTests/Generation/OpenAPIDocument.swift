@@ -52,7 +52,7 @@ struct OpenAPIDocument {
             }
             return "{\n" + parts.joined(separator: ",\n") + "}"
         }
-        return lines(Self.allowingNull(json), depth: 0) + "\n"
+        return lines(Self.allowingNull(Self.wideningIntegers(json)), depth: 0) + "\n"
     }
 
     private mutating func operation(_ route: Route, _ note: JSONValue) -> JSONValue {
@@ -126,6 +126,16 @@ struct OpenAPIDocument {
         let schema = catalog.schema(of: body)
         return response.setting(
             "content", ["application/json": ["schema": note["schema"] ?? schema]])
+    }
+
+    /// Gives every integer the format `int64`, whether its schema is derived or handwritten.
+    /// Generated clients would otherwise use 32 bits, which hold neither a node ID nor a time.
+    private static func wideningIntegers(_ value: JSONValue) -> JSONValue {
+        if let items = value.list { return .list(items.map(wideningIntegers)) }
+        let widened = value.mapMembers { wideningIntegers($1) }
+        let isInteger =
+            value["type"] == "integer" || value["type"]?.list?.contains("integer") == true
+        return isInteger ? widened.setting("format", "int64") : widened
     }
 
     /// Makes the optional members of the schemas that request bodies use nullable.

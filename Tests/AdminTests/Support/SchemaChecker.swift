@@ -6,7 +6,7 @@ struct SchemaChecker {
     let document: JSONValue
 
     private static let annotations: Set<String> = [
-        "description", "default", "deprecated", "contentEncoding", "pattern",
+        "description", "format", "deprecated", "contentEncoding", "pattern",
     ]
 
     /// Returns the target of the value's `$ref`, or the value itself if it has none.

@@ -61,12 +61,8 @@ declare namespace API {
     name: string; release: string; oldestVersion?: number; newestVersion?: number;
     isCurrent: boolean; }>;
   }
-  interface Configuration {
-    listeners: Array<Listener>; authentication: Array<Option>; webhooks: Array<Option>;
-    certificates: Array<Certificate>; node: number; nodeName?: string;
-  }
   interface ConfigurationList {
-    items: Array<Configuration>; unreachableNodes: Array<number>; outdatedNodes: Array<number>;
+    items: Array<NodeConfiguration>; unreachableNodes: Array<number>; outdatedNodes: Array<number>;
   }
   interface Connection {
     peer: string; listener: string; protocolVersion: "3.1" | "3.1.1" | "5.0"; webSocket: boolean;
@@ -237,6 +233,10 @@ declare namespace API {
     isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean; isJoining: boolean;
     isUnfit: boolean; isRecovering: boolean; unfitReason: string; starts: number; rangesLed: number;
     rangesVoted: number; rangesFollowed: number; clients: number;
+  }
+  interface NodeConfiguration {
+    listeners: Array<Listener>; authentication: Array<Option>; webhooks: Array<Option>;
+    certificates: Array<Certificate>; node: number; nodeName?: string;
   }
   interface NodeList {
     nodes: Array<Node>; zones: Array<{ name: string; nodes: Array<number>; mayFail: boolean; }>;

@@ -56,7 +56,7 @@ type LogLine = API.LogLine;
 type NodeOption = API.Option;
 type Listener = API.Listener;
 type Certificate = API.Certificate;
-type NodeConfiguration = API.Configuration;
+type NodeConfiguration = API.NodeConfiguration;
 type RangeExport = API.Export;
 
 type ClusterNode = API.Node;

@@ -28,9 +28,8 @@ operations:
     parameters:
       group: groupName
       purge:
-        description: Also if that discards dead letters.
+        description: Also if that discards dead letters. The default is false.
         type: boolean
-        default: false
     headers: [ifMatch]
     responses:
       204: Deleted.
@@ -187,10 +186,9 @@ schemas:
       filter:
         description: The FILTER in $share/NAME/FILTER. It cannot be changed.
       strategy:
-        default: balanced
-        description: balanced, publisher, topic, topic[N] or single.
+        description: balanced, publisher, topic, topic[N] or single. The default is balanced.
       keepWithoutMembers:
-        default: false
+        description: The default is false.
       maxAge:
         description: How long a message may wait, such as 7d.
       queueBytes:
@@ -206,14 +204,13 @@ schemas:
       message expires with the timeout.
     properties:
       qos:
-        default: 1
+        description: The default is 1.
       responseTopic:
         description: null
         minLength: 1
       timeoutSeconds:
         maximum: 60
-        default: 5
-        description: How long to wait for the reply.
+        description: How long to wait for the reply. The default is 5.
   DelayedPage:
     properties:
       total:

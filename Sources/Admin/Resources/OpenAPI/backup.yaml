@@ -20,11 +20,9 @@ operations:
       export:
         description: The `id` of the export.
       offset:
-        description: The number of bytes of the export read so far.
+        description: The number of bytes of the export read so far. The default is 0.
         type: integer
-        format: int64
         minimum: 0
-        default: 0
     responses:
       200:
         description: One byte that is 1 in the last response, the CRC32C of the rest in four big-endian bytes, and

@@ -83,7 +83,7 @@ schemas:
   Disconnect:
     properties:
       tenant:
-        default: default
+        description: Defaults to the tenant of the API key, or else to the tenant named default.
       clientIDs:
         maxItems: 1000
       prefix:
@@ -102,8 +102,7 @@ schemas:
       serverReference:
         description: Tells MQTT 5 clients to use this server instead.
       permanent:
-        default: false
-        description: 'With serverReference: sends Server moved instead of Use another server.'
+        description: 'With serverReference: sends Server moved instead of Use another server. The default is false.'
       cursor:
         description: The cursor of the previous response, to continue the same request.
   BulkProgress:
@@ -114,7 +113,7 @@ schemas:
   SessionExpiry:
     properties:
       tenant:
-        default: default
+        description: Defaults to the tenant of the API key, or else to the tenant named default.
       idleSeconds:
         minimum: 0
         maximum: 4294967295
@@ -124,13 +123,13 @@ schemas:
   RetainedExpiry:
     properties:
       tenant:
-        default: default
+        description: Defaults to the tenant of the API key, or else to the tenant named default.
       ageSeconds:
         minimum: 0
         maximum: 4294967295
         description: The minimum time since the message was retained. 0 selects all that match the filter.
       filter:
-        default: '#'
+        description: 'A topic filter. Defaults to #.'
         minLength: 1
       cursor:
         description: The cursor of the previous response, to continue the same request.

@@ -171,10 +171,9 @@ operations:
     summary: Evict a dead node that will not return. If it does return with its data, it is rejected.
     parameters:
       force:
-        description: Evict the node even if a range has no majority without it (otherwise 409, nodeNeeded). Such
-          a range stays unavailable until it is recovered.
+        description: Evict the node even if a range has no majority without it (otherwise 409, nodeNeeded). Such a
+          range stays unavailable until it is recovered. The default is false.
         type: boolean
-        default: false
     responses:
       204: The node was evicted.
     errors: [404, 409, 504]
@@ -403,7 +402,7 @@ schemas:
           maximum: 9223372036854775807
         required: true
       acceptDataLoss:
-        default: false
+        description: The default is false.
   Recovery:
     properties:
       lostEntirely:

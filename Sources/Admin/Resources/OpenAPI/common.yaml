@@ -57,9 +57,9 @@ components:
     tenant:
       name: tenant
       in: query
+      description: Defaults to the tenant of the API key, or else to the tenant named default.
       schema:
         type: string
-        default: default
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
     clientID:
       name: clientID
@@ -70,11 +70,11 @@ components:
     limit:
       name: limit
       in: query
+      description: The default is 100.
       schema:
         type: integer
         minimum: 1
         maximum: 1000
-        default: 100
     cursor:
       name: cursor
       in: query

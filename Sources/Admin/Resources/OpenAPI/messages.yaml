@@ -76,16 +76,16 @@ schemas:
   Publish:
     properties:
       tenant:
-        default: default
+        description: Defaults to the tenant of the API key, or else to the tenant named default.
       topic:
         minLength: 1
         required: true
       qos:
         minimum: 0
         maximum: 2
-        default: 0
+        description: The default is 0.
       retain:
-        default: false
+        description: The default is false.
       payload:
         description: The payload as UTF-8 text. Mutually exclusive with payloadBase64.
       payloadBase64:

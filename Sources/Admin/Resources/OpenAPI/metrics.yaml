@@ -144,6 +144,9 @@ schemas:
             description: The persistent sessions that belong to sinks and sources, or hold the dead letters of groups.
             required: false
         required: false
+  Configuration:
+    # Generated Python clients have a class Configuration of their own.
+    name: NodeConfiguration
   ResourcesList:
     name: ResourceList
   Resources:

@@ -42,18 +42,15 @@ schemas:
       rate:
         minimum: 1
         maximum: 10000
-        default: 500
-        description: Disconnects per second in the whole cluster.
+        description: Disconnects per second in the whole cluster. The default is 500.
       tolerancePercent:
         minimum: 1
         maximum: 100
-        default: 5
-        description: The accepted distance from the mean.
+        description: The accepted distance from the mean. The default is 5.
       delaySeconds:
         minimum: 0
         maximum: 600
-        default: 10
-        description: How long a node fails /readyz before its first disconnect.
+        description: How long a node fails /readyz before its first disconnect. The default is 10.
       lossless:
         description: Leave clients connected that could miss a message.
       planned:
@@ -87,17 +84,14 @@ schemas:
       rate:
         minimum: 1
         maximum: 10000
-        default: 500
-        description: Disconnects per second in the whole cluster.
+        description: Disconnects per second in the whole cluster. The default is 500.
       tolerancePercent:
         minimum: 1
         maximum: 100
-        default: 5
-        description: The accepted distance from the mean.
+        description: The accepted distance from the mean. The default is 5.
       delaySeconds:
         minimum: 0
         maximum: 600
-        default: 10
-        description: How long a node fails /readyz before its first disconnect.
+        description: How long a node fails /readyz before its first disconnect. The default is 10.
       lossless:
         description: Leave clients connected that could miss a message.

@@ -91,7 +91,7 @@ schemas:
           tenant, from cluster version 3 on.
       format:
         enum: [apus, mosquitto]
-        default: apus
+        description: The default is apus.
   RuleFile:
     properties:
       path:

@@ -32,13 +32,11 @@ operations:
     summary: Disconnect a client, and optionally delete its session.
     parameters:
       discard:
-        description: Also delete the session if it is persistent.
+        description: Also delete the session if it is persistent. The default is false.
         type: boolean
-        default: false
       will:
-        description: 'With discard: whether a pending will is published.'
+        description: 'With discard: whether a pending will is published. The default is true.'
         type: boolean
-        default: true
     responses:
       204: The client was disconnected, or the session was deleted.
     errors: [404, 409, 504]
@@ -70,12 +68,11 @@ operations:
     parameters:
       sort:
         enum: [messagesIn, messagesOut, bytesIn, bytesOut]
-        default: messagesIn
+        description: The default is messagesIn.
       rate:
         description: Ranks by how fast the counter rises now, which takes one second to measure. Otherwise the order
-          is that of the totals since connecting.
+          is that of the totals since connecting. The default is false.
         type: boolean
-        default: false
     responses:
       200: The result.
     errors: [504]

@@ -354,7 +354,7 @@ schemas:
   ConnectorDefinition:
     type: object
     description: It names exactly one other system. Only a sink has the members from http on. Numbers and flags
-      may be strings. Docs/Reference/SINK-FIELDS.md has the details.
+      may be strings. A list of one string may be that string. Docs/Reference/SINK-FIELDS.md has the details.
     additionalProperties: false
     properties:
       name:
@@ -362,9 +362,9 @@ schemas:
         description: The same as in the path.
       tenant:
         type: string
-        default: default
+        description: Defaults to the tenant named default.
       topics:
-        type: [array, string]
+        type: array
         description: Required, unless there are mqtt.mappings.
         items:
           type: string
@@ -381,11 +381,10 @@ schemas:
           whenFull:
             type: string
             enum: [refuse, dropOldest]
-            default: refuse
+            description: The default is refuse.
           blockAfter:
             type: [integer, string]
-            description: Refusals in a row that block a sink. 0 means never.
-            default: 10
+            description: Refusals in a row that block a sink. 0 means never. The default is 10.
       mqtt:
         $ref: '#/components/schemas/ConnectorMQTT'
       kafka:
@@ -441,7 +440,7 @@ schemas:
       whenFull:
         type: string
         enum: [refuse, dropOldest]
-        default: refuse
+        description: The default is refuse.
       batch:
         type: object
         additionalProperties: false
@@ -692,7 +691,7 @@ components:
               direction:
                 type: string
                 enum: [out, in, both]
-                default: out
+                description: The default is out.
               qos:
                 type: [integer, string]
                 minimum: 0
@@ -712,7 +711,7 @@ components:
           additionalProperties: false
           properties:
             topics:
-              type: [array, string]
+              type: array
               items:
                 type: string
             localPrefix:
@@ -744,7 +743,7 @@ components:
       additionalProperties: false
       properties:
         servers:
-          type: [array, string]
+          type: array
           items:
             type: string
         sasl:
@@ -792,14 +791,12 @@ components:
       additionalProperties: false
       properties:
         address:
-          description: HOST:PORT. Several servers, as a list or separated by commas, need cluster version 5. The
-            sink uses one that accepts writes.
-          oneOf:
-            - type: string
-            - type: array
-              minItems: 1
-              items:
-                type: string
+          description: HOST:PORT of each server. The list needs cluster version 5. The sink uses one that
+            accepts writes.
+          type: array
+          minItems: 1
+          items:
+            type: string
         database:
           type: string
         user:

@@ -49,11 +49,11 @@ schemas:
       qos:
         minimum: 0
         maximum: 2
-        default: 0
+        description: The default is 0.
       noLocal:
-        default: false
+        description: The default is false.
       retainAsPublished:
-        default: false
+        description: The default is false.
       subscriptionIdentifier:
         minimum: 1
         maximum: 268435455

@@ -70,9 +70,8 @@ operations:
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
       purge:
         description: Also delete the tenant's API keys, users, bans and rules. Without it, a tenant that has any
-          gets 409. If the request fails, some may be deleted already; repeat it.
+          gets 409. If the request fails, some may be deleted already; repeat it. The default is false.
         type: boolean
-        default: false
     headers: [ifMatch]
     responses:
       204: Deleted.

@@ -15,17 +15,15 @@ operations:
         description: The topic of the message, without wildcards. Without it, only the client's connection is examined.
         minLength: 1
       qos:
-        description: The QoS with which the message is published.
+        description: The QoS with which the message is published. The default is 1.
         type: integer
         minimum: 0
         maximum: 2
-        default: 1
       size:
-        description: The size of the payload in bytes.
+        description: The size of the payload in bytes. The default is 0.
         type: integer
         minimum: 0
         maximum: 268435455
-        default: 0
       publisher:
         description: The client ID of the publisher, to check its connection and access rules too.
         minLength: 1
@@ -170,19 +168,16 @@ schemas:
       seconds:
         minimum: 1
         maximum: 3600
-        default: 60
+        description: The default is 60.
       rate:
         minimum: 1
         maximum: 1000
-        default: 100
-        description: The most records per second from each event loop.
+        description: The most records per second from each event loop. The default is 100.
       payloads:
-        default: false
-        description: Whether records include the first 1,024 bytes of each payload.
+        description: Whether records include the first 1,024 bytes of each payload. The default is false.
       messages:
-        default: false
         description: 'Watch messages instead of packets: one PUBLISH record for each accepted message of any origin,
-          with up to 16 KiB of its payload. rate and address do not apply.'
+          with up to 16 KiB of its payload. rate and address do not apply. The default is false.'
   Trace:
     properties:
       outdatedNodes:

@@ -93,8 +93,8 @@ schemas:
         description: A bcrypt hash, or a hash as in a password file of Apus or mosquitto.
       algorithm:
         enum: [scrypt, pbkdf2, scram]
-        default: scrypt
-        description: How password is hashed. scram also allows SCRAM-SHA-256 logins.
+        description: How password is hashed. scram also allows SCRAM-SHA-256 logins. The default is scrypt. Omit
+          it with generate.
       tenant:
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
         description: An alternative to the query parameter.
@@ -119,8 +119,7 @@ schemas:
             generate:
               description: Generate a random secret as the password. Only this response contains it.
       keepExisting:
-        default: false
-        description: Skip the users that exist, instead of replacing them.
+        description: Skip the users that exist, instead of replacing them. The default is false.
   Imported:
     properties:
       created:
