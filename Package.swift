@@ -79,7 +79,6 @@ func tool(_ name: String, path: String, _ imports: [String]) -> Target {
         path: path, swiftSettings: sourceSettings)
 }
 
-var dependencies: [Package.Dependency] = []
 var products: [Product] = []
 
 // The targets follow the layers in Docs/Internals/ARCHITECTURE.md: a module may import only the
@@ -246,9 +245,6 @@ var targets: [Target] = [
 ]
 
 if !coreOnly {
-    dependencies += [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2")
-    ]
     products += [
         .executable(name: "apus", targets: ["apus"]),
         .executable(name: "apus-perf", targets: ["apus-perf"]),
@@ -334,10 +330,8 @@ if !coreOnly {
             ]),
         tests("ApusKitTests", ["ApusKit", "TestKit"]),
         .target(
-            name: "CommandLines",
-            dependencies: [
-                "Base", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], path: "Sources/CommandLines", swiftSettings: unoptimizedSettings),
+            name: "CommandLines", dependencies: ["Base"], path: "Sources/CommandLines",
+            swiftSettings: unoptimizedSettings),
         // `apus ctl` mostly waits for the network, so optimizing it would only slow the build.
         .target(
             name: "Ctl",
@@ -345,7 +339,6 @@ if !coreOnly {
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/Ctl", swiftSettings: unoptimizedSettings),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
@@ -356,7 +349,6 @@ if !coreOnly {
                 "NodeServices", "NodeRuntime", "Queues", "SinkRuntime", "Integrations",
                 "ConfigurationFiles",
                 "Admin", "AdminEndpoints", "Connectors", "Migration", "CommandLines", "Ctl",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Sources/apus", swiftSettings: swiftSettings,
             linkerSettings: [.linkedLibrary("jemalloc")]),
         tests("apusTests", ["Base", "Policy", "NodeSetup", "ConfigurationFiles", "TestKit"]),
@@ -376,7 +368,6 @@ if !coreOnly {
             dependencies: [
                 "Base", "MQTT", "EventLoops", "PerfLoad", "PerfReport", "CommandLines",
                 "Policy", "NodeSetup", "ConfigurationFiles",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], path: "Perf/apus-perf", swiftSettings: unoptimizedSettings),
     ]
 }
@@ -401,5 +392,4 @@ if let chosenTests {
     products = []
 }
 
-let package = Package(
-    name: "apus", products: products, dependencies: dependencies, targets: targets)
+let package = Package(name: "apus", products: products, targets: targets)

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-# A command or an argument, as swift-argument-parser describes it.
+# A command or an argument, as Sources/CommandLines/Help/HelpDocument.swift describes it.
 Entry = dict[str, Any]
 # A part of a command's discussion such as "SIGNALS:", followed by indented lines with two columns.
 SECTION = re.compile(r"^([A-Z ]+):\n((?:  .*\n?)+)", re.MULTILINE)

@@ -1,6 +1,6 @@
-import ArgumentParser
 import Base
 import CommandLines
+import Glibc
 
 /// The load generator, with one subcommand for each kind of load.
 @main
@@ -26,7 +26,7 @@ struct ApusPerf: ParsableCommand {
     static func main() {
         var arguments = Array(CommandLine.arguments.dropFirst())
         // With a value, -h is the host and --version the protocol level, as in emqtt_bench.
-        if arguments == ["--version"] { exit(withError: CleanExit.message(NodeVersion.text)) }
+        if arguments == ["--version"] { return print(NodeVersion.text) }
         if arguments.last == "-h" { arguments[arguments.count - 1] = "--help" }
         // emqtt_bench gives its flags a value.
         for index in arguments.indices.dropFirst().reversed()
@@ -34,6 +34,9 @@ struct ApusPerf: ParsableCommand {
             guard index < arguments.count, let isSet = Bool(arguments[index]) else { continue }
             arguments.removeSubrange((isSet ? index : index - 1)...index)
         }
-        ForgivingParser(self).run(arguments)
+        let outcome = ForgivingParser(self).run(arguments)
+        print(outcome.output, terminator: "")
+        StandardError.write(outcome.errors)
+        exit(outcome.status)
     }
 }

@@ -1,4 +1,3 @@
-import ArgumentParser
 import CommandLines
 import EventLoops
 import FoundationEssentials

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import PerfLoad
 
 /// A command that moves messages from publishers to subscribers.

@@ -1,44 +1,58 @@
-import ArgumentParser
-
 /// A command with its place in the program, such as `apus ctl users`.
 struct CommandPath {
     let command: any ParsableCommand.Type
     /// Begins with the program's name.
     let words: [String]
+    /// The configuration of the first command of the path.
+    let program: CommandConfiguration
 
-    init(_ command: any ParsableCommand.Type, below parents: [String] = []) {
+    init(_ command: any ParsableCommand.Type, below parent: CommandPath? = nil) {
+        let name = command.configuration.commandName ?? NameSpecification.hyphenated("\(command)")
         self.command = command
-        words = parents + [command._commandName]
+        words = (parent?.words ?? []) + [name]
+        program = parent?.program ?? command.configuration
     }
 
+    var configuration: CommandConfiguration { command.configuration }
     var name: String { words[words.count - 1] }
     var text: String { words.joined(separator: " ") }
+    /// The name, and then its aliases.
+    var names: [String] { [name] + configuration.aliases }
+    var isGroup: Bool { !configuration.subcommands.isEmpty }
 
-    var children: [CommandPath] {
-        command.configuration.subcommands.filter { $0.configuration.shouldDisplay }
-            .map { CommandPath($0, below: words) }
+    /// Includes the hidden subcommands.
+    var allChildren: [CommandPath] {
+        configuration.subcommands.map { CommandPath($0, below: self) }
     }
+
+    var children: [CommandPath] { allChildren.filter(\.configuration.shouldDisplay) }
 
     var descendants: [CommandPath] { children.flatMap { [$0] + $0.descendants } }
 
-    func child(_ word: String) -> CommandPath? {
-        children.first { $0.name == word || $0.command.configuration.aliases.contains(word) }
-    }
+    func child(_ word: String) -> CommandPath? { allChildren.first { $0.names.contains(word) } }
 
     /// The deepest command that the words name below this one.
     func following(_ words: ArraySlice<String>) -> CommandPath {
         words.first.flatMap(child)?.following(words.dropFirst()) ?? self
     }
 
-    /// The parser publishes the options only in its help, in lines such as `  -c, --config <file>`
-    /// and `  --online/--offline`.
-    var options: [(name: String, takesValue: Bool)] {
-        command.helpMessage(columns: 10_000).split(separator: "\n").filter { $0.hasPrefix("  -") }
-            .flatMap { line in
-                let words = line.split { " ,/".contains($0) }
-                let names = words.prefix { $0.hasPrefix("-") }
-                let takesValue = words.dropFirst(names.count).first?.hasPrefix("<") == true
-                return names.map { (String($0), takesValue) }
-            }
+    var helpNames: [String] { program.helpNames.names(for: "help") }
+
+    /// The parameters that help lists: the declared ones, then `--version` and `--help`.
+    var parameters: [Parameter] {
+        let version = Parameter(
+            kind: .flag, names: ["--version"], property: "version", help: "Show the version.")
+        let help = Parameter(
+            kind: .flag, names: helpNames, property: "help", help: "Show help information.")
+        return command.init().parameters + (program.version == nil ? [] : [version]) + [help]
+    }
+
+    /// The options that may precede a subcommand of this group, and whether each takes a value.
+    /// Where commands disagree about a name, the first command decides.
+    var leadingOptions: [String: Bool] {
+        let options = descendants.flatMap(\.parameters).flatMap { parameter in
+            parameter.names.map { ($0, parameter.kind == .option) }
+        }
+        return Dictionary(options) { first, _ in first }
     }
 }

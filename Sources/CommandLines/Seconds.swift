@@ -1,5 +1,3 @@
-import ArgumentParser
-
 /// A duration on the command line: `90s`, `500ms`, `1.5h`, `1h30m`, or a number of seconds.
 package struct Seconds: ExpressibleByArgument, Sendable {
     /// About 136 years, which still fit into 64 bits as nanoseconds.

@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 /// `apus ctl balancer`: shows and controls automatic splits and moves in the whole cluster.
 struct BalancerCommand: ParsableCommand {

@@ -1,6 +1,6 @@
 import APIModel
-import ArgumentParser
 import Base
+import CommandLines
 import Glibc
 import JSONCoding
 import NodeAPI

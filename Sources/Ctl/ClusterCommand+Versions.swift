@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 extension ClusterCommand {
     /// `apus ctl cluster version`.

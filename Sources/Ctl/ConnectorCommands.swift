@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 import Policy
 
 /// `apus ctl sinks` or `apus ctl sources`.

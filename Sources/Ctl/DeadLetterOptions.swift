@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 /// The subcommand `dead-letters` of sinks, sources and groups.
 struct DeadLetterOptions: ParsableArguments {

@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 import JSONCoding
 
 /// Commands for the process of the node at `--url`.

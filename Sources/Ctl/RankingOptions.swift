@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 /// The order and the length of a list by traffic.
 struct RankingOptions: ParsableArguments {

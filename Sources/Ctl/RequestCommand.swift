@@ -1,5 +1,4 @@
 import APIModel
-import ArgumentParser
 import Base
 import CommandLines
 import JSONCoding

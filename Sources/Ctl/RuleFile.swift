@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import NodeSetup
 import Policy
 

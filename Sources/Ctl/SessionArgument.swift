@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 /// The argument that names a session.
 struct SessionArgument: ParsableArguments {

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import FoundationEssentials
 import Integrations
 import Policy

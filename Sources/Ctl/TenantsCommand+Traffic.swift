@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 import JSONCoding
 
 /// The subcommands that show what tenants use.

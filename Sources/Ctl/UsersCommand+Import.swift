@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 import JSONCoding
 import Migration
 import NodeSetup

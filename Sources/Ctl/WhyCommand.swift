@@ -1,5 +1,5 @@
 import APIModel
-import ArgumentParser
+import CommandLines
 
 /// `apus ctl why`.
 struct WhyCommand: CtlSubcommand {

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import Policy
 
 /// `apus apikey`: creates or removes a key for the HTTP API.

@@ -1,4 +1,3 @@
-import ArgumentParser
 import Base
 import CommandLines
 import Connectors
@@ -31,7 +30,11 @@ struct Apus: ParsableCommand {
         SelfRestart.closeInheritedDescriptors()
         HTTPTransport.prepareProcess()
         BuiltInConnectors.prepareProcess()
-        ForgivingParser(self, redirects: redirects).run(Array(CommandLine.arguments.dropFirst()))
+        let arguments = Array(CommandLine.arguments.dropFirst())
+        let outcome = ForgivingParser(self, redirects: redirects).run(arguments)
+        print(outcome.output, terminator: "")
+        StandardError.write(outcome.errors)
+        exit(outcome.status)
     }
 }
 

@@ -1,4 +1,3 @@
-import ArgumentParser
 import Base
 import CommandLines
 import Ctl

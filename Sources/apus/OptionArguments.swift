@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import ConfigurationFiles
 import FoundationEssentials
 import NodeSetup

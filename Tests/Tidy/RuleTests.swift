@@ -78,7 +78,7 @@ struct RuleTests {
             bad: "import XCTest", good: "import Foundation\nimport Testing\nimport MQTT"),
         RuleSample(
             rule: ImportRules.imports, path: "Sources/Admin/A.swift",
-            bad: "import ArgumentParser", good: "import HTTP"),
+            bad: "import CommandLines", good: "import HTTP"),
         RuleSample(
             rule: ImportRules.imports, path: "Sources/Admin/A.swift",
             bad: "import Foundation", good: "import FoundationEssentials\nimport Glibc"),

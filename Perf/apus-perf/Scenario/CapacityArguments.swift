@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import PerfLoad
 
 /// The options of `run --capacity`.

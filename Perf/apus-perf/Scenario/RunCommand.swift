@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import NodeSetup
 import PerfLoad
 import PerfReport

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import PerfLoad
 
 /// The options with which several generators run one scenario together.

@@ -1,6 +1,6 @@
-import ArgumentParser
 import Backups
 import Base
+import CommandLines
 import EventLoops
 
 /// `apus ctl backup`: backs up a running cluster.

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Base
+import CommandLines
 import Glibc
 import JSONCoding
 

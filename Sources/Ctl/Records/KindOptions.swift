@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 
 /// The kinds of records that an export or an import covers.
 struct KindOptions: ParsableArguments {

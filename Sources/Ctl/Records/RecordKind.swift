@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import Policy
 
 /// The kinds of records in the file of `apus ctl export`, in the order of an import.

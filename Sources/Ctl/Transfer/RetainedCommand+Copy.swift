@@ -1,5 +1,4 @@
 import APIModel
-import ArgumentParser
 import CommandLines
 import Connectors
 import FoundationEssentials

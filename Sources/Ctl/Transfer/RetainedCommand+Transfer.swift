@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import EventLoops
 import JSONCoding
 import Migration

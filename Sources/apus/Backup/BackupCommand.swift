@@ -1,6 +1,6 @@
-import ArgumentParser
 import Backups
 import Base
+import CommandLines
 import Ctl
 
 /// `apus backup`: works on a backup without a running node.

@@ -1,5 +1,5 @@
-import ArgumentParser
 import Backups
+import CommandLines
 import Ctl
 import EventLoops
 import Glibc

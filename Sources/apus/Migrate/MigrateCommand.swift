@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 
 /// `apus migrate`: converts the files of other brokers, without a running node.
 struct MigrateCommand: ParsableCommand {

@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import Migration
 
 /// `apus migrate emqx`.

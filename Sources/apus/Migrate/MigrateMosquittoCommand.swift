@@ -1,6 +1,6 @@
-import ArgumentParser
 import Backups
 import Base
+import CommandLines
 import ConfigurationFiles
 import Ctl
 import EventLoops

@@ -1,4 +1,4 @@
-import ArgumentParser
+import CommandLines
 import Ctl
 import KV
 import NodeAPI

@@ -2,14 +2,14 @@
 struct Invocation {
     private(set) var path: CommandPath
     /// The options, with their values, that precede the command's name.
-    private var leading: [String] = []
+    private(set) var leading: [String] = []
     /// The arguments from the first one that is neither a command's name nor in `leading`.
     private(set) var rest: ArraySlice<String>
 
     init(_ arguments: [String], root: CommandPath) {
         path = root
         rest = arguments[...]
-        while let word = rest.first, !path.children.isEmpty {
+        while let word = rest.first, path.isGroup {
             if let child = path.child(word) {
                 path = child
                 rest.removeFirst()
@@ -22,24 +22,18 @@ struct Invocation {
         }
     }
 
-    /// The arguments with every option after the command's name, as the parser requires.
-    var ordered: [String] { Array(path.words.dropFirst()) + leading + Array(rest) }
+    /// The arguments without the names of the commands.
+    var words: ArraySlice<String> { leading[...] + rest }
 
     /// The names of the options that were given.
     var optionNames: [String] {
-        (leading + rest).prefix { $0 != "--" }.filter { $0.hasPrefix("-") }.map(Self.optionName)
+        words.prefix { $0 != OptionWord.terminator }.compactMap { OptionWord($0)?.name }
     }
-
-    private static func optionName(_ word: String) -> String { String(word.prefix { $0 != "=" }) }
 
     /// How many arguments an option takes up. Nil if no command below `path` has it.
     private func lengthOfOption(_ word: String) -> Int? {
-        guard word.hasPrefix("-") else { return nil }
-        let name = Self.optionName(word)
-        for command in path.descendants {
-            let found = command.options.filter { $0.name == name }
-            if !found.isEmpty { return name == word && found.contains(where: \.takesValue) ? 2 : 1 }
-        }
-        return nil
+        guard let option = OptionWord(word), let takesValue = path.leadingOptions[option.name]
+        else { return nil }
+        return takesValue && option.value == nil ? 2 : 1
     }
 }
