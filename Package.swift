@@ -332,6 +332,7 @@ if !coreOnly {
         .target(
             name: "CommandLines", dependencies: ["Base"], path: "Sources/CommandLines",
             swiftSettings: unoptimizedSettings),
+        tests("CommandLinesTests", ["CommandLines"]),
         // `apus ctl` mostly waits for the network, so optimizing it would only slow the build.
         .target(
             name: "Ctl",
