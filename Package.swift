@@ -4,12 +4,11 @@ import PackageDescription
 
 // These environment variables apply only if the build is started in this directory, so they never
 // change what a dependent package gets:
-// - APUS_CORE=1 omits every Swift package dependency, and the targets from Admin upwards. Only
-//   `make core`, the sanitizers and the mutants set it. The other make targets build with
-//   `--product` in `.build` or `.build-debug`.
+// - APUS_CORE=1 omits the control plane and the command lines. Only `make core` and `make sanitize`
+//   set it.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
-//   the fuzz slices, which depend on everything, unless it names `fuzz` or APUS_CORE is set.
+//   the fuzz slices, which depend on everything, unless it names `fuzz`.
 //   Used by `make test`, `make check` and Tests/Mutants.
 func resolved(_ path: String) -> String {
     URL(fileURLWithPath: path).resolvingSymlinksInPath().path
@@ -21,7 +20,7 @@ let switches = isRootPackage ? Context.environment : [:]
 let coreOnly = switches["APUS_CORE"] == "1"
 let strict = switches["APUS_STRICT"] == "1"
 let chosenTests = switches["APUS_TESTS"].map { $0.split(separator: " ").map(String.init) }
-let hasFuzzSlices = coreOnly || chosenTests?.contains("fuzz") ?? true
+let hasFuzzSlices = chosenTests?.contains("fuzz") ?? true
 let fuzzing = hasFuzzSlices ? ["fuzz"] : []
 func fuzzSlice(_ file: String) -> [String] { hasFuzzSlices ? [] : [file] }
 

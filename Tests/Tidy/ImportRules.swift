@@ -60,11 +60,6 @@ enum ImportRules {
         {
             return nil
         }
-        if row.layer >= Layers.firstCommandLineLayer
-            && Layers.librariesOfExecutable.contains(module)
-        {
-            return nil
-        }
         if row.layer >= Layers.firstControlPlaneLayer && Layers.librariesWithICU.contains(module) {
             if Layers.modulesWithICU.contains(name) { return nil }
             return (

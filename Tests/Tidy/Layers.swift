@@ -135,7 +135,6 @@ enum Layers {
     static let librariesOfControlPlane: Set<String> = [
         "FoundationEssentials", "Glibc", "Synchronization",
     ]
-    static let librariesOfExecutable: Set<String> = ["ArgumentParser"]
 
     /// The libraries that link ICU, which would double the size of `apus`.
     static let librariesWithICU: Set<String> = [
@@ -148,7 +147,7 @@ enum Layers {
     /// modules.
     static let librariesOfTests: Set<String> = [
         "Testing", "Foundation", "FoundationEssentials", "FoundationNetworking", "TestKit",
-        "Synchronization", "Glibc", "ArgumentParser",
+        "Synchronization", "Glibc",
         // The tests of each module run a short sample of its fuzz targets.
         "fuzz",
         // The micro-benchmarks, whose ceilings and counters are tested.
@@ -166,7 +165,6 @@ enum Layers {
     static let lastLayerWithCore = 9
     /// Modules from this layer on may use Foundation and Swift concurrency.
     static let firstControlPlaneLayer = 10
-    static let firstCommandLineLayer = 15
 
     static func row(_ module: String) -> Row? { rows.first { $0.module == module } }
 
