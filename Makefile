@@ -4,7 +4,8 @@
 # again when a flag changes, so build only through $(call build,PRODUCT), $(BUILD_TESTS) and $(COMPILE_DEBUG).
 
 SWIFT ?= swift
-# "dwarf" adds debug information, which makes the build slower.
+# "dwarf" adds debug information, for a debugger or for line numbers in a profile. It makes the build slower.
+# Without it, backtraces have only function names.
 DEBUG_INFO ?= none
 # Further flags of every release build.
 SWIFT_FLAGS ?=

@@ -47,12 +47,7 @@ struct CommandPath {
         return command.init().parameters + (program.version == nil ? [] : [version]) + [help]
     }
 
-    /// The options that may precede a subcommand of this group, and whether each takes a value.
-    /// Where commands disagree about a name, the first command decides.
-    var leadingOptions: [String: Bool] {
-        let options = descendants.flatMap(\.parameters).flatMap { parameter in
-            parameter.names.map { ($0, parameter.kind == .option) }
-        }
-        return Dictionary(options) { first, _ in first }
-    }
+    /// The parameters of all commands below this one. Any of their options may precede the
+    /// subcommand. Where commands disagree about a name, the first one decides.
+    var parametersBelow: some Sequence<Parameter> { descendants.lazy.flatMap(\.parameters) }
 }

@@ -10,6 +10,7 @@ import Testing
             ("help", "  clients, sessions       Manage clients."),
             ("help clients nosuch", "USAGE: tool clients <subcommand>"),
             ("help sessions list -h", "USAGE: tool clients list"),
+            ("help help", "USAGE: tool help [<subcommands> ...]"),
             ("help compare", "[--version <version>] -- <scenario> ..."),
             ("send -h", "  -u, --user <user>\n"),
             ("send -help", "USAGE: tool send"),

@@ -16,9 +16,10 @@ struct CompletionTree {
         }
 
         var optionsWithValue: [String] {
-            path.isGroup
-                ? path.leadingOptions.filter(\.value).keys.sorted()
-                : options.filter { $0.kind == .option }.flatMap(\.names)
+            let kinds = (options + path.parametersBelow).flatMap { parameter in
+                parameter.names.map { ($0, parameter.kind) }
+            }
+            return Dictionary(kinds) { first, _ in first }.filter { $1 == .option }.keys.sorted()
         }
     }
 

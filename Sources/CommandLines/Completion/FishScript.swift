@@ -2,13 +2,16 @@
 struct FishScript {
     let tree: CompletionTree
 
+    /// Begins the names of functions and variables. The latter must not contain a hyphen.
+    private var prefix: String { "__" + tree.program.map { $0 == "-" ? "_" : $0 } }
+
     var text: String {
         let name = tree.program
         return """
             # Completion of \(name) for fish.
 
             # Prints the command $argv[1] and its options with a value. Fails if there is none.
-            function __\(name)_command
+            function \(prefix)_command
                 switch $argv[1]
             \(tree.commands.map(commandCase).joined(separator: "\n"))
                     case '*'
@@ -24,42 +27,41 @@ struct FishScript {
     }
 
     private var functions: String {
-        let prefix = "__" + tree.program
-        return """
-            # Prints the command that the words name, and the number of its arguments among them.
-            function \(prefix)_place
-                set -l command (\(prefix)_command \(tree.program))
-                set -l position 0
-                set -l state any
-                for word in $argv[2..]
-                    if test $state = value
-                        set state any
-                    else if test $state = any; and string match -qr -- '^-[^0-9]' $word
-                        contains -- $word $command[2..]; and set state value
-                        contains -- $word --; and set state ended
-                    else if test $position = 0
-                        and set -l child (\(prefix)_command "$command[1] $word")
-                        set command $child
-                    else
-                        set position (math $position + 1)
-                    end
+        """
+        # Prints the command that the words name, and the number of its arguments among them.
+        function \(prefix)_place
+            set -l command (\(prefix)_command \(tree.program))
+            set -l position 0
+            set -l state any
+            for word in $argv[2..]
+                if test $state = value
+                    set state any
+                else if test $state = any; and string match -qr -- '^-[^0-9]' $word
+                    contains -- $word $command[2..]; and set state value
+                    contains -- $word --; and set state ended
+                else if test $position = 0
+                    and set -l child (\(prefix)_command "$command[1] $word")
+                    set command $child
+                else
+                    set position (math $position + 1)
                 end
-                printf '%s\\n' $command[1] $position
             end
+            printf '%s\\n' $command[1] $position
+        end
 
-            # Tests the command, and optionally the position: \(prefix)_at COMMAND [-eq|-ge NUMBER].
-            # Every rule calls this, so the place is computed once for each command line.
-            function \(prefix)_at
-                set -l words (commandline -opc)
-                set -l key (string escape -- $words)
-                if test "$key" != "$\(prefix)_key"
-                    set -g \(prefix)_key $key
-                    set -g \(prefix)_found (\(prefix)_place $words)
-                end
-                test $\(prefix)_found[1] = $argv[1]; or return 1
-                not set -q argv[2]; or test $\(prefix)_found[2] $argv[2..]
+        # Tests the command, and optionally the position: \(prefix)_at COMMAND [-eq|-ge NUMBER].
+        # Every rule calls this, so the place is computed once for each command line.
+        function \(prefix)_at
+            set -l words (commandline -opc)
+            set -l key (string escape -- $words)
+            if test "$key" != "$\(prefix)_key"
+                set -g \(prefix)_key $key
+                set -g \(prefix)_found (\(prefix)_place $words)
             end
-            """
+            test $\(prefix)_found[1] = $argv[1]; or return 1
+            not set -q argv[2]; or test $\(prefix)_found[2] $argv[2..]
+        end
+        """
     }
 
     private func commandCase(_ command: CompletionTree.Command) -> String {
@@ -72,7 +74,7 @@ struct FishScript {
 
     private func rules(_ command: CompletionTree.Command) -> [String] {
         func rule(_ position: String, _ words: [String]) -> String {
-            let condition = "\"__\(tree.program)_at '\(command.path.text)'\(position)\""
+            let condition = "\"\(prefix)_at '\(command.path.text)'\(position)\""
             return (["complete -c", tree.program, "-n", condition] + words).joined(separator: " ")
         }
         let subcommands = command.subcommands.map {

@@ -66,10 +66,11 @@ package struct ForgivingParser {
     /// An unknown name gives the help of the group that lacks it.
     private func showHelp(_ words: ArraySlice<String>) throws -> Never {
         let rest = words.filter { !BuiltIn.help.names(in: root).contains($0) }
-        var binding = try bind(rest[...], to: CommandPath(HelpCommand.self, below: root))
+        let help = CommandPath(HelpCommand.self, below: root)
+        var binding = try bind(rest[...], to: help)
         let names = (try binding.complete() as? HelpCommand)?.subcommands ?? []
-        throw CleanExit.message(
-            HelpPage(root.following(names[...]), columns: terminal.columns).text)
+        let path = names.first == help.name ? help : root.following(names[...])
+        throw CleanExit.message(HelpPage(path, columns: terminal.columns).text)
     }
 
     private func advice(for error: any Error, _ invocation: Invocation) -> Outcome? {

@@ -32,8 +32,9 @@ struct Invocation {
 
     /// How many arguments an option takes up. Nil if no command below `path` has it.
     private func lengthOfOption(_ word: String) -> Int? {
-        guard let option = OptionWord(word), let takesValue = path.leadingOptions[option.name]
+        guard let option = OptionWord(word),
+            let found = path.parametersBelow.first(where: { $0.names.contains(option.name) })
         else { return nil }
-        return takesValue && option.value == nil ? 2 : 1
+        return found.kind == .option && option.value == nil ? 2 : 1
     }
 }
