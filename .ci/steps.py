@@ -74,7 +74,7 @@ def ci_steps() -> list[Step]:
 
     copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
     # These tests also need apus-perf and apus-bench.
-    late = ["fleet", "scenario_stages", "scenarios", "shards"]
+    late = ["command_line_contract", "fleet", "scenario_stages", "scenarios", "shards"]
     files = sorted(file for file in (ROOT / "Tests/System/EndToEnd").glob("test_*.py")
                    if file.stem.removeprefix("test_") not in late)
     # The longest come first, so that the last ones end together.
@@ -90,7 +90,7 @@ def ci_steps() -> list[Step]:
     # The inner quotes are for the shell that make starts.
     deterministic = f"\"'{swift_suites.deterministic_pattern(ROOT)}'\""
     steps = [
-        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "examples", "cluster", "bench"),
+        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "shells", "examples", "cluster", "bench"),
         Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,

@@ -8,8 +8,8 @@ from pathlib import Path
 
 # The test targets that mostly compute. All suites of the other targets count as timed.
 COMPUTING_TARGETS = [
-    "BrokerTests", "CheckerTests", "DistTests", "HTTPTests", "InboxTests", "KVTests", "MQTTTests", "MigrationTests",
-    "PolicyTests", "RaftTests", "RetainTests", "SinksTests", "Tidy", "WebSocketTests", "WireTests",
+    "BrokerTests", "CheckerTests", "CommandLinesTests", "DistTests", "HTTPTests", "InboxTests", "KVTests", "MQTTTests",
+    "MigrationTests", "PolicyTests", "RaftTests", "RetainTests", "SinksTests", "Tidy", "WebSocketTests", "WireTests",
 ]
 # In those targets, a suite is timed if its file uses one of these names, or is in a folder `Sockets`.
 TIMED_NAMES = re.compile(

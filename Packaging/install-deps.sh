@@ -10,6 +10,7 @@
 #   Packaging/install-deps.sh --databases  also the servers of `make real-destinations`
 #   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --tls-clients  also the TLS libraries with which `make end-to-end` connects
+#   Packaging/install-deps.sh --shells   also fish, in which `make end-to-end` tries the completions
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
 #   Packaging/install-deps.sh --slow-examples  also those of `make slow-examples`
 #   Packaging/install-deps.sh --bench    also valgrind and strace, with which `make bench-check` counts
@@ -117,6 +118,7 @@ if [ "${1:-}" = "--slow-examples" ]; then
         missing+=(golang-github-eclipse-paho.mqtt.golang-dev)
     python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
 fi
+[ "${1:-}" != "--shells" ] || need_command fish fish
 [ "${1:-}" != "--tests" ] || need_command node nodejs
 [ "${1:-}" != "--bench" ] || need_command valgrind valgrind
 [ "${1:-}" != "--bench" ] || need_command strace strace

@@ -85,7 +85,7 @@ compatibility: deps ## check the data directories, backups, interfaces and sinks
 
 .PHONY: released-tests
 released-tests: .build-python/installed ## as root: run a release's tests and examples [RELEASE_COMMIT=hash] [FILTER="test_name.py PAGE.md"] [SLOW=1]
-	@for group in connectors haproxy tls-clients $(if $(SLOW),slow-examples,examples); do \
+	@for group in connectors haproxy tls-clients shells $(if $(SLOW),slow-examples,examples); do \
 		Packaging/install-deps.sh --$$group || exit 1; \
 	done
 	$(call build,apus)
