@@ -11,7 +11,7 @@ programs=${1:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 target=${2:?usage: stage.sh PROGRAM_DIRECTORY STAGE_DIRECTORY}
 repository=$(dirname "$0")/..
 # Raise this only with the reason in the commit. Full Foundation alone would add about 40 MB.
-apus_bytes_max=48000000
+apus_bytes_max=43000000
 
 # The tree appears under its name only when it is complete.
 stage=$target.new
