@@ -18,10 +18,12 @@ package enum AdminLimits {
     static let newConnectionBytes = 8 << 10
     static let newTLSConnectionBytes = 32 << 10
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
-    /// cluster's administrators, for metrics, and of all others. Further ones get status 503.
+    /// cluster's administrators, for metrics, and of all others. Further ones wait.
     package static let requestsMax = 64
     package static let metricsRequestsMax = 32
     package static let sharedRequestsMax = 128
+    /// The requests that wait for a slot get status 503 if their owner gets none for this long.
+    package static let slotSilenceTime = Duration.seconds(1)
     /// Below `connectionsMax`, so that some connections are always idle.
     package static let allRequestsMax = requestsMax + metricsRequestsMax + sharedRequestsMax
     /// The maximum total size and number of the header fields of one request.
@@ -41,6 +43,8 @@ package enum AdminLimits {
     package static let headTime = Duration.seconds(10)
     /// How long the body of a request or a response may go without progress.
     package static let silenceTime = Duration.seconds(15)
+    /// How long a refusal that follows `100 Continue` waits for the body to begin.
+    static let refusalDelay = Duration.seconds(1)
     /// The deadline of a handler, from the end of the request's body.
     package static let requestTime = Duration.seconds(15)
     /// The connection is closed if a handler overruns its deadline by this much.

@@ -6,6 +6,7 @@ package struct AdminOptions: Sendable {
     package var address: ListenAddress
     package var headTime = AdminLimits.headTime
     package var requestTime = AdminLimits.requestTime
+    package var slotSilenceTime = AdminLimits.slotSilenceTime
     package var silenceTime = AdminLimits.silenceTime
     package var idleTime = AdminLimits.idleTime
     package var healthTime = AdminLimits.healthTime

@@ -64,17 +64,14 @@ package final class AdminState: Sendable {
         counts.withLock { $0.evictedConnections += count }
     }
 
-    /// Counts a request. Returns false if its owner may have no more requests in flight.
-    func begin(_ owner: RequestSlots.Owner) -> Bool {
-        counts.withLock { counts in
-            counts.requests += 1
-            return counts.slots.begin(owner)
-        }
-    }
+    func countRequest() { counts.withLock { $0.requests += 1 } }
+
+    /// Takes a slot. Returns false if the owner may have no more requests in flight.
+    func begin(_ owner: RequestSlots.Owner) -> Bool { counts.withLock { $0.slots.begin(owner) } }
 
     /// Counts a request that waits for a reply. Returns nil if the table has no room for it.
     func beginWaiting(_ caller: Caller) -> WaitingRequest? {
-        counts.withLock { $0.requests += 1 }
+        countRequest()
         return requests.add(caller, bodyBytesMax: bodyBytesMax)
     }
 

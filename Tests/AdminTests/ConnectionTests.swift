@@ -36,6 +36,16 @@ struct ConnectionTests {
         #expect(rig.state.requestCount == 0)
     }
 
+    @Test("a client that expects 100 Continue gets it before a refusal too")
+    func continueBeforeRefusal() throws {
+        let rig = try AdminRig()
+        let connection = HTTPConnection(port: rig.httpPort)
+        connection.send(Self.publishHead("Expect: 100-continue\r\nVia: proxy\r\n"))
+        #expect(connection.read(12) == Array("HTTP/1.1 100".utf8))
+        connection.send(Self.message)
+        #expect(connection.read(13) != nil && connection.reply()?.status == 401)
+    }
+
     @Test("a body that ends early is refused, and frees its slot")
     func incompleteBody() throws {
         let rig = try AdminRig()

@@ -52,6 +52,24 @@ struct RequestSlotTests {
         #expect(status("/api/v1/publish", key: key, json: Self.message, rig) == 200)
     }
 
+    @Test("a burst beyond the slots waits its turn, and keeps no other caller out")
+    func burst() throws {
+        let rig = try rig {
+            $0.connectionsMax = 70
+            $0.slotSilenceTime = Patience.span
+        }
+        let held = hold(AdminLimits.sharedRequestsMax / 2, key: "acme", rig)
+        let burst = (0..<100).map { _ in HTTPConnection(port: rig.httpPort) }
+        for connection in burst {
+            connection.send(
+                "GET /api/v1/whoami HTTP/1.1\r\nHost: localhost\r\nX-API-Key: acme\r\n\r\n")
+        }
+        #expect(Patience.waits { rig.state.requestCount == held.count + burst.count })
+        #expect(status("/api/v1/whoami", key: "zeta", rig) == 200)
+        held[0].endSending()
+        #expect(burst.allSatisfy { $0.reply()?.status == 200 })
+    }
+
     @Test("at the connection limit the longest idle connection is closed, and no busy one")
     func connections() throws {
         let rig = try rig { $0.connectionsMax = 3 }

@@ -9,6 +9,8 @@ import HTTP
 ///   phase     ends with                        timeout (AdminOptions)
 ///   idle      the first byte of a request      idleTime
 ///   head      the end of the head              headTime; a connection begins here
+///   refusing  the first byte of the body       `AdminLimits.refusalDelay`
+///   queued    a slot, if there was none        requestTime; see `SlotQueue`
 ///   body      the end of the body              silenceTime without input
 ///   handling  the handler's response           requestTime, which the handler itself keeps
 ///   writing   the kernel has taken all output  silenceTime without progress
@@ -20,6 +22,7 @@ final class ClientConnection {
     /// What the connections of a listener share.
     final class Context {
         let connections: OpenConnections
+        let slotQueue: SlotQueue
         let tasks: HandlerTasks
         fileprivate let loop: EventLoop
         fileprivate let admission: Admission
@@ -29,6 +32,7 @@ final class ClientConnection {
             self.loop = loop
             self.admission = admission
             connections = OpenConnections(admission.options, state: admission.state)
+            slotQueue = SlotQueue(silenceTime: admission.options.slotSilenceTime)
             tasks = HandlerTasks(reportingTo: loop.handle)
             writer = ResponseWriter(loop)
         }
@@ -37,6 +41,9 @@ final class ClientConnection {
     private enum Phase {
         case idle
         case head
+        /// Only after `100 Continue`.
+        case refusing(APIResponse)
+        case queued(RouteCall)
         case body(RouteCall)
         case handling
         case writing
@@ -86,6 +93,10 @@ final class ClientConnection {
             switch phase {
             case .idle, .head, .body:
                 guard decodeNext(bytes, &offset) else { return offset }
+            case .refusing(let response):
+                guard offset < bytes.count else { return offset }
+                respond(response)
+            case .queued: return offset
             case .handling, .writing:
                 guard form.keepsConnection else { return bytes.count }
                 if offset < bytes.count { loop.pauseReading(id) }
@@ -108,10 +119,10 @@ final class ClientConnection {
         consumedByteCount += offset - start
         do throws(Problem) {
             switch event {
-            case .head(let head): try begin(head)
+            case .head(let head): begin(head, inputCount: bytes.count)
             case .body(let part): try call?.append(UnsafeRawBufferPointer(rebasing: bytes[part]))
             case .end: startHandler()
-            case nil: try awaitInput(buffered: bytes.count - offset)
+            case nil: awaitInput(buffered: bytes.count - offset)
             }
         } catch {
             refuse(error)
@@ -120,32 +131,75 @@ final class ClientConnection {
         return event != nil
     }
 
-    /// The request whose body is being read.
+    /// The request that has a head, and has not reached its handler.
     private var call: RouteCall? {
-        if case .body(let call) = phase { call } else { nil }
-    }
-
-    private func begin(_ head: RequestHead) throws(Problem) {
-        form = ResponseWriter.Form(head)
-        context.connections.beginRequest(id)
-        switch context.admission.decide(head, from: origin) {
-        case .respond(let response):
-            if head.hasBody { form.keepsConnection = false }
-            decoder = RequestDecoder(Self.decoderLimits)
-            respond(response)
-        case .call(let call):
-            enter(.body(call))
-            try call.begin()
-            if let waiting = call.waiting { context.connections.park(id, for: waiting) }
-            // Anybody may send a body to an open route, and could take forever.
-            call.isOpen ? context.connections.markIdle(id) : context.connections.markBusy(id)
-            if head.expectsContinue { context.writer.writeContinue(to: id) }
+        switch phase {
+        case .queued(let call), .body(let call): call
+        case .idle, .head, .refusing, .handling, .writing, .closed: nil
         }
     }
 
-    private func awaitInput(buffered: Int) throws(Problem) {
-        if let call {
-            try call.takeSlot()
+    private func begin(_ head: RequestHead, inputCount: Int) {
+        form = ResponseWriter.Form(head)
+        context.connections.beginRequest(id)
+        // Also before a refusal: the HttpClient of Java 17 would wait forever. The refusal then
+        // waits for the body, because HttpURLConnection discards what arrives together with this.
+        let asksForBody =
+            head.expectsContinue && head.announcedByteCount <= context.admission.state.bodyBytesMax
+        if asksForBody { context.writer.writeContinue(to: id) }
+        guard let response = admit(head, inputCount: inputCount) else { return }
+        decoder = RequestDecoder(Self.decoderLimits)
+        guard head.hasBody else { return respond(response) }
+        form.keepsConnection = false
+        asksForBody ? enter(.refusing(response), for: AdminLimits.refusalDelay) : respond(response)
+    }
+
+    /// Returns the response if the request does not reach a handler.
+    private func admit(_ head: RequestHead, inputCount: Int) -> APIResponse? {
+        switch context.admission.decide(head, from: origin) {
+        case .respond(let response): return response
+        case .call(let call):
+            enter(.body(call))
+            do throws(Problem) {
+                try call.begin()
+                let headByteCount = head.target.utf8.count + head.fieldByteCount
+                try claimRoom(for: call, holding: inputCount + headByteCount)
+                return nil
+            } catch {
+                return call.fail(error)
+            }
+        }
+    }
+
+    private func claimRoom(for call: RouteCall, holding byteCount: Int) throws(Problem) {
+        if let waiting = call.waiting { return context.connections.park(id, for: waiting) }
+        // Anybody may send a body to a route that needs no key, and could take forever.
+        guard let owner = call.slotOwner else { return context.connections.markIdle(id) }
+        if !context.slotQueue.has(owner), call.takeSlot() {
+            return context.connections.markBusy(id)
+        }
+        guard context.connections.lend(to: id, holding: byteCount) else { throw .busy }
+        context.slotQueue.add(id, for: owner, now: loop.now)
+        enter(.queued(call), for: options.requestTime)
+        loop.pauseReading(id)
+    }
+
+    var isQueued: Bool { if case .queued = phase { true } else { false } }
+
+    /// Continues a queued request. Returns false if there is still no slot for it.
+    func leaveQueue() -> Bool {
+        guard let call, call.takeSlot() else { return false }
+        context.connections.makeIdleIfNew(id)
+        context.connections.markBusy(id)
+        enter(.body(call))
+        // A request without a body ends here, and the loop would have no input to deliver.
+        _ = receive(UnsafeRawBufferPointer(start: nil, count: 0))
+        loop.resumeReading(id)
+        return true
+    }
+
+    private func awaitInput(buffered: Int) {
+        if case .body = phase {
             if timer == .none { beginTransfer() }
         } else if case .idle = phase {
             if decoder.isInsideRequest || buffered > 0 { enter(.head, for: options.headTime) }
@@ -165,7 +219,7 @@ final class ClientConnection {
     }
 
     /// Responds before the request has been read to its end, and serves no further one.
-    private func refuse(_ problem: Problem) {
+    func refuse(_ problem: Problem) {
         if let call { return respond(call.fail(problem)) }
         form = ResponseWriter.Form()
         context.connections.beginRequest(id)
@@ -175,7 +229,8 @@ final class ClientConnection {
     func endInput() {
         switch phase {
         case .idle, .head: close(afterFlush: true)
-        case .body: refuse(Self.bodyIncomplete)
+        case .refusing(let response): respond(response)
+        case .queued, .body: refuse(Self.bodyIncomplete)
         case .handling, .writing:
             isInputEnded = true
             context.connections.endInput(id)
@@ -235,6 +290,8 @@ final class ClientConnection {
             context.connections.unpark(id)
             setTimer(at: loop.now + (options.idleTime - AdminLimits.parkedIdleTime))
         case .idle, .head, .handling: close(afterFlush: false)
+        case .refusing(let response): respond(response)
+        case .queued: refuse(.busy)
         case .body: continueTransfer(sample: consumedByteCount + loop.bufferedInputCount(id))
         case .writing:
             continueTransfer(sample: loop.outputCount(id) + loop.kernelOutputCount(id))
@@ -254,7 +311,7 @@ final class ClientConnection {
     /// Closes the connection, unless it owes a response. It then closes after that.
     func closeAfterResponse() {
         switch phase {
-        case .idle, .head, .body: close(afterFlush: false)
+        case .idle, .head, .refusing, .queued, .body: close(afterFlush: false)
         case .handling, .writing: form.keepsConnection = false
         case .closed: break
         }

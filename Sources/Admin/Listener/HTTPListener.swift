@@ -33,14 +33,13 @@ final class HTTPListener: LoopHandler {
 
     func arrived(_ connection: ConnectionID, listener: Int, peer: PeerAddress) -> Bool {
         context.connections.add(connection, peer: peer.ip)
-        scheduleLoanReview()
         pauseIfFull(listener)
         return true
     }
 
     func acceptResumed(listener: Int) { pauseIfFull(listener) }
 
-    /// A burst of connections waits in the kernel's queue, where it takes no slots.
+    /// A burst of connections waits in the kernel's queue, where it needs no descriptors.
     private func pauseIfFull(_ listener: Int) {
         if context.connections.hasRoom, context.tasks.queuedCount < AdminLimits.queuedTasksMax {
             return
@@ -48,9 +47,11 @@ final class HTTPListener: LoopHandler {
         loop.pauseAccepting(listener, for: Self.acceptPause)
     }
 
-    /// The timer runs only while there are new connections.
+    /// The timer runs only while there are new connections. Its turn also lets the `SlotQueue`
+    /// notice the slots that another listener has freed.
     private func scheduleLoanReview() {
-        guard context.connections.hasNew, !isLoanReviewScheduled else { return }
+        guard !isLoanReviewScheduled, context.connections.hasNew || !context.slotQueue.isEmpty
+        else { return }
         isLoanReviewScheduled = true
         _ = loop.schedule(at: loop.now + Self.loanReviewInterval, token: Timer.loanReview.rawValue)
     }
@@ -92,13 +93,14 @@ final class HTTPListener: LoopHandler {
         case .loanReview:
             isLoanReviewScheduled = false
             context.connections.returnNeededDescriptors()
-            scheduleLoanReview()
         case .stop: loop.stop()
         case nil: clients[ConnectionID(rawValue: token)]?.timerFired()
         }
     }
 
     func turnEnding() {
+        if !context.slotQueue.isEmpty { context.slotQueue.serve(clients, now: loop.now) }
+        scheduleLoanReview()
         for connection in context.connections.evict(now: loop.now) {
             loop.close(connection, afterFlush: false)
         }

@@ -17,13 +17,16 @@ import EventLoops
 /// New and parked connections count towards neither limit. A connection is parked while it has an
 /// entry in the `RequestTable`. That table also bounds the new ones, which clients open by the
 /// hundred before they write to any. Further ones begin as idle, and the oldest become idle when
-/// MQTT clients or the table's entries need their descriptors.
+/// MQTT clients or the table's entries need their descriptors. A connection in the `SlotQueue`
+/// counts as new, so that one tenant's queue cannot keep the listener from accepting.
 final class OpenConnections {
     private struct Entry {
         /// The address of the socket's peer; nil for a Unix socket.
         let peer: IPAddress?
         /// The value of `useCount` at the connection's last use. Nil while it is busy.
         var lastUse: UInt64?
+        /// The memory that the connection is charged with while it is new.
+        var lentBytes = 0
     }
 
     private struct Parked {
@@ -70,13 +73,22 @@ final class OpenConnections {
     }
 
     func add(_ id: ConnectionID, peer: IPAddress?) {
-        let entry = Entry(peer: peer, lastUse: use())
-        if admin.requests.addNewConnection(bytes: newConnectionBytes) {
-            new[id] = entry
-        } else {
-            entries[id] = entry
-        }
+        entries[id] = Entry(peer: peer)
+        _ = lend(to: id, holding: 0)
         hasArrivals = true
+    }
+
+    /// Lets a connection count as new, with `byteCount` bytes of input besides the usual charge.
+    /// Returns false if there is no room for that. The connection is then idle.
+    func lend(to id: ConnectionID, holding byteCount: Int) -> Bool {
+        markIdle(id)
+        let bytes = newConnectionBytes + byteCount
+        guard entries[id] != nil, admin.requests.addNewConnection(bytes: bytes) else {
+            return false
+        }
+        new[id] = entries.removeValue(forKey: id)
+        new[id]?.lentBytes = bytes
+        return true
     }
 
     /// Forgets a connection whose descriptor is closed.
@@ -91,7 +103,7 @@ final class OpenConnections {
 
     private func takeNew(_ id: ConnectionID) -> Entry? {
         guard let entry = new.removeValue(forKey: id) else { return nil }
-        admin.requests.removeNewConnection(bytes: newConnectionBytes)
+        admin.requests.removeNewConnection(bytes: entry.lentBytes)
         return entry
     }
 

@@ -6,14 +6,16 @@ import Policy
 /// request's slot, collects the body within its limits, and calls the handler.
 ///
 /// ```
-///   loop:  begin -> (takeSlot) -> append … -+-> fail
-///   task:                                   +-> run
+///   loop:  begin -> takeSlot -> append … -+-> fail
+///   task:                                 +-> run
 /// ```
 /// Exactly one of `fail` and `run` ends a call. The listener's loop owns it until it starts the
 /// task that calls `run`, and never touches it afterwards. That makes it safe to send.
 final class RouteCall: @unchecked Sendable {
     /// Set by `begin` for the route that waits for the reply of a device. It needs no slot.
     private(set) var waiting: WaitingRequest?
+    /// Set by `begin` if the request needs a slot.
+    private(set) var slotOwner: RequestSlots.Owner?
     private let match: Router.Match
     private let head: RequestHead
     private let target: RequestTarget
@@ -24,14 +26,14 @@ final class RouteCall: @unchecked Sendable {
     private var body: [UInt8] = []
     /// Includes the bytes that were discarded.
     private var receivedByteCount = 0
-    /// Set while the request has a slot, which is charged with `chargedByteCount`.
-    private var slot: RequestSlots.Owner?
+    /// True while the request has a slot, which is charged with `chargedByteCount`.
+    private var hasSlot = false
     private var chargedByteCount = 0
 
     private var state: AdminState { admission.state }
 
     /// True if the route needs no key. Such a route takes no slot, and ignores the body.
-    var isOpen: Bool { match.route.isOpen }
+    private var isOpen: Bool { match.route.isOpen }
 
     init(
         _ match: Router.Match, _ head: RequestHead, _ target: RequestTarget,
@@ -52,39 +54,33 @@ final class RouteCall: @unchecked Sendable {
         if match.route.path == RequestEndpoint.path {
             waiting = state.beginWaiting(caller)
             guard waiting?.receive(head.fieldByteCount) == true else { throw .requestTableFull }
-        }
-        if head.expectsContinue || head.announcedByteCount > AdminLimits.smallBodyBytes {
-            try takeSlot()
+        } else if !isOpen {
+            state.countRequest()
+            slotOwner = RequestSlots.Owner(caller, match.route)
         }
         try checkSize(head.announcedByteCount)
     }
 
-    /// Takes a slot, unless the request has one or needs none. Call it before waiting for the body.
-    ///
-    /// A small request that arrives whole takes its slot only in `run`. A burst of them would
-    /// otherwise use up the slots while it waits for a thread.
-    func takeSlot() throws(Problem) {
-        guard slot == nil, waiting == nil, !isOpen else { return }
-        let owner = RequestSlots.Owner(caller, match.route)
-        guard state.begin(owner) else { throw Problem.busy.endingConnection }
-        slot = owner
+    /// Returns false if the request's owner may have no more requests in progress.
+    func takeSlot() -> Bool {
+        hasSlot = slotOwner.map(state.begin) ?? false
+        return hasSlot
     }
 
     func append(_ part: UnsafeRawBufferPointer) throws(Problem) {
         receivedByteCount += part.count
         try checkSize(receivedByteCount)
         guard !isOpen else { return }
-        guard try charge(part.count) else { throw Problem.busy }
+        guard charge(part.count) else { throw Problem.busy }
         body += part
     }
 
     /// Returns false if there is no room for this much more of the body.
-    private func charge(_ byteCount: Int) throws(Problem) -> Bool {
+    private func charge(_ byteCount: Int) -> Bool {
         if let waiting { return waiting.receive(byteCount) }
         let more = receivedByteCount - AdminLimits.smallBodyBytes - chargedByteCount
         guard more > 0 else { return true }
-        try takeSlot()
-        guard let slot, state.receive(more, for: slot) else { return false }
+        guard let slotOwner, state.receive(more, for: slotOwner) else { return false }
         chargedByteCount += more
         return true
     }
@@ -105,7 +101,6 @@ final class RouteCall: @unchecked Sendable {
     /// Calls the handler, whose time counts from `start`.
     func run(from start: Instant) async -> APIResponse {
         do throws(Problem) {
-            try takeSlot()
             let request = AdminRequest(
                 target: target, parameters: match.parameterPositions.map { target.segments[$0] },
                 body: exchange(&body, with: []), headers: head.fields, caller: caller,
@@ -124,7 +119,7 @@ final class RouteCall: @unchecked Sendable {
     }
 
     private func finish(_ response: APIResponse, code: String) -> APIResponse {
-        if let slot = slot.take() { state.end(slot, byteCount: chargedByteCount) }
+        if hasSlot, let slotOwner { state.end(slotOwner, byteCount: chargedByteCount) }
         waiting = nil
         if match.route.isAudited { report(response.status, code: code) }
         return response
