@@ -9,9 +9,7 @@ package enum AdminLimits {
     /// queue, which has room for a burst of requests for replies.
     package static let connectionsExcessMax = 32
     package static let backlog = 4_096
-    /// The listener also stops accepting while this many requests wait for a thread. It notices
-    /// that only after a turn, so it accepts few connections in each.
-    static let queuedTasksMax = 32
+    /// Connections are replaced only at the end of a turn, so this is below the excess.
     static let acceptsPerTurn = 16
     /// A new connection that sends more without completing a request head counts as idle. With TLS,
     /// it is also charged for its handshake and a whole record.

@@ -39,12 +39,8 @@ final class HTTPListener: LoopHandler {
 
     func acceptResumed(listener: Int) { pauseIfFull(listener) }
 
-    /// A burst of connections waits in the kernel's queue, where it needs no descriptors.
     private func pauseIfFull(_ listener: Int) {
-        if context.connections.hasRoom, context.tasks.queuedCount < AdminLimits.queuedTasksMax {
-            return
-        }
-        loop.pauseAccepting(listener, for: Self.acceptPause)
+        if !context.connections.hasRoom { loop.pauseAccepting(listener, for: Self.acceptPause) }
     }
 
     /// The timer runs only while there are new connections. Its turn also lets the `SlotQueue`
