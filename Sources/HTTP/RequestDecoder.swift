@@ -78,6 +78,11 @@ package struct RequestDecoder {
     {
         switch state {
         case .requestLine:
+            // `echo` puts a bare line feed behind a request, where it cannot change any framing.
+            if offset < bytes.byteCount, bytes.byte(offset) == 0x0A {
+                offset += 1
+                return nil
+            }
             guard let line = try takeLine(bytes, &offset), !line.isEmpty else { return nil }
             try head.readRequestLine(bytes, line)
             state = .fields

@@ -18,7 +18,7 @@ package enum HTTPFuzzing {
         "GET http://localhost:8091/a?b HTTP/1.1\r\nVia: a\r\nvia:\tb \r\ntopic_a: tür\r\n\r\n",
         post + "Content-Length: 13\r\nExpect: 100-continue\r\n\r\n{\"topic\":\"a\"}\r\n",
         post + "content-LENGTH:  0018 \r\n\r\nGET / HTTP/1.1\r\n\r\n",
-        post + "Content-Length: 0\r\n\r\n" + post + "Content-Length: 1\r\n\r\n1",
+        post + "Content-Length: 0\r\n\r\n\n" + post + "Content-Length: 1\r\n\r\n1",
         post + "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\nC\r\n\"topic\":\"a\"}\r\n0\r\n\r\n",
         post + "TRANSFER-ENCODING: Chunked\r\n\r\n005;a=b\r\n0\r\n\r\n\r\n0;c\r\nDigest: x\r\n\r\n",
         post + "Connection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 2\r\n\r\n{}",
