@@ -20,6 +20,7 @@ import Testing
             ("send help", "help nil 0 [] false false"),
             ("send -- --help", "--help nil 0 [] false false"),
             ("send -- --", "-- nil 0 [] false false"),
+            ("send -.5", "-.5 nil 0 [] false false"),
             ("send -5", "-5 nil 0 [] false false"),
             ("send -1.5h -u -2", "-1.5h -2 0 [] false false"),
             ("send m -rS -q=1", "m nil 1 [] true true"),

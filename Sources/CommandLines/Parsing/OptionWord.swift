@@ -12,7 +12,7 @@ struct OptionWord {
     /// Nil for the terminator and for a value. `-` and negative numbers are values.
     init?(_ word: String) {
         guard word.first == "-", word != Self.terminator, let second = word.dropFirst().first,
-            !(second.isASCII && second.isNumber)
+            !"0123456789.".contains(second)
         else { return nil }
         name = String(word.prefix { $0 != "=" })
         value = name == word ? nil : String(word.dropFirst(name.count + 1))
