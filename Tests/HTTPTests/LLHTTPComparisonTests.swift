@@ -5,7 +5,7 @@ import TestKit
 import Testing
 import fuzz
 
-/// llhttp may accept more than `RequestDecoder`. It must agree on all that the listener would serve.
+/// llhttp may accept more than `RequestDecoder`. Both must agree on every request that is served.
 @Suite("The HTTP decoder beside llhttp")
 struct LLHTTPComparisonTests {
     private static let limits = RequestDecoder.Limits(headBytesMax: 8_192, fieldsMax: 30)

@@ -71,8 +71,8 @@ package final class BlockingSocket {
         }
     }
 
-    /// Sends a line feed, and returns whether that failed. It does so soon after the peer has closed
-    /// the connection, even while its output is unread.
+    /// Sends a line feed, and returns whether that failed. It fails soon after the peer has
+    /// closed the connection, even while its output is unread.
     package func failsToSend() -> Bool { Glibc.send(descriptor, "\n", 1, Int32(MSG_NOSIGNAL)) < 0 }
 
     /// Shuts down the sending side. The response can still be read.
