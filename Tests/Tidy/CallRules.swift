@@ -63,6 +63,7 @@ enum CallRules {
 
     private static let versions = [
         "rollingUpgrades", "isolation", "budgets", "definitions", "retention", "fingerprints",
+        "backlogs",
     ].flatMap { name in
         [">=", "<", ">", "<="].map {
             Ban(

@@ -196,4 +196,11 @@ extension ClusterVersion {
     @inlinable package var sharesGathering: Bool { self >= .fingerprints }
     /// Expired messages leave gaps anywhere in a paged queue.
     @inlinable package var sweepsPagedEntries: Bool { self >= .fingerprints }
+
+    // MARK: Version 8
+
+    /// A hand-over counts its messages, and first asks which of its groups still have members.
+    @inlinable package var countsHandOvers: Bool { self >= .backlogs }
+    /// A queue is swept when it reaches a limit, and no longer at three quarters of it.
+    @inlinable package var sweepsAtLimits: Bool { self >= .backlogs }
 }

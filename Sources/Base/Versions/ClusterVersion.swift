@@ -25,6 +25,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     @inlinable package static var retention: Self { Self(rawValue: 6) }
     /// Paged queues may have gaps, and an unreleased packet ID has its message's fingerprint.
     @inlinable package static var fingerprints: Self { Self(rawValue: 7) }
+    /// A hand-over has the size of its backlog, and a queue is swept only when it is full.
+    @inlinable package static var backlogs: Self { Self(rawValue: 8) }
 
     @inlinable
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

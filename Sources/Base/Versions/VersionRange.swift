@@ -1,7 +1,7 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
 package struct VersionRange: Equatable, Sendable, WireRecord {
     /// The versions of this release.
-    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .fingerprints)
+    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .backlogs)
 
     package var oldest: ClusterVersion
     package var newest: ClusterVersion

@@ -66,7 +66,7 @@ INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
 # Data from 0.4.0 on keeps its format until the upgrade is finalized. Older data and a restored backup get this.
-NEWEST_FORMAT = "apus data 7\n"
+NEWEST_FORMAT = "apus data 8\n"
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 
