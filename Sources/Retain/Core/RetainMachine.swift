@@ -387,16 +387,18 @@ package final class RetainMachine: RangeMachine {
     private func respondToPage(
         _ page: RetainPage, _ tenant: [UInt8], _ ticket: QueryTicket, _ output: MachineOutput
     ) {
-        let isBusy = !page.isList && openPages.count >= RetainLimits.openReadsMax
+        if !page.isList, openPages.count >= RetainLimits.openReadsMax {
+            return respondBusy(ticket, output)
+        }
         let visitsMax = min(
             max(output.searchVisitsLeft, RetainLimits.pageVisitsMin), RetainLimits.pageVisits)
-        let found = isBusy ? RetainFound() : find(page, tenant, visitsMax: visitsMax)
+        let found = find(page, tenant, visitsMax: visitsMax)
         output.searchVisitsLeft -= found.visits
         if page.isList || found.entries.isEmpty {
             let op = page.isList ? RetainQuery.list : RetainQuery.match
             output.respond(ticket) { writer in
                 writePageHead(
-                    op, found.cursor, isBusy: isBusy, count: found.entries.count, &writer)
+                    op, found.cursor, isBusy: false, count: found.entries.count, &writer)
                 for entry in found.entries {
                     writer.append(bigEndian: index.version(entry))
                     writer.append(bigEndian: index.expiry(entry).milliseconds)
@@ -407,6 +409,21 @@ package final class RetainMachine: RangeMachine {
             }
             return
         }
+        switch output.requestRoom(forResponse: found.bytes) {
+        case .available: respond(with: found, ticket, output)
+        case .later: break
+        case .exhausted: respondBusy(ticket, output)
+        }
+    }
+
+    private func respondBusy(_ ticket: QueryTicket, _ output: MachineOutput) {
+        output.respond(ticket) { writer in
+            writePageHead(RetainQuery.match, nil, isBusy: true, count: 0, &writer)
+            writeEnd(nil, lastVersion, rangeEnd, &writer)
+        }
+    }
+
+    private func respond(with found: RetainFound, _ ticket: QueryTicket, _ output: MachineOutput) {
         if found.entries.allSatisfy({ index.record($0) != nil }) {
             return respondFromMemory(found, ticket, output)
         }

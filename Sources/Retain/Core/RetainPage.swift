@@ -27,6 +27,8 @@ struct RetainFound {
     var entries: [UInt32] = []
     /// Nil if there are no more topics to scan.
     var cursor: [UInt8]?
+    /// The size of the entries' records.
+    var bytes = 0
     /// The number of topics that were visited to find the entries.
     var visits = 0
 }
@@ -50,7 +52,6 @@ extension RetainMachine {
         visitsMax: Int
     ) -> RetainFound {
         var found = RetainFound()
-        var bytes = 0
         var position = start.withUnsafeBytes { index.lowerBound(tenant, $0) }
         while found.visits < visitsMax {
             found.visits += 1
@@ -61,14 +62,15 @@ extension RetainMachine {
                 let size = Int(index.recordBytes(entry))
                 let isFull =
                     found.entries.count >= page.messagesMax
-                    || (!page.isList && !found.entries.isEmpty && bytes + size > page.bytesMax)
+                    || (!page.isList && !found.entries.isEmpty
+                        && found.bytes + size > page.bytesMax)
                 if isFull {
                     found.cursor = [UInt8](topic)
                     return found
                 }
                 if index.expiry(entry) > time {
                     found.entries.append(entry)
-                    bytes += size
+                    found.bytes += size
                 }
                 if leap.isExact { return found }
                 position = index.next(tenant, position)

@@ -195,6 +195,7 @@ package final class Worker {
         flapping.worker = self
         rebalancer.worker = self
         client.splitter = self
+        host.unhandledMail = { [shell] address in shell.use { $0.mailInTransit(to: address) } }
         reviewQueueScreen(for: nil)
         startBalancer()
     }

@@ -53,7 +53,6 @@ extension InboxMachine {
         guard index >= 0, sessions[index].pointee.hasQueue else {
             return output.respond(ticket) { $0.append(status: .noSession) }
         }
-        guard hasRoomForRead else { return output.respond(ticket) { $0.append(status: .crowded) } }
         var page = EntryPage()
         var peek = query
         unpackQueue(index)
@@ -63,7 +62,11 @@ extension InboxMachine {
         }
         peek.entries = page.entries
         guard !page.keys.isEmpty else { return peek.complete([], output) }
-        _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
+        switch hasRoomForRead ? output.requestRoom(forResponse: page.bytes) : .exhausted {
+        case .available: _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
+        case .later: break
+        case .exhausted: output.respond(ticket) { $0.append(status: .crowded) }
+        }
     }
 
     /// Selects the entries of one page. They come from one of the three parts of the queue: the

@@ -6,4 +6,7 @@ struct OpenResponses: ~Copyable {
     var tickets = TicketTable()
     /// Results of the batch that is being applied.
     var results = ByteWriter(capacity: 4096)
+    var slow: SlowQueries
+
+    init(node: NodeID) { slow = SlowQueries(node: node) }
 }

@@ -35,10 +35,15 @@ extension RangeHost {
         replica.queries.new.append(.init(from: item.from, bytes: Array(bytes)))
     }
 
-    private func ask(_ bytes: RawSpan, from sender: WorkerAddress, _ replica: RangeReplica) {
+    /// `room` is set for a query that has waited for it.
+    func ask(
+        _ bytes: RawSpan, from sender: WorkerAddress, _ replica: RangeReplica,
+        room: ResponseRoom? = nil
+    ) {
         var reader = ByteReader(bytes)
         do throws(ByteShortage) {
             let query = try Query(bytes, reader: &reader)
+            if !responses.slow.isEmpty, isRepeat(query, from: sender) { return }
             if usesReadLeases(replica) ? !holdsLease(replica) : !replica.isLeading {
                 refuse(
                     query, usesReadLeases(replica) ? .busy : .notLeader, to: sender, replica)
@@ -51,7 +56,11 @@ extension RangeHost {
                 let ticket = responses.tickets.insert(query, from: sender)
                 let body = bytes.extracting(reader.offset..<reader.end)
                 if replica.balance.meter.count(1) { sampleQuery(body, to: replica) }
+                output.responseRoom = room ?? responses.slow.room
                 replica.machine.query(body, ticket: ticket, output: output)
+                if output.requestedBytes > 0 || !output.reads.isEmpty {
+                    recordSlow(SlowQueries.ID(query: query, sender: sender), bytes, ticket)
+                }
                 processOutput(replica)
             }
         } catch {
@@ -123,6 +132,7 @@ extension RangeHost {
             }
         }
         for open in responses.tickets.removeAll(of: replica.descriptor.id) {
+            recordResponse(to: open, bytes: 0)
             refuse(open.query, status, to: open.address, replica)
         }
     }

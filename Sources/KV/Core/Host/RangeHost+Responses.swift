@@ -24,7 +24,9 @@ extension RangeHost {
         guard let open = responses.tickets.remove(ticket) else { return }
         // The range was split while the query was pending. The response may lack data that moved to
         // the other half.
-        guard open.query.boundaryVersion == replica.descriptor.boundaryVersion else {
+        let isCurrent = open.query.boundaryVersion == replica.descriptor.boundaryVersion
+        recordResponse(to: open, bytes: isCurrent ? Int(part.count) : 0)
+        guard isCurrent else {
             refuse(open.query, .staleBoundary, to: open.address, replica)
             return
         }

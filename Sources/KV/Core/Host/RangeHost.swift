@@ -52,7 +52,9 @@ package final class RangeHost {
     /// Increases whenever the result of `homes(of:)` may have changed.
     package internal(set) var homeChanges: UInt64 = 0
     private var lastReplica: UInt32 = 0
-    var responses = OpenResponses()
+    var responses: OpenResponses
+    /// The bytes of mail from earlier turns that another worker has not handled yet.
+    package var unhandledMail: ((WorkerAddress) -> Int)?
     /// Measures load, and decides on splits and moves; see `RangeHost+Balancing`.
     var balancer = Balancer()
     var wallTime = WallTime.zero
@@ -102,6 +104,7 @@ package final class RangeHost {
         self.consensus = consensus
         checkpointer = Checkpointer(storePort: storePort)
         self.address = address
+        responses = OpenResponses(node: address.node)
         self.workers = workers
         self.sendBuffer = sendBuffer
         self.map = map
@@ -255,6 +258,7 @@ package final class RangeHost {
             reviewChangeRequests()
         }
         if !active.isEmpty { work() }
+        if responses.slow.hasWaiting { serveWaitingQueries() }
         if earliestDue <= self.steadyTime { proposeDue() }
         if leasesDue <= now { runPeriodicTasks() }
         if checkpointer.hasReplacements { replaceIfPossible() }
@@ -321,6 +325,7 @@ package final class RangeHost {
         if !delayed.isEmpty || !active.isEmpty { return now }
         var due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
         due = min(due, checkpointer.nextReview)
+        if responses.slow.hasWaiting { due = min(due, now + SlowQueries.reviewInterval) }
         if earliestDue == .distantFuture { return due }
         let wait =
             earliestDue > steadyTime ? earliestDue.milliseconds - steadyTime.milliseconds : 0

@@ -6,7 +6,7 @@ import Base
 ///   version u8 = 1 | store u8 | range number u64 | boundary version u64
 ///   liveness epoch of the sender u64 | request u64 | query bytes to the end
 /// ```
-package struct Query: Equatable, Sendable {
+package struct Query: Hashable, Sendable {
     package static let formatVersion: UInt8 = 1
 
     package var range: RangeID

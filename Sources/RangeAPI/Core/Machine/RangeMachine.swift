@@ -313,6 +313,10 @@ package final class MachineOutput {
     /// The entries that searches may still visit in this turn, over all ranges of the host. A
     /// machine subtracts its visits, and responds with short pages once none are left.
     package var searchVisitsLeft = Int.max
+    /// What `requestRoom` returns for a large response to the current query. The host sets it.
+    package var responseRoom = ResponseRoom.available
+    /// The size of the large response for which the current query has requested room, or 0.
+    package var requestedBytes = 0
 
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 
@@ -321,6 +325,13 @@ package final class MachineOutput {
         let start = responseBytes.count
         write(&responseBytes)
         responses.append((ticket, ByteRange(offset: start, count: responseBytes.count - start)))
+    }
+
+    /// A machine calls this in `query`, before it reads or copies about `bytes` for the response.
+    package func requestRoom(forResponse bytes: Int) -> ResponseRoom {
+        guard bytes > ResponseRoom.smallBytesMax else { return .available }
+        requestedBytes = bytes
+        return responseRoom
     }
 
     /// Requests stored values. They arrive in `completeRead` with the same token.
