@@ -17,6 +17,9 @@ package enum FullDiskLimits {
     /// What a checkpoint leaves for the log, and for the files of the state store.
     private static let checkpointMarginBytes = 4 << 20
 
+    /// With less free space than this, a node that needs a new log segment takes no command.
+    package static let lastBytes = UInt64(LogLimits.segmentBytesMin * LogLimits.segmentSpaceDivisor)
+
     /// The free space that a worker needs to write this many bytes of changes.
     static func checkpointBytes(changes: Int) -> UInt64 {
         UInt64(min(2 * changes + checkpointMarginBytes, RangeLimits.layerBytesMax))

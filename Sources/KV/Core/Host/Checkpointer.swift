@@ -158,8 +158,13 @@ struct Checkpointer: ~Copyable {
     /// Whether none is being written, and a checkpoint was requested or enough has changed.
     @inline(__always)
     var isCheckpointDue: Bool {
-        hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax)
+        hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax && hasRoom)
     }
+
+    /// A checkpoint that does not fit stops the process. Without one, the log's end bounds the layers.
+    private var hasRoom: Bool { storePort?.hasRoom(forCheckpoint: layerBytes) == true }
+
+    var isDiskExhausted: Bool { storePort?.isDiskExhausted == true }
 
     /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
     mutating func requestCheckpoint() -> UInt64 {

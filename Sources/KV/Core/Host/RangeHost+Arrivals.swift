@@ -132,7 +132,10 @@ extension RangeHost {
             refuse(envelope, .notLeader, to: sender)
             return
         }
-        let isBusy = replica.queue.isFull || checkpointer.isBehindDisk
+        // The node needs `system` to start, and its operator to manage it.
+        let isBusy =
+            replica.queue.isFull || checkpointer.isBehindDisk
+            || isDiskExhausted && envelope.range.store != .system
         switch isBusy ? .busy : fault?.arrival() ?? .taken {
         case .taken:
             guard let largeBatch else {

@@ -26,6 +26,16 @@ package protocol StateStorePort: AnyObject {
     func discardState(damagedIn range: RangeID)
     /// Whether the disk is so full that no optional checkpoint should be written.
     var isDiskFull: Bool { get }
+    /// Whether the log has so little room that the ranges must take no command.
+    var isDiskExhausted: Bool { get }
+    /// Whether the disk has room for a checkpoint of this size.
+    func hasRoom(forCheckpoint bytes: Int) -> Bool
+}
+
+/// The behaviour of a disk whose free space is not measured.
+extension StateStorePort {
+    package var isDiskExhausted: Bool { false }
+    package func hasRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 
 /// The changes to one worker's ranges since their last checkpoint, and the applied position of each

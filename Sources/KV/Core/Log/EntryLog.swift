@@ -154,6 +154,8 @@ package final class EntryLog {
 
     /// Whether the newest segment contains only its summary.
     private var isFresh = true
+    /// The size at which the newest segment ends.
+    private var capacity = 0
     /// The size of the newest segment.
     private var size: Int { sizes.last?.size ?? 0 }
 
@@ -175,7 +177,7 @@ package final class EntryLog {
     }
 
     private func needsSegment(for length: Int) -> Bool {
-        size + length > segmentBytesMax && !isFresh
+        size + length > capacity && !isFresh
     }
 
     /// Makes room for the batches and applies their records to the table. Returns the parts of
@@ -233,6 +235,7 @@ package final class EntryLog {
         beginning.append(records)
         beginning.append(GroupHead.trailer)
         try disk.create(number, beginningWith: beginning.array, reserve: segmentBytesMax)
+        capacity = min(disk.shortSegmentBytes ?? .max, segmentBytesMax)
         sizes.append((number, beginning.count))
         syncedSize = beginning.count
         isFresh = true

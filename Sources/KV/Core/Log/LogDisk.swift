@@ -20,6 +20,9 @@ package protocol LogDisk: AnyObject {
         _ segment: UInt64, beginningWith bytes: [UInt8], reserve: Int
     ) throws(StoreError)
 
+    /// How large the newest segment may become, if the disk had no room for the whole `reserve`.
+    var shortSegmentBytes: Int? { get }
+
     /// Appends all parts to the newest segment in one write.
     func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError)
 
@@ -64,4 +67,6 @@ extension LogDisk {
     }
 
     package func trim() throws(StoreError) {}
+
+    package var shortSegmentBytes: Int? { nil }
 }

@@ -2,6 +2,11 @@
 package enum LogLimits {
     /// A segment accepts no further group beyond this size. A larger group gets its own segment.
     package static let segmentBytesMax = 64 << 20
+    /// A segment is shorter while the disk has little room, but never shorter than this.
+    package static let segmentBytesMin = 1 << 20
+    /// A new segment takes at most this fraction of the free space. The rest is for the checkpoint
+    /// that makes the previous one unnecessary.
+    package static let segmentSpaceDivisor = 4
     /// The most batch bytes in one write. Further batches wait for the next write.
     package static let groupBytesMax = 8 << 20
     /// The most batches in one write, chosen to fit one vectored write.

@@ -3,14 +3,16 @@ import Base
 /// The segments of an entry log as files of a folder, named by their numbers.
 ///
 /// Owned by the log writer. The newest segment stays open. It is preallocated when it is created,
-/// but with at most half of the free space: the state store needs room too, and a node must be able
-/// to start on a disk that has less than a segment left.
+/// but with only a part of the free space: the state store needs room too, and a node must be able
+/// to start on a disk that has less than a segment left. Such a segment also ends early.
 package final class FileDisk: LogDisk {
     private let folder: String
     private let writesDirectly: Bool
     private var newest: SegmentFile?
     private let marks: MarkFile?
     private let deleter: SegmentDeleter
+    private let gauge: DiskGauge?
+    package private(set) var shortSegmentBytes: Int?
 
     /// The folder must exist. Without `writesDirectly`, the disk behaves as it does on a file
     /// system that refuses direct writes. `gauge` knows the node's disk reserve.
@@ -19,6 +21,7 @@ package final class FileDisk: LogDisk {
     ) {
         self.marks = marks
         self.folder = folder
+        self.gauge = gauge
         self.writesDirectly = writesDirectly
         deleter = SegmentDeleter(folder: folder, gauge: gauge)
         for path in removedPaths { deleter.deleteLater(path) }
@@ -70,6 +73,8 @@ package final class FileDisk: LogDisk {
             try opened.sync()
             try Directory.sync(folder)
             newest = opened
+            shortSegmentBytes = size < reserve ? max(size, LogLimits.segmentBytesMin) : nil
+            gauge?.recordSegment(freeBytes: UInt64(freeBytes))
         }
     }
 
@@ -123,10 +128,10 @@ package final class FileDisk: LogDisk {
 
     /// How many of the `wanted` bytes a new segment may preallocate.
     private func affordableSize(_ wanted: Int) -> Int {
-        if freeBytes / 2 >= wanted { return wanted }
+        if freeBytes / LogLimits.segmentSpaceDivisor >= wanted { return wanted }
         // Deleting the removed segments now may free enough space.
         for path in removedPaths { deleter.deleteNow(path) }
-        return min(wanted, freeBytes / 2)
+        return min(wanted, freeBytes / LogLimits.segmentSpaceDivisor)
     }
 
     private var freeBytes: Int {

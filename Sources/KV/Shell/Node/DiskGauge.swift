@@ -9,6 +9,10 @@ package final class DiskGauge: Sendable {
         case isFull, freeBytes, reserveBytes
         /// The bytes that the log had written at the cluster loop's last measurement.
         case loggedBytes
+        /// 1 if the log's newest segment has left less than `FullDiskLimits.lastBytes`.
+        case isOnLastSegment
+        /// The free space that the checkpoints of the current round have claimed.
+        case claimedBytes
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -16,6 +20,12 @@ package final class DiskGauge: Sendable {
     var isFull: Bool { cells.acquire(Cell.isFull.rawValue) != 0 }
     var freeBytes: UInt64 { cells.load(Cell.freeBytes.rawValue) }
     var reserveBytes: UInt64 { cells.load(Cell.reserveBytes.rawValue) }
+
+    /// Whether further commands could fill the disk, so that the node would stop.
+    var isExhausted: Bool {
+        cells.load(Cell.isOnLastSegment.rawValue) != 0 && isFull
+            && freeBytes < FullDiskLimits.lastBytes
+    }
 
     /// Records the worker's measurement.
     package func record(freeBytes: UInt64, reserveBytes: Int, isFull: Bool) {
@@ -29,7 +39,29 @@ package final class DiskGauge: Sendable {
         let due = cells.load(Cell.loggedBytes.rawValue) + FullDiskLimits.measurementBytes
         guard loggedBytes >= due, let free = (try? directory.space())?.available else { return }
         cells.publish(Cell.loggedBytes.rawValue, loggedBytes)
+        record(free)
+    }
+
+    /// Records the free space that a new segment of the log has left.
+    package func recordSegment(freeBytes: UInt64) {
+        record(freeBytes)
+        cells.publish(Cell.isOnLastSegment.rawValue, freeBytes < FullDiskLimits.lastBytes ? 1 : 0)
+    }
+
+    private func record(_ free: UInt64) {
         cells.publish(Cell.freeBytes.rawValue, free)
         if free < reserveBytes { cells.publish(Cell.isFull.rawValue, 1) }
+    }
+
+    /// Call it before several workers are asked for a checkpoint at once.
+    func forgetClaims() { cells.publish(Cell.claimedBytes.rawValue, 0) }
+
+    /// Returns false if a checkpoint of this size, beside those of the other workers, would leave
+    /// no room for the log.
+    func claim(_ bytes: UInt64) -> Bool {
+        let claimed = cells.add(Cell.claimedBytes.rawValue, bytes) + bytes
+        if claimed + UInt64(LogLimits.segmentBytesMin) <= freeBytes { return true }
+        cells.subtract(Cell.claimedBytes.rawValue, bytes)
+        return false
     }
 }

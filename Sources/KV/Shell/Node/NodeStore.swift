@@ -79,8 +79,8 @@ package final class NodeStore: RangeSource, Sendable {
     /// Whether the job that raises the directory's format is queued. Only loop 0 queues it.
     private let isRaisingFormat = Guarded(false)
     /// Counts the calls of `makeRoom` that requested a checkpoint (0), and the consecutive calls of
-    /// `limitLog` that found a full segment (1).
-    private let requests = AtomicCells(count: 2)
+    /// `limitLog` that found a full segment (1). Has the newest segment at its last request (2).
+    private let requests = AtomicCells(count: 3)
     /// A full segment is removed after this many calls of `limitLog`, however short the log is.
     private static let fullSegmentCallsMax: UInt64 = 30
     /// The last measurement of the free space.
@@ -339,13 +339,19 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// Asks every worker for a checkpoint if the log is larger than `logBytesMax`. Messages that
     /// are consumed quickly fill the log while barely changing the ranges, and an idle range pins
-    /// old segments. Call it about once a second, from any thread.
+    /// old segments. On a full disk, each full segment is too much. Call it about once a second,
+    /// from any thread.
     package func limitLog() {
         compactions.review()
         let isOld = requests.add(1, 1) >= Self.fullSegmentCallsMax
         let hasFullSegment = log.status.segmentCount > 1
         if isOld || !hasFullSegment { requests.publish(1, 0) }
-        guard excessLog != nil || isOld && hasFullSegment && !isDiskFull else { return }
+        let newest = log.syncedMark.segment
+        // On a full disk, a checkpoint every second would need room for many compactions.
+        let isDue = excessLog != nil && (!isDiskFull || newest != requests.load(2))
+        guard isDue || isOld && hasFullSegment else { return }
+        requests.publish(2, newest)
+        disk.forgetClaims()
         for worker in 0..<workerCount {
             responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
         }
@@ -363,10 +369,13 @@ package final class NodeStore: RangeSource, Sendable {
     /// Whether the node considers its disk full. Any thread may read this.
     package var isDiskFull: Bool { disk.isFull }
 
-    /// The log's status if it is larger than `logBytesMax`, or else nil. Any thread may read this.
+    /// The log's status if it is larger than `logBytesMax`, or has a full segment on a full disk.
+    /// Any thread may read this.
     package var excessLog: LogWriter.Status? {
         let status = log.status
-        return status.byteCount > options.logBytesMax ? status : nil
+        let isExcessive =
+            isDiskFull ? status.segmentCount > 1 : status.byteCount > options.logBytesMax
+        return isExcessive ? status : nil
     }
 
     /// Any thread may read this.

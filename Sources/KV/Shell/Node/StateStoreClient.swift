@@ -14,7 +14,7 @@ package final class StateStoreClient: StateStorePort {
         case checkpointWritten
         /// Requests a checkpoint however little has changed, because the log is too long.
         case checkpointWanted
-        /// The same for a full disk, if the checkpoint fits.
+        /// Requests one for the deletions on a full disk, if there is ample room for it.
         case roomWanted(freeBytes: UInt64)
         /// See `SnapshotStage.install`.
         case installed(RangeID, AppliedState?)
@@ -48,6 +48,12 @@ package final class StateStoreClient: StateStorePort {
 
     package var isDiskFull: Bool { store.isDiskFull }
 
+    package var isDiskExhausted: Bool { store.disk.isExhausted }
+
+    package func hasRoom(forCheckpoint bytes: Int) -> Bool {
+        !isDiskFull || store.disk.freeBytes > UInt64(bytes) + FullDiskLimits.lastBytes
+    }
+
     package func write(_ checkpoint: Checkpoint) { store.write(checkpoint, for: worker) }
 
     package func release(_ checkpoint: Checkpoint) { store.release(checkpoint) }
@@ -76,7 +82,10 @@ package final class StateStoreClient: StateStorePort {
             switch response {
             case .values(let values): host.completeRead(ticket, values)
             case .checkpointWritten: host.completeCheckpoint()
-            case .checkpointWanted: host.requestCheckpoint()
+            case .checkpointWanted:
+                if !isDiskFull || store.disk.claim(UInt64(host.layerBytes)) {
+                    host.requestCheckpoint()
+                }
             case .roomWanted(let free):
                 if free > FullDiskLimits.checkpointBytes(changes: host.layerBytes) {
                     host.requestCheckpoint()
