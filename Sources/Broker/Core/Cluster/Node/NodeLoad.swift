@@ -40,8 +40,6 @@ package final class NodeLoad: Sendable {
         case diskFree
         case diskTotal
         case canSpareOwnDisk
-        /// The bytes of the wills that were queued since `isDiskFull` began.
-        case willBytes
         /// The fields of the other stores' `PeerDirectory.Storage`; 0 if none has reported.
         case peerBudget
         case peerFree
@@ -72,6 +70,7 @@ package final class NodeLoad: Sendable {
     let drainDisconnects = SharedBucket()
     let redirected = RedirectedClients()
     let gathering = SharedGathering()
+    let reserve = DiskReserve()
     package let largeMessages = LargeMessagePace()
 
     package init() {}
@@ -158,22 +157,12 @@ package final class NodeLoad: Sendable {
         let reserve = UInt64(limits.diskReserve)
         let isFull = free < (before ? reserve + reserve / 8 : reserve)
         cells.publish(Cell.diskFull.rawValue, isFull ? 1 : 0)
-        if !isDiskFull { cells.publish(Cell.willBytes.rawValue, 0) }
+        reviewReserve(limits)
         return before
     }
 
-    /// Wills may take this fraction of the reserve, which leaves the rest for freeing space.
-    private static var willReserveDivisor: Int { 16 }
-    /// One will may take this fraction of what is left, so that large ones leave room for others.
-    private static var willShareDivisor: UInt64 { 64 }
-
-    /// Counts a will that is queued on a full disk. Returns false if there is no room for it.
-    func takeWillSpace(_ bytes: Int, _ limits: NodeLimits) -> Bool {
-        let space = UInt64(limits.diskReserve / Self.willReserveDivisor)
-        let left = space - min(space, cells.load(Cell.willBytes.rawValue))
-        guard bytes <= left / Self.willShareDivisor else { return false }
-        _ = cells.add(Cell.willBytes.rawValue, UInt64(bytes))
-        return true
+    func reviewReserve(_ limits: NodeLimits) {
+        reserve.review(areDisksFull: isDiskFull, freeBytes: isOwnDiskFull ? diskFree : nil, limits)
     }
 
     // MARK: Queued messages

@@ -44,37 +44,8 @@ extension Worker {
         let ranges = client.map.all.filter(\.id.store.holdsMessages)
         options.peerDirectory.follow(voters: ranges.map(\.voters), on: address.node)
         options.peerDirectory.reportDisks(to: nodeLoad)
+        nodeLoad.reviewReserve(limits)
         reviewUsageCorrections(of: ranges)
-    }
-
-    /// Checks a message that may have to be stored while space is short. Returns true if the
-    /// message was rejected, in which case it has had no effect. If no publisher can be notified,
-    /// the message is not rejected, and persistent sessions may miss it. A will can neither wait
-    /// nor be repeated, so it gets a part of the reserve.
-    func refusesToStore(
-        _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
-    ) -> Bool {
-        switch origin {
-        case .session, .batch, .admin:
-            // The message was retained while there was still space, so it is too late to reject it.
-            // A deletion can be rejected, because it is safe to repeat.
-            if message.retainVersion != 0, !message.payload.isEmpty { return false }
-            if plan.stored.isEmpty, !isForGroupInbox(&message, plan) { return false }
-            finish(origin, .refused(.quotaExceeded))
-            return true
-        case .outbox(let task) where origin.isWill:
-            let copies = plan.stored.count + plan.groups.count
-            task.usesDiskReserve = nodeLoad.takeWillSpace(copies * message.recordSize, limits)
-            return false
-        case .none, .outbox, .group: return false
-        }
-    }
-
-    /// Whether the message is dropped while the disk is full: the remaining space is not used for
-    /// QoS 0. A message that goes only to connected sessions needs no disk space.
-    func isDroppedOnFullDisk(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
-        if case .outbox(let task) = progress.origin, task.usesDiskReserve { return false }
-        return message.qos == .atMostOnce && isLogged(message, progress)
     }
 
     /// Reports an event that concerns the whole node.
@@ -129,9 +100,9 @@ extension Worker {
         let tenant = session.pointee.tenant
         let isStored = will > 0 || session.pointee.windows.isStored
         if !hasSession || will > WorkerLimits.resumedWillBytesMax,
-            !(isStored ? mayGrow(tenant) : mayGrowHere(tenant))
+            let cause = obstacle(toSessionOf: tenant, isStored: isStored, willBytes: will)
         {
-            rejectAtAdmission(.serverBusy, .memoryShare, session)
+            rejectAtAdmission(.serverBusy, cause, session)
             return false
         }
         guard !hasSession, nodeLoad.isAnyTenantShort else { return true }
@@ -139,6 +110,14 @@ extension Worker {
         guard verdict.pressure != .none else { return true }
         rejectAtAdmission(.serverBusy, verdict.cause, session)
         return false
+    }
+
+    private func obstacle(toSessionOf tenant: TenantSlot, isStored: Bool, willBytes: Int)
+        -> EventCause?
+    {
+        guard isStored ? mayGrow(tenant) : mayGrowHere(tenant) else { return .memoryShare }
+        return !isStored || hasDiskSpace(forSessionWithWill: willBytes)
+            ? nil : DropReason.diskFull.cause
     }
 
     func rejectAtAdmission(_ code: ReasonCode, _ cause: EventCause, _ session: SessionHandle) {

@@ -43,9 +43,7 @@ extension Worker {
         {
             terms.tenantLevel = .atLimit
         }
-        if case .outbox(let task) = progress.origin, task.usesDiskReserve {
-            ignoreFreeSpace(in: &terms, tenant)
-        }
+        if progress.reserve == .granted { ignoreFreeSpace(in: &terms, tenant) }
         terms.hasStaleRoutes =
             !progress.waits && clock.readTime >= routeLease.expiresAt
             && version.marksStaleRoutes

@@ -28,7 +28,10 @@ extension Worker {
         }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         let isDiskFull = mayStore && nodeLoad.isDiskFull
-        if isDiskFull, refusesToStore(&message, plan, origin) { return }
+        if isDiskFull {
+            if refusesToStore(&message, plan, origin) { return }
+            progress.reserve = takeReserve(for: message, plan, origin)
+        }
         let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
         if isBroadcast, refusesBroadcast(&message, plan, &progress) { return }
         var isQueued = false
@@ -506,6 +509,7 @@ struct FanOutProgress {
     var waits: Bool
     /// Whether the tenant has space for all stored copies; nil until the first are proposed.
     var hasSpace: Bool?
+    var reserve = ReserveUse.unused
     var tracker: TrackerRef?
     var source: PublishSource?
     /// Set while some publish is delayed: a subscriber that may not read the topic is no witness.

@@ -102,6 +102,9 @@ extension AdminHandler {
                 return respond(ticket, .refused(.filterInvalid))
             }
             if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
+            guard worker.hasDiskSpace(forFilter: filter) else {
+                return respond(ticket, .refused(.storageFull))
+            }
             switch subscription.granted(by: settings) {
             case .failure(let refusal): return respond(ticket, .refused(refusal))
             case .success(let options): subscription.options = options

@@ -79,7 +79,9 @@ extension Worker {
         }
         // The message is acknowledged and stored, so it waits for space instead of being dropped. A
         // will must not wait, because the publishes of its client's next connection follow it.
-        if !ready.isWill, nodeLoad.isDiskFull, !backlogAllowance(tenant).admitsEveryQueue {
+        if !ready.isWill, nodeLoad.isDiskFull,
+            nodeLoad.reserve.isSpent || !backlogAllowance(tenant).admitsEveryQueue
+        {
             return putBack(task)
         }
         if QueueRole(ready.publisher.clientID).holdsDelayedMessages {

@@ -43,13 +43,11 @@ extension Worker {
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
-            // A replaced value must never be served [MQTT-3.3.1-7], and a small one needs no space.
-            task.isOnFullDisk = nodeLoad.isDiskFull && !origin.isStored
-            if task.isOnFullDisk, record.count > WorkerLimits.resumedWillBytesMax {
-                retainRefused(task, .diskFull)
-                return
+            let isStatistic = ReservedTopics.isBrokerStatistic(topic)
+            if nodeLoad.isDiskFull, !mayRetainOnFullDisk(task, isStatistic: isStatistic) {
+                return retainRefused(task, .diskFull)
             }
-            if !ReservedTopics.isBrokerStatistic(topic) {
+            if !isStatistic {
                 if let resource = exceedsRetainRate(record.count, message.tenant) {
                     task.exhausted = resource
                     reportExhausted(resource, task)

@@ -103,6 +103,10 @@ extension Worker {
             task.exhausted = .memoryShare
             return false
         }
+        guard hasDiskSpace(forFilter: task.entries[position].filter) else {
+            task.exhausted = .diskReserve
+            return false
+        }
         let settings = tenants[tenant]
         let isShared = SharedName.hasPrefix(task.entries[position].filter)
         if settings.pointee.settings.totalPersistentSubscriptions != 0 {

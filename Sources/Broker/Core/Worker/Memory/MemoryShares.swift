@@ -217,5 +217,13 @@ extension ResourceType {
     /// that name does not apply to subscriptions.
     static var memoryShare: ResourceType { .totalSessionMemoryBytes }
 
-    var growthCause: EventCause { self == .memoryShare ? .memoryShare : cause }
+    /// Stands for `DiskReserve` in the same way.
+    static var diskReserve: ResourceType { .totalPersistentSessionSpaceBytes }
+
+    /// Why a subscription was refused, if that was not a quota.
+    var sharedCause: EventCause? {
+        self == .memoryShare ? .memoryShare : self == .diskReserve ? DropReason.diskFull.cause : nil
+    }
+
+    var growthCause: EventCause { sharedCause ?? cause }
 }

@@ -168,8 +168,6 @@ final class OutboxTask {
     var isQueueFull = false
     /// Whether the publisher's next message must wait until this one has completed.
     var holdsLane = false
-    /// Whether the message is a will that may be queued although the disk is full.
-    var usesDiskReserve = false
     /// Set for a will, from `ClusterVersion.isolation` on; see `WillCondition`.
     var connectionEndedAt: WallTime?
     init(publisher: SessionName, source: OutboxSource) {

@@ -249,6 +249,9 @@ struct TenantRegistry: ~Copyable {
             let (name, account) = (usage.name, usage.account)
             let changes = usage.add(drained)
             nodeLoad.addQueuedBytes(changes.storedBytes)
+            nodeLoad.reserve.addData(
+                changes.storedBytes + changes.retainedBytes + changes.otherDiskBytes
+                    + changes.subscriptions * DiskReserve.rowBytes)
             account.adjust(.totalPersistentSessions, by: changes.storedSessions)
             account.adjust(.totalPersistentSessionSpaceBytes, by: changes.storedBytes)
             account.adjust(.totalPersistentSubscriptions, by: changes.subscriptions)

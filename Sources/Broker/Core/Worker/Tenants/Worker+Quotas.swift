@@ -21,9 +21,7 @@ extension Worker {
 
     /// Reports a rejection caused by an exhausted resource. The caller must respond to the packet.
     func reportExhausted(_ resource: ResourceType, _ session: SessionHandle) {
-        report(
-            .outOfTenantResource, session, because: resource == .memoryShare ? .memoryShare : nil
-        ) {
+        report(.outOfTenantResource, session, because: resource.sharedCause) {
             .session(.outOfTenantResource(resource: resource))
         }
     }

@@ -1,0 +1,95 @@
+import Base
+
+/// Divides `limits.diskReserve` among the writes that add data although the disks are full.
+///
+/// | write | bound |
+/// |---|---|
+/// | a new session, its will or its subscription | the data has grown by a quarter of the reserve |
+/// | a will, or a message from an outbox | the data has grown by half of it |
+/// | a will for a tenant without room | a sixteenth of the reserve in total |
+/// | a retained QoS 0 message that replaces another | another sixteenth in total |
+///
+/// The growth is what this node has admitted, but at most what the cluster's data has really grown
+/// since it was smallest. Clients that come and go therefore use nothing up. Writes that add no
+/// data need no share, because `NodeStore.limitLog` frees their log.
+///
+/// Shared by the loops of a node. Loops that write at the same time may each exceed a bound once.
+package final class DiskReserve: Sendable {
+    private enum Cell: Int, CaseIterable {
+        /// The part of the reserve that the disk really has.
+        case presentBytes
+        /// The cluster's data, and its least size since the disks are full.
+        case dataBytes, leastDataBytes
+        case growth, willBytes, replacementBytes
+    }
+
+    /// What a session's record or a subscription counts. A longer filter gets no room.
+    package static var rowBytes: Int { 256 }
+    private static var sessionDivisor: Int { 4 }
+    private static var messageDivisor: Int { 2 }
+    private static var allowanceDivisor: Int { 16 }
+    /// One write may take this fraction of what is left, so that large ones leave room for others.
+    private static var shareDivisor: Int { 64 }
+    /// A tiny reserve still lets a few clients connect.
+    private static var spaceMin: Int { 16 << 20 }
+
+    private let cells = AtomicCells(count: Cell.allCases.count)
+
+    private var space: Int { max(self[.presentBytes], Self.spaceMin) }
+
+    /// Call it about once a second. `freeBytes` is nil unless this node's own disk is full.
+    func review(areDisksFull: Bool, freeBytes: UInt64?, _ limits: NodeLimits) {
+        // What another program has taken of the reserve is not there to be divided.
+        let present = 2 * min(Int(clamping: freeBytes ?? .max), .max / 2)
+        self[.presentBytes] = min(limits.diskReserve, present)
+        let data = self[.dataBytes]
+        let isUnused = !areDisksFull || self[.growth] == 0
+        self[.leastDataBytes] = isUnused ? data : min(self[.leastDataBytes], data)
+        self[.growth] = min(self[.growth], data - self[.leastDataBytes])
+        guard !areDisksFull else { return }
+        self[.willBytes] = 0
+        self[.replacementBytes] = 0
+    }
+
+    /// Records that the cluster's data has grown. `bytes` may be negative.
+    func addData(_ bytes: Int) { if bytes != 0 { add(bytes, to: .dataBytes) } }
+
+    /// Whether the growth leaves no room for further messages.
+    var isSpent: Bool { self[.growth] >= space / Self.messageDivisor }
+
+    /// Counts the copies of a message that is stored already.
+    func recordCopies(_ bytes: Int) { add(bytes, to: .growth) }
+
+    // Each of these returns false, and takes nothing, if there is no room.
+
+    func takeSessionSpace(_ bytes: Int) -> Bool { take(bytes, .growth, Self.sessionDivisor) }
+
+    func takeMessageSpace(_ bytes: Int) -> Bool {
+        guard self[.growth] + bytes <= space / Self.messageDivisor else { return false }
+        recordCopies(bytes)
+        return true
+    }
+
+    func takeWillSpace(_ bytes: Int) -> Bool { take(bytes, .willBytes, Self.allowanceDivisor) }
+
+    func takeReplacementSpace(_ bytes: Int) -> Bool {
+        take(bytes, .replacementBytes, Self.allowanceDivisor)
+    }
+
+    private func take(_ bytes: Int, _ used: Cell, _ divisor: Int) -> Bool {
+        guard bytes <= (space / divisor - self[used]) / Self.shareDivisor else {
+            return false
+        }
+        add(bytes, to: used)
+        return true
+    }
+
+    private subscript(cell: Cell) -> Int {
+        get { Int(truncatingIfNeeded: cells.load(cell.rawValue)) }
+        set { cells.publish(cell.rawValue, UInt64(truncatingIfNeeded: newValue)) }
+    }
+
+    private func add(_ bytes: Int, to cell: Cell) {
+        cells.add(cell.rawValue, UInt64(truncatingIfNeeded: bytes))
+    }
+}
