@@ -128,6 +128,11 @@ struct TenantRotation<Element> {
         }
     }
 
+    /// Each tenant's oldest element, in the order in which they are served.
+    var oldestElements: [Element] {
+        only.map { [$0.element] } ?? (0..<queues.count).compactMap { queues[$0]?.elements[0] }
+    }
+
     /// A copy of all elements, for self-checks.
     var all: [Element] {
         let lines = (0..<queues.count).compactMap { queues[$0]?.elements }

@@ -11,6 +11,7 @@ struct LargeMessageMeter {
     private var used = 0
     private var nextMeasurement = Instant.zero
     private var nextTrim = Instant.zero
+    private var booking: LargeMessagePace.Booking?
 
     mutating func takeTurn(size: Int, _ options: borrowing NodeOptions, now: Instant) -> Bool {
         let (limits, load) = (options.limits.current, options.load)
@@ -21,7 +22,7 @@ struct LargeMessageMeter {
         }
         let verdict = load.largeMessages.takeTurn(
             size: size, used: used, pressure: load.pressure, workers: options.loops.workers, limits,
-            now: now)
+            booking: &booking, now: now)
         if verdict != .unpaced, now >= nextTrim {
             nextTrim = now + Self.trimInterval
             ProcessMemory.trim()

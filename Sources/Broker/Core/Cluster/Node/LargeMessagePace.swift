@@ -5,12 +5,25 @@ import Base
 ///
 /// A turn lasts until the message's copies show in a measurement. If the next message does not fit
 /// even then, the node idles for a while to return freed memory, and takes it regardless.
+///
+/// A loop that has to wait books the next free turn, with the idle time before it. The messages of
+/// other loops therefore cannot keep a larger one from its turn.
 package final class LargeMessagePace: Sendable {
     /// Whether a message may start now.
     package enum Verdict: Sendable {
         /// Memory is ample, or so short that the tenants' shares decide.
         case unpaced
         case hasTurn, mustWait
+    }
+
+    /// A turn that one loop has reserved. It belongs to a message of that size, so that the loop's
+    /// other messages cannot take it.
+    package struct Booking: Sendable {
+        fileprivate let size: Int
+        fileprivate let start: Instant
+        fileprivate let followsIdleTime: Bool
+        /// The size of the first other message that has asked since. It books next.
+        fileprivate var nextSize: Int?
     }
 
     /// How many copies a stored message has on its way through batch, log and state.
@@ -23,14 +36,18 @@ package final class LargeMessagePace: Sendable {
     /// The idle time of a larger message, in its turns.
     private static var idleTurns: Int { 4 }
 
+    /// A turn that is unused for this long has lost its message.
+    private static var lapseTime: Duration { .milliseconds(100) }
+
+    /// The end of the last turn that was booked.
     private let turnEnd = AtomicCells(count: 1)
 
     package init() {}
 
-    /// `used` is a fresh measurement of the node's memory.
+    /// `used` is a fresh measurement of the node's memory. Each loop keeps one `booking`.
     package func takeTurn(
         size: Int, used: Int, pressure: MemoryPressure, workers: Int, _ limits: NodeLimits,
-        now: Instant
+        booking: inout Booking?, now: Instant
     ) -> Verdict {
         let high = limits.memory / 100 * limits.memoryHighPercent
         // Under pressure, the aim is to stay well below the limit, where publishes are refused.
@@ -39,12 +56,35 @@ package final class LargeMessagePace: Sendable {
         guard pressure != .over, room < needed * min(workers, Self.concurrentMax) else {
             return .unpaced
         }
+        var next: Int?
+        if let booked = booking, booked.size == size {
+            guard now >= booked.start else { return .mustWait }
+            next = booked.nextSize
+            // The room may have shrunk since the turn was booked.
+            if room >= needed || booked.followsIdleTime {
+                booking = next.map { book($0, room: room, now: now) }
+                return .hasTurn
+            }
+        } else if let booked = booking, now < booked.start + Self.lapseTime {
+            booking?.nextSize = booked.nextSize ?? size
+            return .mustWait
+        }
+        var booked = book(size, room: room, now: now)
+        booked.nextSize = next
+        booking = now < booked.start ? booked : nil
+        return now < booked.start ? .mustWait : .hasTurn
+    }
+
+    private func book(_ size: Int, room: Int, now: Instant) -> Booking {
         let turn = Duration.nanoseconds(size * Self.nanosecondsPerByte)
-        let idle = room < needed ? max(turn * Self.idleTurns, Self.idleMin) : .zero
-        var end = turnEnd.load(0)
-        guard now >= Instant(nanoseconds: end) + idle,
-            turnEnd.exchange(0, expected: &end, desired: (now + turn).nanoseconds)
-        else { return .mustWait }
-        return .hasTurn
+        let needsIdleTime = room < Self.copies * size
+        let idle = needsIdleTime ? max(turn * Self.idleTurns, Self.idleMin) : .zero
+        while true {
+            var end = turnEnd.load(0)
+            let start = max(now, Instant(nanoseconds: end) + idle)
+            if turnEnd.exchange(0, expected: &end, desired: (start + turn).nanoseconds) {
+                return Booking(size: size, start: start, followsIdleTime: needsIdleTime)
+            }
+        }
     }
 }

@@ -8,6 +8,9 @@ import Base
 /// ```
 /// A connection is not read while its packet waits, and `Uploads` still has that packet. Owned by
 /// one worker. Invariant: when no packet is in progress, only `LargeMessagePace` delays the next.
+///
+/// A packet that fits may pass one of another tenant that does not. Once as many bytes have passed
+/// a packet as it has itself, all wait for it.
 struct LargePacketGate {
     /// Whether a packet may start behind the bytes that are ahead of it.
     typealias Fits = (_ size: Int, _ ahead: Int) -> Bool
@@ -31,7 +34,7 @@ struct LargePacketGate {
     static var copiesPerWorker: Int { 4 }
 
     private var waiting = TenantRotation<SessionRef>()
-    private var packets: [SessionRef: (size: Int, isCleared: Bool)] = [:]
+    private var packets: [SessionRef: (size: Int, passedBytes: Int, isCleared: Bool)] = [:]
     private var inProgress: [(session: SessionRef, size: Int, until: Instant)] = []
     /// The total size of the packets in `inProgress` and of those that are cleared.
     private var inProgressBytes = 0
@@ -57,7 +60,7 @@ struct LargePacketGate {
     mutating func admit(_ session: SessionHandle, size: Int, now: Instant, fits: Fits) -> Bool {
         requestReview(now: now)
         guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size, fits)) else {
-            if packets.updateValue((size, false), forKey: session.ref) == nil {
+            if packets.updateValue((size, 0, false), forKey: session.ref) == nil {
                 waiting.append(session.ref, for: session.pointee.tenant)
             }
             return false
@@ -79,15 +82,30 @@ struct LargePacketGate {
         committingBytes = committing()
         var cleared: [SessionRef] = []
         var line = exchange(&waiting, with: TenantRotation())
-        while let session = line.nextElement(where: {
-            packets[$0].map { takeTurn($0.size, fits) } ?? true
-        }) {
+        while let session = takeNext(from: &line, fits) {
             packets[session]?.isCleared = true
             cleared.append(session)
         }
         waiting = line
         nextReview = isEmpty ? .distantFuture : now + Self.pollInterval
         return cleared
+    }
+
+    private mutating func takeNext(from line: inout TenantRotation<SessionRef>, _ fits: Fits)
+        -> SessionRef?
+    {
+        let oldest = line.oldestElements
+        let overdue = oldest.first { packets[$0].map { $0.passedBytes >= $0.size } == true }
+        let next = line.nextElement { session in
+            guard let packet = packets[session] else { return true }
+            return (overdue ?? session) == session && takeTurn(packet.size, fits)
+        }
+        guard let next, let size = packets[next]?.size else { return next }
+        // The tenants before it in the rotation were passed over.
+        for passed in oldest.prefix(while: { $0 != next }) where overdue == nil {
+            packets[passed]?.passedBytes += size
+        }
+        return next
     }
 
     /// Records that a large message is being sent to its receivers.
