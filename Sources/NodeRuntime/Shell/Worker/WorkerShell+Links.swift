@@ -51,9 +51,9 @@ extension WorkerShell: LinkOwner {
                 options.notice("link from \(peer) refused: \(verdict)")
             }
             guard verdict == .unknownNode, let hello, let address = hello.address else { return }
-            worker.nodeRequestedJoin(.storing(hello.identity.address.node), from: address)
+            admit(.storing(hello.identity.address.node), from: address)
         case .admissionRequested(let request, let address):
-            worker.nodeRequestedJoin(.front(request), from: address)
+            admit(.front(request), from: address)
         case .refusedBy(let node, let verdict, _):
             guard worker.heeds(node) else { return }
             if verdict == .removed { endMembership() }
@@ -65,6 +65,11 @@ extension WorkerShell: LinkOwner {
             worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
         case .misaddressed, .admissionResponded: break
         }
+    }
+
+    private func admit(_ joiner: Joiner, from address: ListenAddress) {
+        guard let obstacle = worker.nodeRequestedJoin(joiner, from: address) else { return }
+        options.notice("join of \(address) refused: waiting for \(obstacle)")
     }
 
     /// Sends a block over a link. Returns false if the link has no room; the block then stays in

@@ -27,7 +27,6 @@ struct ClusterCoordinator {
     var brokenLinks = BrokenLinkWatch()
     var blockedGossip = BlockedGossipWatch()
     var quorum = QuorumWatch()
-    var otherCluster = OtherClusterWatch()
     /// Ranges that lost their quorum are being recovered. The node restarts afterwards.
     private(set) var isRecovering = false
     /// When a recovery last asked this worker for its replicas.

@@ -9,7 +9,7 @@ extension Worker {
         cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
     }
 
-    package func recordCallFromOtherCluster(now: Instant) { cluster.otherCluster.record(at: now) }
+    package func recordCallFromOtherCluster(now: Instant) { nodeLoad.otherCluster.record(at: now) }
 
     package func recordUnlinkedSeed(_ node: NodeID, now: Instant) {
         if !host.nodeRegistry.isFront(node) { cluster.fronts.recordUnlinkedStore(at: now) }

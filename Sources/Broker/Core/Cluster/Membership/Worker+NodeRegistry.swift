@@ -146,9 +146,16 @@ extension Worker {
     }
 
     /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
-    /// node retries until it is admitted.
-    package func nodeRequestedJoin(_ joiner: Joiner, from address: ListenAddress) {
-        guard host.nodeRegistry.votersMax > 0 else { return }
+    /// node retries until it is admitted. Returns what this node waits for if it admits nobody: a
+    /// joiner would make it ready, and both would serve the wrong cluster.
+    @discardableResult
+    package func nodeRequestedJoin(_ joiner: Joiner, from address: ListenAddress) -> String? {
+        let obstacle = nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now)
+        if obstacle == nil, host.nodeRegistry.votersMax > 0 { admit(joiner, from: address) }
+        return obstacle
+    }
+
+    private func admit(_ joiner: Joiner, from address: ListenAddress) {
         switch joiner {
         case .storing(let node):
             if host.nodeRegistry[node] == nil { _ = change(.admit(node, address), .guest) }

@@ -71,6 +71,7 @@ package final class NodeLoad: Sendable {
     let redirected = RedirectedClients()
     let gathering = SharedGathering()
     let reserve = DiskReserve()
+    let otherCluster = OtherClusterWatch()
     package let largeMessages = LargeMessagePace()
 
     package init() {}

@@ -40,7 +40,7 @@ extension Worker {
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if host.isDiskExhausted { obstacles.append("free space on the disk, which has none left") }
         if let roleObstacle { obstacles.append(roleObstacle) }
-        if let text = cluster.otherCluster.obstacle(host.nodeRegistry, now: now) {
+        if let text = nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now) {
             obstacles.append(text)
         }
         return obstacles
