@@ -117,10 +117,15 @@ extension InboxMachine {
             return false
         }
         let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
+        // A queue may exceed its limits during a sweep, but not its tenant's budget.
+        let isFull =
+            version.sweepsAtLimits
+            ? max(queue.reliableMessages, queue.countedQoS0Messages) >= capacity.messages
+                || queue.countedBytes > InboxLimits.nearlyFull(capacity.budgetBytes)
+            : capacity.isNearlyFull(queue)
+                || queue.countedQoS0Messages > InboxLimits.nearlyFull(capacity.messages)
         let needsRoom =
-            capacity.isClosed || capacity.isNearlyFull(queue)
-            || queue.countedQoS0Messages > InboxLimits.nearlyFull(capacity.messages)
-            || queue.countedBytes + UInt64(size) > capacity.bytes
+            isFull || capacity.isClosed || queue.countedBytes + UInt64(size) > capacity.bytes
         sweep(index, queue, needsRoom: needsRoom, output)
         return mayHideExpired(index)
     }

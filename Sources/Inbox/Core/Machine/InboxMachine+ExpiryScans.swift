@@ -53,16 +53,24 @@ extension InboxMachine {
     /// Starts a sweep if it can find something. Besides a queue that needs room, one that has
     /// doubled is swept, so that expired messages cannot pile up below a high limit.
     func sweep(_ index: Int32, _ queue: SessionQueue, needsRoom: Bool, _ output: MachineOutput) {
-        let hasDoubled =
-            queue.messages >= InboxLimits.residentEntriesOffline
-            && queue.messages.nonzeroBitCount == 1
         guard sessions[index].pointee.connection < 0, let paged = queue.paged else { return }
-        if needsRoom || hasDoubled, !paged.sweep.isRunning, paged.sweep.time <= time.milliseconds {
+        if needsRoom || hasDoubled(index, queue), !paged.sweep.isRunning,
+            paged.sweep.time <= time.milliseconds
+        {
             paged.sweep.start(until: paged.end)
             paged.unpark()
             putCounters(index, output)
         }
         if paged.sweep.isRunning { requestScan(index, output) }
+    }
+
+    /// True for one insert while a queue grows from one power of two to the next. Its length would
+    /// not do: a sweep can return that to just below a power of two, and the next insert sweep again.
+    private func hasDoubled(_ index: Int32, _ queue: SessionQueue) -> Bool {
+        guard queue.messages >= InboxLimits.residentEntriesOffline else { return false }
+        guard version.sweepsAtLimits else { return queue.messages.nonzeroBitCount == 1 }
+        let exponent = UInt32.bitWidth - 1 - queue.messages.leadingZeroBitCount
+        return sessions[index].pointee.nextSequence.trailingZeroBitCount >= exponent
     }
 
     /// On the leader, has a queue read if its scan is due.
