@@ -1,7 +1,7 @@
 import Base
 
-/// Names the member of an ordered group that a queued message is for, or in a declared group the
-/// key from which `GroupKeys` derives that member.
+/// Names the member of an ordered group that a queued message is for, or the key from which
+/// `GroupKeys` derives that member: in a declared group, and for a message that a member has left.
 ///
 /// From `ClusterVersion.budgets` on, QoS 2 from an outbox passes through the group's queue, which
 /// deduplicates it. The publisher's worker still chooses the member, as for any other message.
@@ -21,7 +21,7 @@ package struct MemberTag: Hashable, Sendable {
 }
 
 extension MemberTag {
-    init(keyHash: UInt64) { rawValue = max(UInt32(keyHash >> 32) | 3, 7) }
+    package init(keyHash: UInt64) { rawValue = max(UInt32(keyHash >> 32) | 3, 7) }
 
     package init(storedClientID: [UInt8]) {
         rawValue = UInt32(truncatingIfNeeded: BucketHash.hash(storedClientID)) << 2 | 2

@@ -272,7 +272,12 @@ extension Worker {
         }
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
-        storeForGroup(&message, task.group.clientID, origin, &progress)
+        // Without a tag, an ordered group would spread one publisher's messages over its members.
+        let isOrdered =
+            InboxKeys.isOrderedGroup(task.group.clientID)
+            && sendBuffer.versions.active.tagsOrderedMembers
+        let tag = isOrdered ? MemberTag(keyHash: message.publisherHash) : .none
+        storeForGroup(&message, task.group.clientID, origin, &progress, tag: tag)
         return progress.tracker != nil
     }
 
