@@ -14,7 +14,11 @@ struct FieldPrinter {
     /// Those are not printed, because a recorded line never changes.
     private static let laterFields = [
         "Item.fingerprint": "0", "AttachResult.fingerprints": "[]",
-        "PageInCommand.gaps": "(count=0 sequences=0)",
+        "PageInCommand.gaps": "(count=0 sequences=0)", "AttachResult.isLeavingGroups": "false",
+        "SessionSummary.handOver": "(messages=0 bytes=0)",
+        "SessionSummary.isLeavingGroups": "false",
+        "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
+        "HandOverCommand.member": "[]",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -349,6 +349,10 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
     package var outboxEntries: UInt32 = 0
     package var inboundPacketIDs: UInt32 = 0
     package var openIntents: UInt32 = 0
+    /// What ended sessions of this client have yet to return to their groups; see `HandOver`.
+    package var handOver = HandOverBacklog()
+    /// See `AttachResult.isLeavingGroups`.
+    package var isLeavingGroups = false
 
     package init() {}
 
@@ -376,6 +380,8 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
         wire.field(&inboundPacketIDs)
         wire.field(&openIntents)
         wire.field(&offlineSince)
+        wire.flag(&isLeavingGroups, flags[16])
+        if wire.continues(if: !handOver.isEmpty) { wire.field(&handOver) }
     }
 }
 

@@ -43,6 +43,8 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
     package var hasEarlierWill = false
     /// Whether `InboxQuery.replays` has anything to list.
     package var hasReplays = false
+    /// CONNACK must wait for the first step of an earlier session's `HandOver`.
+    package var isLeavingGroups = false
     package var incarnation: UInt64 = 0
     /// The sequence number that the next entry will get.
     package var nextSequence: UInt64 = 0
@@ -74,6 +76,7 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
         wire.flag(&hasMoreSubscriptions, flags[4])
         wire.flag(&hasEarlierWill, flags[8])
         wire.flag(&hasReplays, flags[16])
+        wire.flag(&isLeavingGroups, flags[32])
         wire.field(&incarnation)
         wire.field(&nextSequence)
         wire.field(&sentThrough)

@@ -4,6 +4,10 @@ import Base
 /// go back to them, and the others are dropped. From `ClusterVersion.fingerprints` on.
 ///
 /// The entries are no longer in memory. Their rows are `DiscardedRows`, whose deletion waits.
+///
+/// A group ends with its last member, and so do these messages. From `ClusterVersion.backlogs` on,
+/// the first step finds out which groups have ended. The client's next connection waits for that
+/// step, because it could otherwise join first, and get the messages that it has just discarded.
 struct HandOver: Equatable, WireRecord {
     /// The entries that have been neither returned nor counted as dropped.
     var sequences: Range<UInt64>
@@ -11,6 +15,10 @@ struct HandOver: Equatable, WireRecord {
     var sentThrough: UInt64
     /// The IDs of the groups' inboxes.
     var groups: [[UInt8]]
+    /// What the entries hold. Empty before `ClusterVersion.backlogs`.
+    var backlog = HandOverBacklog()
+    /// The incarnation of the session, until its first step is done. Otherwise 0.
+    var leavingIncarnation: UInt64 = 0
 
     /// The position in `groups` of the group that gets the entry, or nil if the entry is dropped.
     func group(of entry: StoredEntry, at sequence: UInt64) -> Int? {
@@ -32,5 +40,8 @@ struct HandOver: Equatable, WireRecord {
         sequences = first..<max(first, end)
         wire.field(&sentThrough)
         wire.list(&groups, .u16, blank: []) { $0.bytes16(&$1) }
+        guard wire.continues(if: !backlog.isEmpty || leavingIncarnation != 0) else { return }
+        wire.field(&backlog)
+        wire.field(&leavingIncarnation)
     }
 }

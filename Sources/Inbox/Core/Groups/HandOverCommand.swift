@@ -3,7 +3,8 @@ import Base
 /// Finishes one step of a `HandOver`. It has no effect unless that still begins at `first`.
 ///
 /// The leader sends the command to its home worker with the step's messages. The worker stores them
-/// in their groups' inboxes, and then proposes the command without them.
+/// in their groups' inboxes, and then proposes the command without them. The first step of a
+/// hand-over has no messages: the worker removes the member from its groups, and finds those that end.
 package struct HandOverCommand: Equatable, Sendable, WireRecord {
     /// A message that goes back to a group.
     package struct Message: Equatable, Sendable {
@@ -24,6 +25,13 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
     var through: UInt64
     /// The groups that the step has found to have ended. They get nothing from later steps.
     package var endedGroups: [[UInt8]] = []
+    /// All entries of the step. This and the next two exist from `ClusterVersion.backlogs` on.
+    var finished = HandOverBacklog()
+    /// In the first step, the groups and the name under which the session has joined them.
+    package var groupsToLeave: [[UInt8]] = []
+    package var member: [UInt8] = []
+
+    var isFirstStep: Bool { !member.isEmpty }
 
     package static var blank: Self {
         Self(session: .blank, first: 0, end: 0, dropped: 0, messages: [], through: 0)
@@ -41,15 +49,19 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
         }
         wire.field(&through)
         wire.list(&endedGroups, .u16, blank: []) { $0.bytes16(&$1) }
+        guard wire.continues(if: !finished.isEmpty || isFirstStep) else { return }
+        wire.field(&finished)
+        wire.list(&groupsToLeave, .u16, blank: []) { $0.bytes16(&$1) }
+        wire.bytes32(&member)
     }
 }
 
 extension HandOverCommand {
-    /// The step that a message holds, if it holds one that has messages to return.
+    /// The step that a message holds, if it holds one that has work for the worker.
     package init?(requestIn message: LeaderCommandMessage) {
         guard message.command.dropFirst().first == InboxCommand.Kind.handOver.rawValue,
             case .handOver(let command) = InboxCommand.decode(message.command),
-            !command.messages.isEmpty
+            !command.messages.isEmpty || !command.groupsToLeave.isEmpty
         else { return nil }
         self = command
     }
@@ -58,6 +70,7 @@ extension HandOverCommand {
     package var completion: LeaderCommandMessage {
         var command = self
         command.messages = []
+        command.groupsToLeave = []
         return LeaderCommandMessage(
             bucket: InboxKeys.bucket(tenant: session.tenant, clientID: session.clientID),
             command: InboxCommand.handOver(command).encoded)

@@ -50,19 +50,25 @@ extension InboxMachine {
         unpackQueue(index)
         guard let oldest = session.pointee.queue?.oldestSequence else { return false }
         let end = session.pointee.nextSequence
+        let queued = backlog(index)
         _ = removeQueue(index, keepsRows: true, output)
         discardRows(oldest..<end, of: index)
         // Only a detach tells what the connection has sent.
         let sentThrough = session.pointee.connection >= 0 ? end - 1 : session.pointee.sentThrough
-        let handOver = HandOver(
+        var handOver = HandOver(
             sequences: (earlier?.sequences.lowerBound ?? oldest)..<end, sentThrough: sentThrough,
             groups: groups)
+        if version.countsHandOvers {
+            handOver.backlog = earlier?.backlog ?? HandOverBacklog()
+            handOver.backlog.add(messages: queued.messages, bytes: queued.bytes)
+            handOver.leavingIncarnation = session.pointee.incarnation
+        }
         setHandOver(handOver, of: index, output)
         return true
     }
 
     private func setHandOver(_ handOver: HandOver?, of index: Int32, _ output: MachineOutput) {
-        extras(index).handOver = handOver
+        replaceHandOver(of: index, with: handOver)
         beginKey(index, .handOver)
         guard let handOver else { return delete(output) }
         beginValue()
@@ -73,9 +79,11 @@ extension InboxMachine {
     /// On the leader, starts the next step.
     func continueHandOver(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
-            let sequences = extras.handOver?.sequences, !extras.isHandingOver
+            let handOver = extras.handOver, !extras.isHandingOver
         else { return }
         extras.isHandingOver = true
+        guard handOver.leavingIncarnation == 0 else { return leaveGroups(handOver, index, output) }
+        let sequences = handOver.sequences
         let keys = sequences.prefix(InboxLimits.handOverEntries).map { sequence in
             beginKey(index, .entry, sequence)
             return key.array
@@ -83,6 +91,22 @@ extension InboxMachine {
         _ = read(
             index, keys, bytesMax: InboxLimits.handOverBytes,
             .handOver(first: sequences.lowerBound), output)
+    }
+
+    private func leaveGroups(_ handOver: HandOver, _ index: Int32, _ output: MachineOutput) {
+        let (name, first) = (name(index), handOver.sequences.lowerBound)
+        var command = HandOverCommand(
+            session: name, first: first, end: first, dropped: 0, messages: [],
+            through: handOver.sequences.upperBound)
+        command.groupsToLeave = handOver.groups
+        command.member = GroupMemberName.stored(
+            name.clientID, incarnation: handOver.leavingIncarnation)
+        propose(.handOver(command), for: index, output)
+    }
+
+    /// Whether a new connection of this client must wait before it may join a group.
+    func isLeavingGroups(_ index: Int32) -> Bool {
+        sessions[index].pointee.extras?.handOver?.leavingIncarnation ?? 0 != 0
     }
 
     func completeHandOverRead(
@@ -99,6 +123,10 @@ extension InboxMachine {
             guard let entry = row.flatMap(StoredEntry.decode),
                 PagedGaps.length(flags: entry.flags, expiresAt: entry.expiresAt) == nil
             else { continue }
+            if version.countsHandOvers {
+                let size = entry.body?.byteCount ?? UInt32(entry.record.count)
+                command.finished.add(messages: 1, bytes: UInt64(size))
+            }
             guard let group = handOver.group(of: entry, at: sequence) else {
                 command.dropped += 1
                 continue
@@ -119,11 +147,22 @@ extension InboxMachine {
             return output.result.append(status: .noSession)
         }
         output.result.append(status: .ok)
-        guard rest.sequences.lowerBound == command.first else { return }
+        guard rest.sequences.lowerBound == command.first,
+            !command.isFirstStep || rest.leavingIncarnation != 0
+        else { return }
         reportDropped(index, .leftBySession, Int(command.dropped), output)
         // If another session has ended since, its groups may be new ones of the same names.
         if rest.sequences.upperBound == command.through {
             rest.groups.removeAll(where: command.endedGroups.contains)
+            if command.isFirstStep { rest.leavingIncarnation = 0 }
+        }
+        rest.backlog.subtract(command.finished)
+        if version.countsHandOvers {
+            // The disk gets its space back as the members consume, and not only at the end.
+            for sequence in rest.sequences.prefix(while: { $0 < command.end }) {
+                beginKey(index, .entry, sequence)
+                delete(output)
+            }
         }
         rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
         setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)

@@ -39,6 +39,7 @@ extension InboxMachine {
             result.hasEarlierWill =
                 position.version.holdsPublishesBehindWills
                 && sessions[index].pointee.extras?.hasWillInOutbox == true
+            result.isLeavingGroups = isLeavingGroups(index)
         }
         result.isStored = command.expirySeconds > 0 || result.isSessionPresent
         let isTracked = command.isTracked && position.version.tracksCleanSessions

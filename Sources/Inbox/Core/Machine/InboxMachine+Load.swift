@@ -81,7 +81,7 @@ extension InboxMachine {
             if let next = loadStream(index, kind, &suffix, &row) { loading.skipsUntil = next }
         case .replay: extras(index).replays.append(StoredReplay(&row))
         case .unfinishedReplays: extras(index).unfinishedReplays = [UnfinishedReplay](&row)
-        case .handOver: extras(index).handOver = HandOver(&row)
+        case .handOver: replaceHandOver(of: index, with: HandOver(&row))
         case .formerGroups: extras(index).formerGroups = row.list16 { $0.bytes16() }
         case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:

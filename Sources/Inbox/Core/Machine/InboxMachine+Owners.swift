@@ -107,6 +107,7 @@ extension InboxMachine {
             {
                 result.hasRecord = true
             }
+            if isLeavingGroups(record) { result.hasRecord = true }
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
             result.sentThrough = sentThrough(record)

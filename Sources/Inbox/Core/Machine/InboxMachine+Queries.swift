@@ -31,6 +31,8 @@ extension InboxMachine {
             summary.outboxEntries = UInt32(extras.outbox.count)
             summary.inboundPacketIDs = UInt32(extras.unreleased.count)
             summary.openIntents = UInt32(extras.intents.count)
+            summary.handOver = extras.handOver?.backlog ?? HandOverBacklog()
+            summary.isLeavingGroups = isLeavingGroups(index)
         }
         return summary
     }

@@ -16,7 +16,7 @@ extension InboxMachine {
         return charged - sessions.count * (MemoryLayout<Session>.stride + Self.slotBytes)
     }
 
-    /// Adds or removes the charge for a record, with its will and its stream.
+    /// Adds or removes the charge for a record, with its will, its stream and its hand-over.
     func countRecord(_ index: Int32, _ sign: Int) {
         let session = sessions[index]
         let names = session.pointee.bytes.clientID.count + session.pointee.bytes.principal.count
@@ -25,6 +25,19 @@ extension InboxMachine {
         if let will = session.pointee.bytes.will { count(will, of: index, sign) }
         guard let extras = session.pointee.extras else { return }
         count(streamBytes: sign * (extras.stream?.chargedBytes ?? 0), of: index)
+        if let handOver = extras.handOver { count(handOver, of: index, sign) }
+    }
+
+    func replaceHandOver(of index: Int32, with handOver: HandOver?) {
+        if let old = extras(index).handOver { count(old, of: index, -1) }
+        extras(index).handOver = handOver
+        if let handOver { count(handOver, of: index, 1) }
+    }
+
+    /// Like a stream, it takes nothing of its tenant's share. That could keep its messages out of
+    /// their groups.
+    private func count(_ handOver: HandOver, of index: Int32, _ sign: Int) {
+        count(streamBytes: sign * Int(handOver.backlog.bytes), of: index)
     }
 
     func setPrincipal(_ principal: [UInt8], of index: Int32) {

@@ -12,10 +12,12 @@ extension InboxMachine {
         if tenant != nil || query.tenant.isEmpty {
             page.nextBucket = scanRecords(query) { index in
                 let session = sessions[index]
+                let kind = session.pointee.kind
                 guard query.tenant.isEmpty || session.pointee.tenant == tenant,
-                    session.pointee.kind == (query.isOfGroups ? .group : .stored)
+                    (kind == .group) == query.isOfGroups
                 else { return }
-                let messages = backlog(index).messages
+                let left = session.pointee.extras?.handOver?.backlog.messages ?? 0
+                let messages = UInt32(clamping: UInt64(backlog(index).messages) + UInt64(left))
                 if query.isOfGroups || messages > 0 && session.pointee.role.isClient {
                     found.append((index, messages))
                 }

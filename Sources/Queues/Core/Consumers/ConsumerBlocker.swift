@@ -9,6 +9,8 @@ package struct ConsumerBlocker: Equatable, Sendable {
         case paused, starting, retrying, blocked
         /// Of readers.
         case gap, streamDeleted
+        /// Of sessions.
+        case handingOver
     }
 
     package let code: Code
@@ -37,4 +39,11 @@ package struct ConsumerBlocker: Equatable, Sendable {
     static let gap = ConsumerBlocker(
         .gap, "The stream has trimmed messages that it had not read. It will be told of the gap.")
     static let streamDeleted = ConsumerBlocker(.streamDeleted, "Its stream was deleted.")
+
+    static func handingOver(_ count: Int) -> ConsumerBlocker {
+        ConsumerBlocker(
+            .handingOver,
+            "An ended session has left \(count) messages, which wait for room in its `$oshare` "
+                + "groups. Let another member consume them, or delete the last member.")
+    }
 }

@@ -122,13 +122,15 @@ package struct ConsumerSurvey {
                 session.blocker = .unavailable
                 return session
             }
-            guard let summary = SessionSummary.decode(bytes), summary.queuedMessages > 0 else {
-                return nil
+            guard let summary = SessionSummary.decode(bytes) else { return nil }
+            session.backlog = Int(summary.queuedMessages) + Int(summary.handOver.messages)
+            session.backlogBytes = Int(clamping: summary.queuedBytes &+ summary.handOver.bytes)
+            if summary.handOver.messages > 0 {
+                session.blocker = .handingOver(Int(summary.handOver.messages))
+            } else if !summary.isAttached {
+                session.stop(.offline)
             }
-            session.backlog = Int(summary.queuedMessages)
-            session.backlogBytes = Int(clamping: summary.queuedBytes)
-            if !summary.isAttached { session.stop(.offline) }
-            return session
+            return session.backlog == 0 ? nil : session
         }
     }
 

@@ -17,9 +17,9 @@ package final class UsageLedger {
         package var retainedBytes = 0
         /// The part of `storedBytes` that delayed messages take.
         package var delayedBytes = 0
-        /// The disk space of wills and streams.
+        /// The disk space of wills, streams and hand-overs.
         package var otherDiskBytes = 0
-        /// The part of `otherDiskBytes` that streams take.
+        /// The part of `otherDiskBytes` that streams and hand-overs take. No share counts it.
         package var streamBytes = 0
         /// The memory of the replicas on this node, without the indexes of queues. Those are in
         /// `indexBytes`. Neither is reported to other nodes.

@@ -70,6 +70,7 @@ extension Worker {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
         if result.isStored { checkAllDeliveries(session) }
+        if result.isLeavingGroups { return awaitHandOver(result, session) }
         sessionOpened(result, session)
     }
 

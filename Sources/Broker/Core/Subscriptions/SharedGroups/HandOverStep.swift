@@ -1,7 +1,7 @@
 import Inbox
 
-/// Counts the messages of a `HandOverCommand` that have not reached their groups. Owned by the home
-/// worker of the ended session's range.
+/// Counts the messages of a `HandOverCommand` that have not reached their groups, or the groups that
+/// its member has not left. Owned by the home worker of the ended session's range.
 ///
 /// A group ends with its last member, and so do its messages. A later group of the same name must
 /// not get the rest of them: its member may be the same client, which has asked for a clean start.
@@ -11,7 +11,13 @@ final class HandOverStep {
 
     init(_ command: HandOverCommand) {
         self.command = command
-        openCount = command.messages.count
+        openCount = command.messages.count + command.groupsToLeave.count
+    }
+
+    func leaveCommand(for group: [UInt8]) -> GroupLeaveCommand {
+        GroupLeaveCommand(
+            group: SessionName(tenant: command.session.tenant, clientID: group),
+            member: command.member)
     }
 
     func recordEnd(of group: [UInt8]) {
@@ -25,7 +31,7 @@ final class HandOverStep {
         return true
     }
 
-    /// Returns the command to propose after the last message.
+    /// Returns the command to propose after the last message or group.
     func finishOne() -> LeaderCommandMessage? {
         openCount -= 1
         return openCount == 0 ? command.completion : nil

@@ -229,22 +229,6 @@ extension Worker {
         sendReturns(groupReturns.append(task))
     }
 
-    /// Returns the messages that a member's ended session has left.
-    func returnToGroups(_ command: HandOverCommand) {
-        let step = HandOverStep(command)
-        for message in command.messages {
-            let record = message.record.withUnsafeBytes(SharedBlock.copy(of:))
-            let group = SessionName(tenant: command.session.tenant, clientID: message.group)
-            let task = GroupReturn(group: group, record: record)
-            task.step = step
-            if Message(record: record.bytes, tenant: TenantSlot(0)).qos == .exactlyOnce {
-                task.source = OutboxSource(identity: message.identity, origin: 1, sequence: 1)
-            }
-            record.release()
-            returnToGroup(task)
-        }
-    }
-
     private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
         groupReturns.finish(task, of: queue)
         if let completion = task.step?.finishOne() { propose(completion) }

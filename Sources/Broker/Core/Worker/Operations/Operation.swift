@@ -73,6 +73,10 @@ enum Operation {
     /// Adds a session to a shared group. `groupLeave` removes it.
     case groupJoin(SubscribeTask, entry: Int)
     case groupLeave(GroupMembership)
+    /// Removes an ended session from one of the groups of its hand-over.
+    indirect case handOverLeave(HandOverStep, group: [UInt8])
+    /// Queries whether that is done, for the client's next connection.
+    indirect case handOverCheck(SessionRef, AttachResult)
     /// Commits a leased QoS 2 message to one member of a shared group.
     case groupTake(GroupLease)
     case groupAcknowledge(GroupMembership, [AcknowledgeCommand.Entry])

@@ -6,6 +6,8 @@ enum RetriedWork {
     // Shared groups.
     case returns(GroupReturnQueue)
     case leave(GroupMembership)
+    indirect case handOverLeave(HandOverStep, group: [UInt8])
+    indirect case handOverCheck(SessionRef, AttachResult)
     case take(GroupLease)
     case finalCredit(GroupCreditMessage)
     case transfer(GroupLease, UInt64)

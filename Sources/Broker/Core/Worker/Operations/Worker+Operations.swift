@@ -137,6 +137,10 @@ extension Worker {
         case .groupJoin(let task, let entry):
             joined(task, entry, isDone ? InboxResult.status(of: result.array) : nil)
         case .groupLeave(let membership): groupLeft(membership, isDone: isDone)
+        case .handOverLeave(let step, let group):
+            left(group, for: step, isDone ? result.array : nil)
+        case .handOverCheck(let ref, let attachment):
+            withSession(ref) { handOverChecked(attachment, result.array, $0) }
         case .groupTake(let lease): taken(lease, BatchResult.decode(result.array), isDone: isDone)
         case .groupAcknowledge(let membership, let entries):
             groupAcknowledged(membership, entries, isDone: isDone)

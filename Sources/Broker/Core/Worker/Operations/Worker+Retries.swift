@@ -27,6 +27,9 @@ extension Worker {
                     retryLater(work)
                 }
             case .leave(let membership): leaveWhenSettled(membership)
+            case .handOverLeave(let step, let group): leave(group, for: step)
+            case .handOverCheck(let ref, let attachment):
+                withSession(ref) { awaitHandOver(attachment, $0) }
             case .take(let lease): take(lease)
             case .finalCredit(let message):
                 let isEarly = groupAcknowledgements.isClosing(message.connectionToken)
