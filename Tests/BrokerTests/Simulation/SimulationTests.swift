@@ -20,7 +20,7 @@ struct SimulationTests {
         arguments: [
             "inMemory", "fresh", "sessions", "slowQueueLength", "wills", "presence", "flood",
             "fleet",
-            "sinks", "sources", "streams", "groups", "definitions",
+            "sinks", "sources", "streams", "groups", "definitions", "meters", "handovers",
             "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
         ], Seed.series(2))
     func drawn(word: String, seed: Seed) throws {

@@ -30,6 +30,8 @@ final class RigDisk: RangeSource {
     }
 
     var writeChecksum: UInt64 { UInt64(disk.writeChecksum) }
+    /// All that the log has written.
+    var writtenBytes: Int { disk.writtenBytes }
     var states: [AppliedState] { store.states }
     func load(_ applied: AppliedState, into machine: any RangeMachine) {
         store.load(applied, into: machine)

@@ -29,6 +29,7 @@ package final class SimulatedDisk: LogDisk {
     package private(set) var syncs = 0
     /// The checksum of all bytes appended so far, in order.
     package private(set) var writeChecksum: UInt32 = 0
+    package private(set) var writtenBytes = 0
 
     package var syncedMark: LogMark? = .zero
 
@@ -60,6 +61,7 @@ package final class SimulatedDisk: LogDisk {
         for part in parts {
             files[newest]?.bytes.append(contentsOf: part)
             writeChecksum = Checksum.crc32c(part, from: writeChecksum)
+            writtenBytes += part.count
         }
         if isCut { throw crash() }
     }

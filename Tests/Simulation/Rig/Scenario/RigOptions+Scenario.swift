@@ -41,8 +41,10 @@ extension RigOptions {
         var node = NodeLimits()
         node.memory = scenario[.memoryMiB] << 20
         limits = NodeLimitStore(node)
-        let compares = scenario.workloads.contains(.comparison)
-        if hasDisk { measureDisks(queueBudget: compares ? ComparisonWorkload.queueBudget : nil) }
+        let budgets: [WorkloadKind: Int] = [
+            .comparison: ComparisonWorkload.queueBudget, .meters: MeterWorkload.queueBudget,
+        ]
+        if hasDisk { measureDisks(queueBudget: scenario.workloads.compactMap { budgets[$0] }.first) }
         if scenario.has(.checkpointBytes) { layerBytesMax = scenario[.checkpointBytes] }
         if scenario.has(.logMemoryBytes) { consensus.logMemoryMax = scenario[.logMemoryBytes] }
         // No scenario writes as much as the usual allowance.

@@ -55,6 +55,8 @@ package struct ScenarioDraw {
         case 4..<9: drawMachineFault()
         case 9..<14: drawDataLoss()
         case 14..<17: drawInMemory()
+        case 17..<18: drawFullDisks()
+        case 18..<21: drawHandOver()
         default: drawOverlappingFaults()
         }
         scenario.faults.sort { $0.start < $1.start }
@@ -72,7 +74,7 @@ package struct ScenarioDraw {
         if scenario.has(.frontNodes) {
             draw(.storeNodes, [0, 1, scenario[.nodes]])
         } else {
-            draw(.version, [1, 2, 3, 4, 5, 6, 6], percent: 12)
+            draw(.version, [1, 2, 3, 4, 5, 6, 7], percent: 12)
         }
         draw(.loadMilliseconds, [3_000, 6_000, 10_000])
         draw(.lingerMilliseconds, [12_000], percent: 5)
@@ -81,7 +83,7 @@ package struct ScenarioDraw {
         draw(.lateThreadPercent, [5, 20], percent: 40)
         drawLimits()
         let usable = (WorkloadKind.allCases + [.sessions, .sessions, .fleet, .sinks]).filter {
-            !$0.hasDeadlines && $0.version.rawValue <= scenario[.version]
+            $0.isGeneral && $0.version.rawValue <= scenario[.version]
         }
         drawWorkloads(1 + random.below(3), of: usable)
         if scenario[.version] < ClusterVersion.definitions.rawValue {
@@ -121,13 +123,32 @@ package struct ScenarioDraw {
         draw(.hostFaultPercent, [10], percent: 60)
     }
 
+    private mutating func drawFullDisks() {
+        drawTopology([1, 1, 3])
+        scenario.workloads = [.meters]
+        scenario.faults.append(
+            Fault(
+                kind: .fullDisk, start: random.below(1_000), length: 2_000 + random.below(4_000),
+                nodes: Array(0..<scenario[.nodes])))
+    }
+
+    private mutating func drawHandOver() {
+        drawTopology([1, 3, 3, 3])
+        if scenario[.nodes] > 1 { draw(.frontNodes, [1], percent: 15) }
+        scenario[.loadMilliseconds] = 3_000
+        drawLimits()
+        drawWorkloads(1, of: [.handovers])
+        drawActions()
+        if random.chance(percent: 60) { drawFaults(2 + random.below(4)) }
+    }
+
     private mutating func drawDataLoss() {
         drawTopology([1, 3, 3, 3, 5])
         scenario[.loadMilliseconds] = 4_000
         drawFaults(1 + random.below(4))
         for index in scenario.faults.indices { scenario.faults[index].mark = nil }
         if scenario[.nodes] == 1 {
-            drawWorkloads(2, of: WorkloadKind.allCases.filter { !$0.hasDeadlines })
+            drawWorkloads(2, of: WorkloadKind.allCases.filter(\.isGeneral))
             add(.restore, at: 4_000, for: 0)
         } else if random.chance(percent: 60) {
             drawWorkloads(1, of: [.definitions])

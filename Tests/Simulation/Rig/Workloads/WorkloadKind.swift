@@ -5,6 +5,8 @@ import Policy
 enum WorkloadKind: String, CaseIterable {
     case quiet, sessions, wills, resubscribers, expiry, fresh, users, order, presence, delayed
     case flood, fleet, sinks, sources, streams, groups, definitions
+    /// These need scenarios of their own.
+    case meters, handovers
     /// These check the deadlines of a single fault.
     case outages, machines, comparison
 
@@ -24,6 +26,9 @@ enum WorkloadKind: String, CaseIterable {
 
     var hasDeadlines: Bool { self == .outages || self == .machines || self == .comparison }
 
+    /// Whether a draw may combine it with any other workload and fault.
+    var isGeneral: Bool { !hasDeadlines && self != .meters && self != .handovers }
+
     var interval: Int {
         switch self {
         case .sessions, .wills, .resubscribers, .fresh, .presence, .outages, .comparison: 0
@@ -33,7 +38,7 @@ enum WorkloadKind: String, CaseIterable {
 
     /// Whether its clients or operators end sessions or queues that may hold messages.
     var endsSessions: Bool {
-        hasDeadlines || [.sessions, .presence, .streams, .definitions].contains(self)
+        hasDeadlines || [.sessions, .presence, .streams, .definitions, .handovers].contains(self)
     }
 
     /// The first cluster version that has its features and promises.
@@ -43,6 +48,7 @@ enum WorkloadKind: String, CaseIterable {
         case .order, .presence, .delayed, .sinks, .sources: .budgets
         case .streams, .groups, .definitions: .definitions
         case .flood, .fleet, .outages, .machines, .comparison: .retention
+        case .meters, .handovers: .backlogs
         }
     }
 
@@ -105,6 +111,8 @@ enum WorkloadKind: String, CaseIterable {
         case .streams: StreamWorkload(world, &random)
         case .groups: KeyedGroupWorkload(world)
         case .definitions: DefinitionWorkload(world)
+        case .meters: MeterWorkload(world)
+        case .handovers: HandOverWorkload(world)
         case .outages: ServiceChecker(world)
         case .machines: MachineWorkload(world)
         case .comparison: ComparisonWorkload(world)
