@@ -201,6 +201,8 @@ extension ClusterVersion {
 
     /// A hand-over counts its messages, and first asks which of its groups still have members.
     @inlinable package var countsHandOvers: Bool { self >= .backlogs }
+    /// A subscription gets its retained messages although its node is lost just after SUBACK.
+    @inlinable package var keepsReplaysOfLostNodes: Bool { self >= .backlogs }
     /// A queue is swept when it reaches a limit, and no longer at three quarters of it.
     @inlinable package var sweepsAtLimits: Bool { self >= .backlogs }
 }

@@ -8,12 +8,32 @@ package struct UnfinishedReplay: Equatable, Sendable, WireRecord {
 
     /// As the client has subscribed to it.
     package private(set) var filter: [UInt8]
-    /// Only the broker reads these bytes.
+    /// Unless the replay is `unstarted`, only the broker reads these bytes.
     package private(set) var progress: [UInt8]
 
     package init(filter: [UInt8], progress: [UInt8]) {
         self.filter = filter
         self.progress = progress
+    }
+
+    /// The replay of a subscription whose node was lost before it had stored a position. From
+    /// `ClusterVersion.backlogs` on. Its progress is: options u8 | subscription ID u32.
+    init(startOf subscription: StoredSubscription) {
+        var writer = ByteWriter(capacity: Self.startBytes)
+        writer.append(subscription.options)
+        writer.append(bigEndian: subscription.subscriptionID)
+        self.init(filter: subscription.filter, progress: writer.array)
+    }
+
+    /// A position is longer.
+    private static var startBytes: Int { 5 }
+
+    /// The subscription, if the replay has yet to start.
+    package var unstarted: StoredSubscription? {
+        guard progress.count == Self.startBytes else { return nil }
+        return StoredSubscription(
+            filter: filter, options: progress[0],
+            subscriptionID: progress.dropFirst().reduce(0) { $0 << 8 | UInt32($1) })
     }
 
     package var byteCount: Int { filter.count + progress.count + 2 * MemoryLayout<UInt16>.size }

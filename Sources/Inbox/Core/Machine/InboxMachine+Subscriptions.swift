@@ -221,6 +221,7 @@ extension InboxMachine {
             $0.carrier.node == node && $0.carrier.epoch <= epoch
         }
         guard let first = lost.first else { return false }
+        keepReplays(of: lost, index, output)
         for var intent in lost {
             intent.carrier = .home
             extras.intents.update(intent)

@@ -61,23 +61,29 @@ extension Worker {
         _ entry: SubscribeTask.Entry, _ holder: SubscribeTask, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .live else { return }
+        let task = makeReplay(entry, subscriptionID: holder.subscriptionID, session)
+        if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, hash) }
+        task.holder = holder
+        holder.replaying += 1
+        replays.start(task, session)
+        requestNextPage(task, session)
+    }
+
+    func makeReplay(_ entry: SubscribeTask.Entry, subscriptionID: UInt32, _ session: SessionHandle)
+        -> ReplayTask
+    {
         let settings = tenants[session.pointee.tenant].pointee.settings
         let task = ReplayTask(
             session: session.ref, filter: SharedName(entry.filter)?.filter ?? entry.filter,
-            maximumQoS: entry.grantedQoS,
-            subscriptionID: holder.subscriptionID, left: settings.retainedMatchesMax,
-            now: messageTime)
+            maximumQoS: entry.grantedQoS, subscriptionID: subscriptionID,
+            left: settings.retainedMatchesMax, now: messageTime)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
                 tenant: tenants.name(of: session.pointee.tenant), topic: task.filter)
             task.position = RetainPosition(key: key)
         }
         task.isExclusive = task.filter.count != entry.filter.count
-        if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, hash) }
-        task.holder = holder
-        holder.replaying += 1
-        replays.start(task, session)
-        requestNextPage(task, session)
+        return task
     }
 
     /// Cancels the replays for filters that were unsubscribed or subscribed to again.
@@ -101,7 +107,10 @@ extension Worker {
     func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
         let task = copy.task
         task.inserting -= 1
-        guard let session = find(task.session) else { return }
+        guard let session = find(task.session) else {
+            if let holder = task.holder { completeIntents(holder) }
+            return
+        }
         if outcome?.isStored != true, let stored = session.pointee.stored {
             let isFull =
                 outcome == .droppedFullMessages || outcome == .droppedFullBytes
@@ -121,6 +130,7 @@ extension Worker {
         holder.replaying -= 1
         // An administrator's request has not paused the connection.
         guard holder.replaying == 0, holder.admin == nil else { return }
+        completeIntents(holder)
         resumeInput(session, from: .controlPacket)
     }
 

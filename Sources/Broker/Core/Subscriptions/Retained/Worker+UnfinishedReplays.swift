@@ -7,7 +7,8 @@ import Policy
 /// Lets a replay outlive the connection of its persistent session, which does not subscribe again.
 ///
 /// The inbox learns of a replay when that first has to wait, and of its position when the
-/// connection ends. After a crash, the replay continues from the last stored position.
+/// connection ends. After a crash, the replay continues from the last stored position. If there is
+/// none, it starts again, because the intent of its SUBSCRIBE is still open.
 extension Worker {
     private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
@@ -30,9 +31,13 @@ extension Worker {
         guard session.pointee.flags.contains(.replays) || replays.hasChange(of: session.ref) else {
             return
         }
+        let holders = replays.active(session).compactMap(\.holder)
+        defer { holders.forEach(completeIntents) }
         let tasks = replays.active(session).filter { outlivesConnection($0, session) }
         guard !tasks.isEmpty || replays.hasChange(of: session.ref) else { return }
         for task in tasks { task.isKept = true }
+        // A fenced node can store nothing, and the inbox treats that like a crash.
+        if client.isFenced, sendBuffer.versions.active.keepsReplaysOfLostNodes { return }
         for task in keepReplays(session) {
             let reason = DropReason.sessionClosed
             countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {
@@ -66,6 +71,10 @@ extension Worker {
 
     func resume(_ unfinished: [UnfinishedReplay], _ session: SessionHandle) {
         for replay in unfinished where session.pointee.phase == .live {
+            if let subscription = replay.unstarted {
+                restart(subscription, session)
+                continue
+            }
             guard let task = try? ReplayTask(replay, session: session.ref, now: messageTime) else {
                 metrics.damagedFrames &+= 1
                 continue
@@ -73,5 +82,19 @@ extension Worker {
             replays.start(task, session)
             requestNextPage(task, session)
         }
+    }
+
+    private func restart(_ subscription: StoredSubscription, _ session: SessionHandle) {
+        let options = SubscriptionOptions(rawValue: subscription.options)
+        let entry = SubscribeTask.Entry(
+            filter: subscription.filter, options: options,
+            code: ReasonCode(rawValue: options.maximumQoS.rawValue) ?? .success)
+        guard options.maximumQoS != .atMostOnce, mayReplay(entry, session) else {
+            return replays.recordChange(of: session.ref)
+        }
+        let task = makeReplay(entry, subscriptionID: subscription.subscriptionID, session)
+        task.isKept = true
+        replays.start(task, session)
+        requestNextPage(task, session)
     }
 }

@@ -21,7 +21,12 @@ extension Worker {
         // The connection is gone, so no SUBACK can report the rejection, so the session joins the
         // group anyway.
         if find(task.session) == nil { deferIntents(task, refused) }
-        completeIntents(task)
+        // If this node is lost before the retained messages are sent, the open intents restart them.
+        let awaitsReplays =
+            task.isSubscribe && refused.isEmpty
+            && sendBuffer.versions.active.keepsReplaysOfLostNodes
+        if !awaitsReplays { completeIntents(task) }
+        defer { if task.replaying == 0 { completeIntents(task) } }
         withSession(task.session) { session in
             if refused.isEmpty {
                 respond(task.origin ?? task, session)
@@ -47,9 +52,13 @@ extension Worker {
         removeSubscriptions(removal, Array(removal.entries.indices), session)
     }
 
-    private func completeIntents(_ task: SubscribeTask) {
+    /// Has no effect if it is called again.
+    func completeIntents(_ task: SubscribeTask) {
+        guard task.name != nil, task.admin == nil else { return }
         let done = task.entries.indices.filter { task.entries[$0].intent != 0 }
         guard !done.isEmpty, let message = task.intents(done) else { return }
+        for position in done { task.entries[position].intent = 0 }
+        if replays.hasChange(of: task.session) { keepChangedReplays() }
         complete(IntentTask(message, isOwn: true))
     }
 
