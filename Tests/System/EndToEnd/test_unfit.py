@@ -42,7 +42,8 @@ class UnfitNodeTests(unittest.TestCase):
             wait_until(lambda: all(node.metrics()["apus_disk_full"] for node in nodes))
             wait_until(lambda: sensor.publish("readings", "21") == 0x97)
             wait_until(lambda: all(node.is_ready() for node in nodes))
-            self.assertLess(sensor.publish("door", "closed", retain=True), 0x80)
+            self.assertEqual(sensor.publish("door", "ajar", retain=True), 0x97)
+            sensor.publish("door", "closed", qos=0, retain=True)
             self.assertEqual(sensor.publish("window", "closed", retain=True), 0x97)
         wait_until(lambda: "ApusDiskFull" in nodes[0].api("GET", "/cluster/alerts").text)
         with nodes[1].connect("backend", clean=False) as backend:

@@ -14,7 +14,7 @@ import Base
 /// data need no share, because `NodeStore.limitLog` frees their log.
 ///
 /// Shared by the loops of a node. Loops that write at the same time may each exceed a bound once.
-package final class DiskReserve: Sendable {
+final class DiskReserve: Sendable {
     private enum Cell: Int, CaseIterable {
         /// The part of the reserve that the disk really has.
         case presentBytes
@@ -23,8 +23,8 @@ package final class DiskReserve: Sendable {
         case growth, willBytes, replacementBytes
     }
 
-    /// What a session's record or a subscription counts. A longer filter gets no room.
-    package static var rowBytes: Int { 256 }
+    /// What a session's record or a subscription counts, with a name of the usual length.
+    static var rowBytes: Int { 256 }
     private static var sessionDivisor: Int { 4 }
     private static var messageDivisor: Int { 2 }
     private static var allowanceDivisor: Int { 16 }
@@ -40,8 +40,7 @@ package final class DiskReserve: Sendable {
     /// Call it about once a second. `freeBytes` is nil unless this node's own disk is full.
     func review(areDisksFull: Bool, freeBytes: UInt64?, _ limits: NodeLimits) {
         // What another program has taken of the reserve is not there to be divided.
-        let present = 2 * min(Int(clamping: freeBytes ?? .max), .max / 2)
-        self[.presentBytes] = min(limits.diskReserve, present)
+        self[.presentBytes] = min(limits.diskReserve, Int(clamping: freeBytes ?? .max))
         let data = self[.dataBytes]
         let isUnused = !areDisksFull || self[.growth] == 0
         self[.leastDataBytes] = isUnused ? data : min(self[.leastDataBytes], data)
@@ -62,7 +61,15 @@ package final class DiskReserve: Sendable {
 
     // Each of these returns false, and takes nothing, if there is no room.
 
-    func takeSessionSpace(_ bytes: Int) -> Bool { take(bytes, .growth, Self.sessionDivisor) }
+    func takeSessionSpace(nameBytes: Int, willBytes: Int) -> Bool {
+        let longBytes = max(nameBytes - Self.rowBytes, 0)
+        guard take(Self.rowBytes + longBytes + willBytes, .growth, Self.sessionDivisor) else {
+            return false
+        }
+        // No account has the length of a name, so a long one counts until the disks have room.
+        addData(longBytes)
+        return true
+    }
 
     func takeMessageSpace(_ bytes: Int) -> Bool {
         guard self[.growth] + bytes <= space / Self.messageDivisor else { return false }

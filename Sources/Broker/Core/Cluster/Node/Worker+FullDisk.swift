@@ -78,15 +78,10 @@ extension Worker {
         return reserve.takeReplacementSpace(size)
     }
 
-    /// Whether the disks have room for a session's record with a will of this size.
-    func hasDiskSpace(forSessionWithWill bytes: Int) -> Bool {
-        !nodeLoad.isDiskFull || nodeLoad.reserve.takeSessionSpace(DiskReserve.rowBytes + bytes)
-    }
-
-    /// Whether they have room for a further subscription of a persistent session.
-    func hasDiskSpace(forFilter filter: [UInt8]) -> Bool {
-        !nodeLoad.isDiskFull
-            || filter.count <= DiskReserve.rowBytes
-                && nodeLoad.reserve.takeSessionSpace(DiskReserve.rowBytes)
+    /// Whether the disks have room for the row of a new session or subscription. `nameBytes` is the
+    /// length of its client ID and its filter.
+    func hasDiskSpace(nameBytes: @autoclosure () -> Int, willBytes: Int = 0) -> Bool {
+        guard nodeLoad.isDiskFull else { return true }
+        return nodeLoad.reserve.takeSessionSpace(nameBytes: nameBytes(), willBytes: willBytes)
     }
 }

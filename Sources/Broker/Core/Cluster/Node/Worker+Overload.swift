@@ -97,10 +97,9 @@ extension Worker {
     /// whether such a session exists.
     func admitUnderMemoryPressure(_ hasSession: Bool, _ session: SessionHandle) -> Bool {
         let will = sessions.wills.size(of: session)
-        let tenant = session.pointee.tenant
         let isStored = will > 0 || session.pointee.windows.isStored
         if !hasSession || will > WorkerLimits.resumedWillBytesMax,
-            let cause = obstacle(toSessionOf: tenant, isStored: isStored, willBytes: will)
+            let cause = obstacle(to: session, isStored: isStored, willBytes: will)
         {
             rejectAtAdmission(.serverBusy, cause, session)
             return false
@@ -112,11 +111,12 @@ extension Worker {
         return false
     }
 
-    private func obstacle(toSessionOf tenant: TenantSlot, isStored: Bool, willBytes: Int)
-        -> EventCause?
+    private func obstacle(to session: SessionHandle, isStored: Bool, willBytes: Int) -> EventCause?
     {
-        guard isStored ? mayGrow(tenant) : mayGrowHere(tenant) else { return .memoryShare }
-        return !isStored || hasDiskSpace(forSessionWithWill: willBytes)
+        let tenant = session.pointee.tenant
+        guard isStored else { return mayGrowHere(tenant) ? nil : .memoryShare }
+        guard mayGrow(tenant) else { return .memoryShare }
+        return hasDiskSpace(nameBytes: session.pointee.names.clientID.count, willBytes: willBytes)
             ? nil : DropReason.diskFull.cause
     }
 

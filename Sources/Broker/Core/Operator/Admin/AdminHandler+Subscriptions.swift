@@ -102,7 +102,7 @@ extension AdminHandler {
                 return respond(ticket, .refused(.filterInvalid))
             }
             if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
-            guard worker.hasDiskSpace(forFilter: filter) else {
+            guard worker.hasDiskSpace(nameBytes: name.clientID.count + filter.count) else {
                 return respond(ticket, .refused(.storageFull))
             }
             switch subscription.granted(by: settings) {

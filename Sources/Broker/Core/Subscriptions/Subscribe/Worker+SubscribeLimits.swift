@@ -103,7 +103,8 @@ extension Worker {
             task.exhausted = .memoryShare
             return false
         }
-        guard hasDiskSpace(forFilter: task.entries[position].filter) else {
+        let filterBytes = task.entries[position].filter.count
+        guard hasDiskSpace(nameBytes: session.pointee.names.clientID.count + filterBytes) else {
             task.exhausted = .diskReserve
             return false
         }

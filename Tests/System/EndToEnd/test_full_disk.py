@@ -1,0 +1,178 @@
+"""Every kind of write that passes on a full disk runs until its bound. The node must stay up, and start again.
+
+Each test has a file system of its own, on which another program has left 16 MiB. A kind that is never refused
+writes more than that.
+"""
+
+import http.server
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import unittest
+
+import harness
+from harness import wait_until
+from mqtt_client import Client, Message
+
+FREE_BYTES = 16 << 20
+WILL_BYTES = 4_000
+QUOTA_EXCEEDED, SERVER_BUSY = 0x97, 0x89
+
+
+class Refusing(http.server.BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_error(400)
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+class FullDiskTests(unittest.TestCase):
+    def setUp(self) -> None:
+        cluster = self.enterContext(harness.Cluster())
+        self.disk = cluster.directory / "disk"
+        self.disk.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1g", "none", self.disk], capture_output=True).returncode:
+            self.skipTest("needs permission to mount a tmpfs")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", self.disk], check=True)
+        self.node = cluster.add_node({"loops": 2, "limits.loopLag": "1m"})
+        self.node.data = self.disk / "data"
+        self.node.start()
+
+    def connect(self, client_id: str = "", **options: object) -> Client:
+        client = self.node.connect(client_id, timeout=harness.PATIENCE_SECONDS, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def leave_free(self, free: int) -> None:
+        size = shutil.disk_usage(self.disk).used + free
+        subprocess.run(["mount", "-o", f"remount,size={size}", self.disk], check=True)
+
+    def fill_disk(self, free: int = FREE_BYTES) -> None:
+        """A stopped node has released the space that its log had reserved."""
+        self.node.stop()
+        self.leave_free(free)
+        self.node.launch()
+        wait_until(lambda: self.node.is_listening() and self.metric("apus_disk_full") and self.node.login() == 0)
+
+    def metric(self, prefix: str, label: str = "") -> float:
+        return sum(value for key, value in self.node.metrics().items() if key.startswith(prefix) and label in key)
+
+    def has_written_more_than_fits(self) -> bool:
+        return self.metric("apus_log_written_bytes_total") > 2 * FREE_BYTES
+
+    def expect_survival(self) -> None:
+        self.assertTrue(self.node.is_listening())
+        self.node.restart(signal.SIGKILL)
+        self.assertEqual(self.connect("newest").subscribe("news"), 1)
+
+    def subscribe_and_leave(self, client_id: str, topic: str) -> None:
+        with self.node.connect(client_id, clean=False) as client:
+            self.assertEqual(client.subscribe(topic), 1)
+
+    def test_replacements_stop(self) -> None:
+        self.assertLess(self.connect().publish("state", "first", retain=True), 0x80)
+        self.fill_disk()
+        gateway = self.connect()
+        self.assertEqual(gateway.publish("state", "refused", retain=True), QUOTA_EXCEEDED)
+        for _ in range(2 * FREE_BYTES // (100 * WILL_BYTES)):
+            gateway.publish_all([Message("state", b"u" * WILL_BYTES, 0, True, {})] * 100)
+        gateway.ping()
+        wait_until(lambda: self.metric("apus_messages_dropped_total", "diskFull"))
+        self.expect_survival()
+        self.assertEqual(self.node.api("GET", "/retained/state").json["payload"], "u" * WILL_BYTES)
+
+    def test_deletions_go_on(self) -> None:
+        self.fill_disk()
+        cleaner = self.connect()
+        while not self.has_written_more_than_fits():
+            topics = ["/".join(os.urandom(20).hex() for _ in range(6)) for _ in range(2_000)]
+            self.assertLess(max(cleaner.publish_all([Message(topic, "", 1, True, {}) for topic in topics])), 0x80)
+        self.expect_survival()
+
+    def test_acknowledgements_go_on(self) -> None:
+        self.subscribe_and_leave("backend", "readings")
+        payloads = [b"%d" % number for number in range(900)]
+        self.connect().publish_all([Message("readings", payload, 1, False, {}) for payload in payloads])
+        self.fill_disk()
+        backend = self.connect("backend", clean=False)
+        self.assertEqual([backend.receive().payload for _ in payloads], payloads)
+        wait_until(lambda: self.metric("apus_range_queued_messages") == 0)
+        self.expect_survival()
+
+    def test_clients_with_wills_come_and_go(self) -> None:
+        self.fill_disk()
+        while not self.has_written_more_than_fits():
+            for _ in range(200):
+                with self.node.connect("device", will=("status", os.urandom(WILL_BYTES)), clean=False) as device:
+                    self.assertEqual(device.code, 0)
+        self.expect_survival()
+
+    def test_new_sessions_stop(self) -> None:
+        self.subscribe_and_leave("backend", "readings")
+        self.fill_disk()
+        codes = []
+        while SERVER_BUSY not in codes and len(codes) < FREE_BYTES // 1_000:
+            # The client ID is in every row of its session.
+            codes.append(self.node.login(os.urandom(500).hex(), clean=False))
+        self.assertEqual(set(codes), {0, SERVER_BUSY})
+        self.assertEqual(self.node.login("backend", clean=False), 0)
+        self.expect_survival()
+
+    def test_new_subscriptions_stop(self) -> None:
+        self.fill_disk()
+        collector = self.connect("collector", clean=False)
+        filters = ("/".join(os.urandom(20).hex() for _ in range(6)) for _ in range(FREE_BYTES // 256))
+        self.assertIn(QUOTA_EXCEEDED, map(collector.subscribe, filters))
+        self.expect_survival()
+
+    def test_wills_stop_in_queues_streams_and_retained_topics(self) -> None:
+        self.assertEqual(self.node.api("PUT", "/streams/status", {"topics": ["status/#"], "partitions": 1}).status, 201)
+        self.subscribe_and_leave("archive", "status/#")
+        self.fill_disk()
+        for number in range(FREE_BYTES // WILL_BYTES):
+            will = (f"status/{number}", os.urandom(WILL_BYTES))
+            self.node.connect(will=will, will_qos=1, will_retain=True).close()
+        self.assertGreater(self.metric("apus_messages_dropped_total", "diskFull"), 0)
+        self.expect_survival()
+        self.assertEqual(len(self.connect("archive", clean=False).receive().payload), WILL_BYTES)
+
+    def test_streams_take_no_message(self) -> None:
+        self.assertEqual(self.node.api("PUT", "/streams/log", {"topics": ["log"]}).status, 201)
+        self.fill_disk()
+        logger = self.connect()
+        for _ in range(2 * FREE_BYTES // (100 * WILL_BYTES)):
+            batch = [Message("log", b"l" * WILL_BYTES, number % 2, False, {}) for number in range(100)]
+            self.assertEqual(set(logger.publish_all(batch)), {QUOTA_EXCEEDED})
+        self.expect_survival()
+        self.assertEqual(self.node.api("GET", "/streams/log/messages").json["items"], [])
+
+    def test_dead_letters_take_the_place_of_their_messages(self) -> None:
+        receiver = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refusing))
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        self.addCleanup(receiver.shutdown)
+        url = f"http://127.0.0.1:{receiver.server_port}"
+        sink = {"topics": ["in"], "http": {"url": url}, "deadLetters": {"blockAfter": 0}}
+        self.assertEqual(self.node.api("PUT", "/sinks/out", sink).status, 201)
+        self.assertEqual(self.node.ctl("sinks", "pause", "out").returncode, 0)
+        self.assertEqual(set(self.connect().publish_all([Message("in", "r" * WILL_BYTES, 1, False, {})] * 50)), {0})
+        self.fill_disk()
+        self.assertEqual(self.node.ctl("sinks", "resume", "out").returncode, 0)
+        wait_until(lambda: len(self.node.api("GET", "/sinks/out/dead-letters").json["items"]) == 50)
+        self.expect_survival()
+
+    def test_a_node_without_any_space_waits_for_it(self) -> None:
+        self.subscribe_and_leave("backend", "readings")
+        self.assertEqual(self.connect().publish("readings", "kept"), 0)
+        self.fill_disk(free=3 << 20)
+        wait_until(lambda: "free space" in self.node.request("GET", "/readyz").text)
+        self.leave_free(1 << 30)
+        self.node.wait_ready()
+        self.assertEqual(self.connect("backend", clean=False).receive().payload, b"kept")
+
+
+if __name__ == "__main__":
+    unittest.main()
