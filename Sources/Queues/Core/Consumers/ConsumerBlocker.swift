@@ -9,8 +9,6 @@ package struct ConsumerBlocker: Equatable, Sendable {
         case paused, starting, retrying, blocked
         /// Of readers.
         case gap, streamDeleted
-        /// Of sessions.
-        case handingOver
     }
 
     package let code: Code
@@ -40,9 +38,10 @@ package struct ConsumerBlocker: Equatable, Sendable {
         .gap, "The stream has trimmed messages that it had not read. It will be told of the gap.")
     static let streamDeleted = ConsumerBlocker(.streamDeleted, "Its stream was deleted.")
 
+    /// It has no code of its own, because generated clients refuse one that they do not know.
     static func handingOver(_ count: Int) -> ConsumerBlocker {
         ConsumerBlocker(
-            .handingOver,
+            .offline,
             "An ended session has left \(count) messages, which wait for room in its `$oshare` "
                 + "groups. Let another member consume them, or delete the last member.")
     }
