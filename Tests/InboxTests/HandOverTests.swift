@@ -24,13 +24,15 @@ struct HandOverTests {
     private func handOver(_ host: InboxHarness, steps: Int = 100, ended: [[UInt8]] = []) -> [String]
     {
         var texts: [String] = []
-        for _ in 0..<steps {
+        // The first step only leaves the groups.
+        let isLeaving = host.show(member)?.isLeavingGroups == true
+        for round in (isLeaving ? -1 : 0)..<steps {
             for sent in host.take(.inboxCommand) {
                 guard let message = sent.body.withUnsafeBytes(LeaderCommandMessage.decode) else {
                     continue
                 }
                 var step = HandOverCommand(requestIn: message)
-                step?.endedGroups = ended
+                step?.endedGroups = round < 0 ? [] : ended
                 texts += step?.messages.map { String(decoding: $0.record, as: UTF8.self) } ?? []
                 host.apply(bytes: (step?.completion ?? message).command)
             }
@@ -78,6 +80,36 @@ struct HandOverTests {
         #expect(first.count + Int(dropped(host)) == 3_000)
     }
 
+    @Test("the backlog stays in the accounts, and its rows go step by step")
+    func accounts() {
+        for _ in 0..<3_000 { host.insert("0123456789", to: [member.receiver(ids: [mark])]) }
+        member.disconnect(host, expiry: 0)
+        let left = 3_000 - handOver(host, steps: 1).count
+        for replica in [host, host.rebuilt(isLeader: true)] {
+            #expect(replica.show(member)?.handOver.messages == UInt32(left))
+            #expect(replica.machine.holdings.map(\.amounts.otherDiskBytes) == [10 * left])
+            #expect(replica.machine.holdings.map(\.amounts.storedBytes) == [0])
+        }
+        #expect(left > 0 && host.store.count < left + 30)
+        #expect(handOver(host).count == left)
+        #expect(host.machine.holdings.allSatisfy { $0.amounts.otherDiskBytes == 0 })
+    }
+
+    @Test("a connection must wait until the first step has found the groups that have ended")
+    func firstStep() throws {
+        host.insert("discarded", to: [member.receiver(ids: [mark])])
+        member.disconnect(host, expiry: 0)
+        #expect(host.show(member)?.isLeavingGroups == true)
+        let sent = try #require(host.take(.inboxCommand).first)
+        let message = try #require(sent.body.withUnsafeBytes(LeaderCommandMessage.decode))
+        var step = try #require(HandOverCommand(requestIn: message))
+        #expect(step.messages.isEmpty && step.groupsToLeave == [[0] + filter])
+        step.endedGroups = step.groupsToLeave
+        for _ in 0..<2 { host.apply(bytes: step.completion.command) }
+        #expect(host.show(member)?.isLeavingGroups == false)
+        #expect(handOver(host).isEmpty && dropped(host) == 1)
+    }
+
     @Test("a member that has unsubscribed still hands over, also after a restart")
     func unsubscribed() {
         host.insert("left", to: [member.receiver(ids: [mark])])
@@ -90,6 +122,16 @@ struct HandOverTests {
         other.lead()
         other.pass(seconds: 61)
         #expect(handOver(other) == ["left"] && dropped(other) == 0)
+    }
+
+    @Test("a hand-over that began in cluster version 7 continues in version 8")
+    func upgrade() {
+        host.version = .fingerprints
+        for number in 0..<3_000 { host.insert("\(number)", to: [member.receiver(ids: [mark])]) }
+        member.disconnect(host, expiry: 0)
+        let first = handOver(host, steps: 1)
+        host.version = .backlogs
+        #expect(!first.isEmpty && first + handOver(host) == (0..<3_000).map { "\($0)" })
     }
 
     @Test("before cluster version 7, the messages end with the session")

@@ -239,7 +239,21 @@ struct PagingTests {
         #expect(pair.leader.store.count == 2)
     }
 
-    @Test("neither do those that wait for the pause between two sweeps")
+    @Test("an expiring broadcast reads no queue that has room", arguments: [511, 800, 990])
+    func noSweepWithRoom(lasting: Int) throws {
+        let limits = QueueLimits(messagesMax: 1_000, bytesMax: 0, policy: .backpressure)
+        let client = try offline("vehicle", limits)
+        pair.insert(0..<lasting, to: [client], limits: limits)
+        for number in lasting..<lasting + 8 {
+            pair.insert(number..<number + 1, to: [client], limits: limits, expiry: 2)
+            pair.pass(seconds: 3)
+        }
+        // A sweep would have removed the expired messages.
+        #expect(pair.leader.show(client)?.queuedMessages == UInt32(lasting + 8))
+        pair.expectSame(client)
+    }
+
+    @Test("messages that wait for the pause between two sweeps displace no new one")
     func pauseOfSweeps() throws {
         let limits = QueueLimits(messagesMax: 21_000, bytesMax: 0, policy: .backpressure)
         var client = try offline("vehicle", limits)

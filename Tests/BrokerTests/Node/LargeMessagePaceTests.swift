@@ -3,18 +3,21 @@ import Broker
 import Testing
 
 @Suite("The pace of large messages")
-struct LargeMessagePaceTests {
+final class LargeMessagePaceTests {
     private let pace = LargeMessagePace()
+    private var bookings: [LargeMessagePace.Booking?] = [nil, nil]
 
-    /// A message of 1 MB on a node with two loops, whose pressure begins at 80 MB.
+    /// A message on a node with two loops, whose pressure begins at 80 MB.
     private func ask(
-        usedMB: Int, at milliseconds: Int, _ pressure: MemoryPressure = .none
+        usedMB: Int, at milliseconds: Int, _ pressure: MemoryPressure = .none, sizeMB: Int = 1,
+        loop: Int = 0
     ) -> LargeMessagePace.Verdict {
         var limits = NodeLimits()
         limits.memory = 100_000_000
         return pace.takeTurn(
-            size: 1_000_000, used: usedMB * 1_000_000, pressure: pressure, workers: 2, limits,
-            now: Instant.zero + .milliseconds(1_000 + milliseconds))
+            size: sizeMB * 1_000_000, used: usedMB * 1_000_000, pressure: pressure, workers: 2,
+            limits,
+            booking: &bookings[loop], now: Instant.zero + .milliseconds(1_000 + milliseconds))
     }
 
     @Test("nothing waits while all loops have room for their copies")
@@ -31,5 +34,22 @@ struct LargeMessagePaceTests {
     @Test("a message that never fits is taken after a pause")
     func progress() {
         #expect([0, 219, 220].map { ask(usedMB: 79, at: $0) } == [.hasTurn, .mustWait, .hasTurn])
+    }
+
+    @Test("a message that needs a pause gets its turn beside a steady stream", arguments: [0, 1])
+    func booking(streamLoop: Int) {
+        var (hasLargeTurn, smallTurns) = (false, 0)
+        for time in stride(from: 0, to: 1_000, by: 10) {
+            if ask(usedMB: 70, at: time, loop: streamLoop) == .hasTurn { smallTurns += 1 }
+            hasLargeTurn = hasLargeTurn || ask(usedMB: 70, at: time, sizeMB: 5) == .hasTurn
+        }
+        #expect(hasLargeTurn && smallTurns > 10)
+    }
+
+    @Test("a turn whose message has gone lapses")
+    func lapse() {
+        #expect(ask(usedMB: 70, at: 0) == .hasTurn)
+        #expect(ask(usedMB: 70, at: 0, sizeMB: 5) == .mustWait)
+        #expect([519, 520].map { ask(usedMB: 70, at: $0) } == [.mustWait, .hasTurn])
     }
 }

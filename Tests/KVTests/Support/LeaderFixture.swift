@@ -89,6 +89,9 @@ final class LeaderFixture {
 
     var state: AppliedState { host.states[0] }
 
+    /// Sets the bytes of mail that each worker has not handled.
+    func setUnhandledMail(_ bytes: @escaping (WorkerAddress) -> Int) { host.unhandledMail = bytes }
+
     var leadsForOthers: Bool { host.leadsForOthers }
 
     var nextDeadline: Instant {

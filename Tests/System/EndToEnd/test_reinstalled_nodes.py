@@ -24,6 +24,12 @@ class ReinstalledNodeTests(unittest.TestCase):
         shutil.rmtree(self.first.data)
         self.first.launch()
         wait_until(lambda: self.first.is_listening() and "another cluster" in self.first.request("GET", "/readyz").text)
+        for role in ("front", "full"):
+            joiner = self.cluster.add_node({"cluster.role": role, "cluster.join": self.first.links})
+            joiner.options["listeners.links"] = joiner.links
+            joiner.launch()
+            wait_until(lambda joiner=joiner: f"join of {joiner.links} refused" in self.first.log)
+        self.assertFalse(self.first.is_ready())
         second.restart()
         self.assertIn("belongs to another cluster", second.log)
         wait_until(lambda: third.api("GET", "/retained/door").status == 200)
