@@ -1,4 +1,5 @@
 import Base
+import Broker
 import Cluster
 import EventLoops
 import KV

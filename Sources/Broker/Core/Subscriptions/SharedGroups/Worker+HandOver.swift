@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 import MQTT
 import Policy
 
