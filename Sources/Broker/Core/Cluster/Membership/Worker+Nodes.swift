@@ -135,14 +135,7 @@ extension Worker {
     ) {
         let key = InboxKeys.routingKey(owner.session)
         guard wanted.bounds.contains(key) else { return }
-        func tell(_ kind: MessageKind, _ write: (inout ByteWriter) -> Void) {
-            sendBuffer.send(kind, to: wanted.leader) { writer in
-                MachineMessage.encodeHead(
-                    range: wanted.range, boundaryVersion: 0, key: key.span.bytes, into: &writer)
-                write(&writer)
-            }
-        }
-        tell(.ownerAnnounce) { owner.encode(into: &$0) }
+        respond(to: wanted, .ownerAnnounce, key: key) { owner.encode(into: &$0) }
         if let stored = session?.pointee.stored {
             stored.senders.leaderChanged(to: wanted.leader)
         } else {
@@ -151,7 +144,20 @@ extension Worker {
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
-            tell(.inboxCredit) { credit.encode(into: &$0) }
+            respond(to: wanted, .inboxCredit, key: key) { credit.encode(into: &$0) }
+        }
+    }
+
+    /// Sends a message that must reach the new leader ahead of this worker's `OwnerResyncDone`. The
+    /// range map is of no use for that: it may not show the split that has created the range.
+    func respond(
+        to wanted: OwnerResyncRequest, _ kind: MessageKind, key: [UInt8],
+        _ write: (inout ByteWriter) -> Void
+    ) {
+        sendBuffer.send(kind, to: wanted.leader) { writer in
+            MachineMessage.encodeHead(
+                range: wanted.range, boundaryVersion: 0, key: key.span.bytes, into: &writer)
+            write(&writer)
         }
     }
 }

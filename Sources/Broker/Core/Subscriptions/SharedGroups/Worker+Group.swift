@@ -322,7 +322,7 @@ extension Worker {
             where wanted.bounds.contains(membership.routingKey) {
                 membership.leader.recordClaim(in: wanted.term)
                 guard membership.isGranted, !membership.claims(options).isEmpty else { continue }
-                grantGroupCredit(membership, session, claimsLeases: true)
+                grantGroupCredit(membership, session, claimingIn: wanted)
             }
         }
     }
@@ -339,17 +339,17 @@ extension Worker {
 
     func grantGroupCredit(
         _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false,
-        claimsLeases: Bool = false
+        claimingIn resync: OwnerResyncRequest? = nil
     ) {
         let credit = min(Int(sendWindow(of: session)), membership.creditMax)
         let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
-        sendGroupCredit(membership, session, UInt32(credit), access, claimsLeases: claimsLeases)
+        sendGroupCredit(membership, session, UInt32(credit), access, claimingIn: resync)
         watchDeadline(of: membership, session)
     }
 
     private func sendGroupCredit(
         _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32,
-        _ access: GroupMemberAccess? = nil, claimsLeases: Bool = false
+        _ access: GroupMemberAccess? = nil, claimingIn resync: OwnerResyncRequest? = nil
     ) {
         var message = GroupCreditMessage(
             group: membership.group, member: membership.name,
@@ -359,13 +359,18 @@ extension Worker {
         if !membership.held.isEmpty, sendBuffer.versions.active.namesMembers {
             message.clientID = membership.clientID
         }
-        if claimsLeases { message.held = membership.claims(options) }
+        if resync != nil { message.held = membership.claims(options) }
         if sendBuffer.versions.active.tagsOrderedMembers,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {
             message.tag =
                 membership.slot.map { MemberTag(address, slot: $0) }
                 ?? MemberTag(storedClientID: membership.clientID)
+        }
+        if let resync, credit > 0 {
+            return respond(to: resync, .groupCredit, key: membership.routingKey) {
+                message.encode(into: &$0)
+            }
         }
         guard credit == 0 else { return sendGroupCredit(message) }
         membership.finalCredit = message
