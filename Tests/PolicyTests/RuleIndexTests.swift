@@ -6,71 +6,9 @@ import Testing
 /// Compares the index of a large table with reading its rules in order.
 @Suite("Indexed access rules")
 struct RuleIndexTests {
-    /// Makes rules, clients and topics from few words, so that they often match.
-    private struct Generator {
-        static let names = ["a", "b", "ab", "a/b", "a/", "", "$x", "a+", "\u{E9}", "e\u{301}"]
-        static let words = ["a", "b", "ab", "c", "", "$x", "xa", "acme"]
-        static let conditions = [
-            "user=a", "user=b,ab", "user=a*", "user=acme/a", "user=acme/*", "client=a", "client=*",
-            "client=a*,b", "client=ab*", "tenant=acme", "tenant=d*", "network=10.0.0.0/8",
-            "client=\u{E9}*", "client=e\u{301}*", "user=\u{E9}",
-        ]
-
-        var random: SeededRandom
-
-        mutating func pick(_ items: [String]) -> String { items[random.below(items.count)] }
-
-        mutating func path(_ extras: [String], hashPercent: Int) -> String {
-            var levels = (0..<1 + random.below(4)).map { _ in pick(Self.words + extras) }
-            if random.chance(percent: 3) { levels = Array(repeating: "a", count: 15) + levels }
-            if random.chance(percent: hashPercent) {
-                // A short pattern with # would decide most checks.
-                if levels.count > 2 || random.chance(percent: 20) { levels.removeLast() }
-                levels.append("#")
-            }
-            return levels == [""] ? "a" : levels.joined(separator: "/")
-        }
-
-        mutating func table(_ format: AccessFormat) throws -> AccessTable {
-            var lines = format == .apus ? [pick(["default allow", "default deny"])] : []
-            for _ in 0..<150 { lines.append(format == .apus ? rule() : mosquittoLine()) }
-            return try StoredRules(tenant: nil, format: format, text: lines.joined(separator: "\n"))
-                .table()
-        }
-
-        private mutating func rule() -> String {
-            var words = [pick(["allow", "deny"])]
-            if random.chance(percent: 3) { return "\(words[0]) connect \(pick(Self.conditions))" }
-            words.append(pick(["publish", "subscribe", "publish,subscribe"]))
-            for _ in 0...random.below(2) {
-                let extras = ["+", "+", "%c", "%u", "%t", "x%c", "%u%c"]
-                words.append("\"\(path(extras, hashPercent: 20))\"")
-            }
-            for _ in 0..<2 where random.chance(percent: 25) { words.append(pick(Self.conditions)) }
-            if random.chance(percent: 20) { words.append(pick(["qos=0", "qos=1", "qos=0,2"])) }
-            if random.chance(percent: 10) { words.append(pick(["retain=yes", "retain=no"])) }
-            return words.joined(separator: " ")
-        }
-
-        private mutating func mosquittoLine() -> String {
-            if random.chance(percent: 3) { return "user " + pick(["a", "b", "a/b"]) }
-            let access = pick(["read", "write", "readwrite", "deny"])
-            return random.chance(percent: 30)
-                ? "topic \(access) \(path(["+"], hashPercent: 20))"
-                : "pattern \(access) \(path(["+", "%c", "%u", "x%c"], hashPercent: 20))"
-        }
-
-        mutating func client() -> ClientIdentity {
-            let tenant = TenantName(pick(["acme", "default"])) ?? .standard
-            return ClientIdentity(
-                Principal(tenant: tenant, user: pick(Self.names)), clientID: pick(Self.names),
-                peerAddress: pick(["10.0.0.1", "192.0.2.1"]))
-        }
-    }
-
     @Test("every verdict equals that of the rules in order", arguments: Seed.series(6))
     func verdicts(seed: Seed) throws {
-        var generator = Generator(random: seed.random())
+        var generator = RuleGenerator(random: seed.random())
         var indexedCount = 0
         for format in AccessFormat.allCases + AccessFormat.allCases {
             let table = try generator.table(format)
@@ -95,6 +33,50 @@ struct RuleIndexTests {
         #expect(indexedCount >= 30)
     }
 
+    @Test("the cluster's copy of a rule file changes no decision", arguments: Seed.series(6))
+    func copyOfFile(seed: Seed) throws {
+        var generator = RuleGenerator(random: seed.random())
+        for format in AccessFormat.allCases {
+            for count in [3, 8, 20, 150] {
+                let table = try generator.table(format, count: count)
+                for _ in 0..<10 {
+                    let client = generator.client()
+                    let alone = table.permissions(selection: table.selection(for: client))
+                    let both = CompiledPermissions(
+                        table, of: client, within: alone, needsCallback: false)
+                    for _ in 0..<40 {
+                        let topic = generator.path([], hashPercent: 0)
+                        let filter = generator.path(["+", "+", "+"], hashPercent: 25)
+                        let results = [alone, both].map {
+                            Self.results($0, client, topic: topic, filter: filter, qos: 1)
+                        }
+                        try #require(
+                            results[0] == results[1],
+                            "\(seed) \(format) \(client) \(topic) \(filter)")
+                    }
+                }
+            }
+        }
+    }
+
+    @Test("beside mosquitto's file, each set limits deliveries, and a tenant's stays strict")
+    func setsThatDiffer() throws {
+        func table(_ text: String, of tenant: TenantName? = nil) throws -> AccessTable {
+            try StoredRules(tenant: tenant, format: .mosquitto, text: text).table()
+        }
+        let client = ClientIdentity(
+            Principal(tenant: .standard, user: "ann"), clientID: "a", peerAddress: "10.0.0.1")
+        let text = "pattern read b\npattern read c"
+        var trial = RuleTrial(client)
+        trial.tables[.file] = try table("pattern read a\npattern read b")
+        trial.tables[.cluster] = try table(text)
+        #expect(trial.decide(.subscribe(filter: "#", qos: 1)).isPartial)
+        #expect(
+            ["a", "b", "c"].filter { trial.decide(.receive(topic: $0, qos: 1)).isAllowed } == ["b"])
+        trial.tables[.tenant] = try table(text, of: .standard)
+        #expect(!trial.decide(.subscribe(filter: "#", qos: 1)).isAllowed)
+    }
+
     private static func results(
         _ permissions: CompiledPermissions, _ client: ClientIdentity, topic: String, filter: String,
         qos: UInt8
@@ -109,7 +91,10 @@ struct RuleIndexTests {
                 permissions.authorizeSubscribe($0, qos: qos, isShared: true, identity)
             }
         }
-        let flags = [permissions.allowsEveryPublish, permissions.allowsEveryReceive]
+        let isRoutine = client.withAccessIdentity(format: permissions.format) { identity in
+            Array(topic.utf8).withRawSpan { permissions.filtersRoutinely($0, qos: qos, identity) }
+        }
+        let flags = [permissions.allowsEveryPublish, permissions.allowsEveryReceive, isRoutine]
         return actions.map { permissions.judge($0, of: client) } + [shared]
             + flags.map { .allowed(needsDeliveryCheck: $0) }
     }

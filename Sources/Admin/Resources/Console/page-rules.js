@@ -115,7 +115,7 @@ async function rulesView(tenant, { query, signal, reload }) {
         card({ title: `Rules for ${ownerOf(draft)}`, actions: [editor.formatChooser, add] },
           editor.element, buttons, ruleSyntax()),
         changes,
-        file && fileCard(file, !tenant && !draft.stored && editor)),
+        file && fileCard(file, !tenant && !draft.stored && editor, !tenant)),
       trial.element),
   ];
 }
@@ -123,15 +123,16 @@ async function rulesView(tenant, { query, signal, reload }) {
 /**
  * @param {RuleFile} file
  * @param {RuleEditor | false} editor the editor that may take over the file's rules
+ * @param {boolean} isReplaceable whether the set on this page can replace the file
  */
-function fileCard({ path, format, text }, editor) {
+function fileCard({ path, format, text }, editor, isReplaceable) {
   const copy = editor
     && button("Copy to the draft", () => editor.replace(text, format), { role: "admin" });
   return card({ title: "Rule file of this node", actions: copy },
     el("p", {}, withCode("Stored rules cannot allow what this file denies. To allow more, edit the "
       + "file on every node, and run `apus ctl node reload`.")),
-    editor && el("p", {}, withCode("To manage these rules here instead, copy them to the draft and "
-      + "save it. Then remove `authorisation.file` on every node, and reload.")),
+    isReplaceable && el("p", {}, withCode("To manage these rules here instead, save a copy of them "
+      + "here. Then remove `authorisation.file` on every node, and reload.")),
     facts({ Path: path, Format: format }), codeBlock(text));
 }
 

@@ -45,6 +45,9 @@ public final class CompiledPermissions: Sendable {
     /// The placeholders that a grant's rules may substitute. An `AccessIdentity` is built for the
     /// format of `outer`, and mosquitto's format substitutes names that Apus's does not.
     private let safeMask: UInt8
+    /// Whether this set's rules mean what they mean in mosquitto. Within `outer`, only those of a
+    /// peer do: the cluster's set beside a rule file, if both have mosquitto's format.
+    private let followsMosquitto: Bool
 
     package static let deniedByRule = EventCause(
         "a rule denies this client the permission to connect", "authorisation.file")
@@ -70,15 +73,18 @@ public final class CompiledPermissions: Sendable {
         needsCallback: Bool
     ) {
         let format = outer?.format ?? .apus
+        let isPeer =
+            format == .mosquitto && grant?.format == .mosquitto && grant?.isOfOneTenant == false
         let safeMask = client.withAccessIdentity(format: format) {
             AccessIdentity.safeMask(
-                client: $0.client, user: $0.user, tenant: $0.tenant, format: .apus)
+                client: $0.client, user: $0.user, tenant: $0.tenant,
+                format: isPeer ? .mosquitto : .apus)
         }
         let rules = grant.map { $0.rules(selection: $0.selection(for: client)) }
         self.init(
             rules ?? .listed([]), grant?.isDefaultAllow ?? true, format,
             outer?.disconnectCause ?? Self.deniedByRule, outer: outer, safeMask: safeMask,
-            needsCallback: needsCallback)
+            needsCallback: needsCallback, isPeer: isPeer)
     }
 
     /// Allows what `rules` allow, if the authorizer allows it too. See `defersToAuthoriser`.
@@ -91,7 +97,7 @@ public final class CompiledPermissions: Sendable {
     private init(
         _ source: Rules, _ tableAllows: Bool, _ format: AccessFormat,
         _ disconnectCause: EventCause, outer: CompiledPermissions?, safeMask: UInt8,
-        needsCallback: Bool, defersToAuthoriser: Bool = false
+        needsCallback: Bool, defersToAuthoriser: Bool = false, isPeer: Bool = false
     ) {
         let rules: [AccessRule]
         let indexed: IndexedRules?
@@ -112,10 +118,11 @@ public final class CompiledPermissions: Sendable {
         self.safeMask = safeMask
         self.needsCallback = needsCallback
         self.format = format
+        followsMosquitto = format == .mosquitto && (outer == nil || isPeer)
         self.disconnectCause = disconnectCause
         let publishRules = rules.filter { $0.actions.contains(.publish) }
         subscribeRules = rules.filter { $0.actions.contains(.subscribe) }
-        publishRows = AccessRows(publishRules, deniesDollarTopics: format == .apus || outer != nil)
+        publishRows = AccessRows(publishRules, deniesDollarTopics: !followsMosquitto)
         receiveRows = AccessRows(subscribeRules.map(\.forDeliveries))
         self.isDefaultAllow = isDefaultAllow
         allowsConnect =
@@ -157,9 +164,8 @@ public final class CompiledPermissions: Sendable {
         _ topic: RawSpan, kind: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool {
         guard let indexed else { return isDefaultAllow }
-        let deniesDollarTopics = format == .apus || outer != nil
         return indexed.publishVerdict(
-            topic, kind: kind, deniesDollarTopics: deniesDollarTopics, client) ?? isDefaultAllow
+            topic, kind: kind, deniesDollarTopics: !followsMosquitto, client) ?? isDefaultAllow
     }
 
     /// Returns whether the client may receive a message on this topic. Called for subscriptions
@@ -191,8 +197,10 @@ public final class CompiledPermissions: Sendable {
     package func filtersRoutinely(
         _ topic: RawSpan, qos: UInt8, _ client: borrowing AccessIdentity
     ) -> Bool {
-        if let outer { return outer.filtersRoutinely(topic, qos: qos, client) }
-        guard format == .mosquitto, !isDefaultAllow else { return false }
+        if let outer, !followsMosquitto || !outer.allowsReceive(topic, qos: qos, client) {
+            return outer.filtersRoutinely(topic, qos: qos, client)
+        }
+        guard followsMosquitto, !isDefaultAllow else { return false }
         if let indexed {
             return indexed.hasSubscribeRules
                 && indexed.receiveVerdict(topic, kind: 1 << qos, client) == nil
@@ -208,17 +216,14 @@ public final class CompiledPermissions: Sendable {
     package func authorizeSubscribe(
         _ filter: RawSpan, qos: UInt8, isShared: Bool = false, _ client: borrowing AccessIdentity
     ) -> AccessVerdict {
-        if let outer {
-            let own = authorizeWholeFilter(filter, qos: qos, masked(client))
-            guard case .allowed(let isPartlyDenied) = own else { return own }
-            let other = outer.authorizeSubscribe(filter, qos: qos, isShared: isShared, client)
-            guard case .allowed(let needsDeliveryCheck) = other else { return other }
-            return .allowed(needsDeliveryCheck: isPartlyDenied || needsDeliveryCheck)
+        var own = authorizeWholeFilter(filter, qos: qos, masked(client))
+        if followsMosquitto, case .denied = own, !isShared || mayDeliver(filter, client) {
+            own = .allowed(needsDeliveryCheck: true)
         }
-        let verdict = authorizeWholeFilter(filter, qos: qos, client)
-        guard format == .mosquitto, case .denied = verdict else { return verdict }
-        return isShared && !mayDeliver(filter, client)
-            ? verdict : .allowed(needsDeliveryCheck: true)
+        guard let outer, case .allowed(let isPartlyDenied) = own else { return own }
+        let other = outer.authorizeSubscribe(filter, qos: qos, isShared: isShared, client)
+        guard case .allowed(let needsDeliveryCheck) = other else { return other }
+        return .allowed(needsDeliveryCheck: isPartlyDenied || needsDeliveryCheck)
     }
 
     /// True if an allowing rule overlaps the filter, and no earlier denying rule covers all of it.

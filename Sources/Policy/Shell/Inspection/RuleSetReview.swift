@@ -73,7 +73,9 @@ package struct RuleSetReview {
             path: "rules", problem: "is a further rule set beside \(names)",
             remedy: "an action must be allowed by every set, so each can overrule the others")
         let narrowsSubscriptions = others.contains {
-            $0.table.format == .mosquitto && ($0.set == .tenant || !draft.isDefaultAllow)
+            let isPeer = $0.set == .file && owner == nil && draft.format == .mosquitto
+            return $0.table.format == .mosquitto && !isPeer
+                && ($0.set == .tenant || !draft.isDefaultAllow)
         }
         let narrowing = PolicyFileError(
             path: "rules",
