@@ -48,14 +48,21 @@ class RuleWarningTests(unittest.TestCase):
     def test_an_exception_causes_no_warning(self):
         for first, second in [
             ("deny publish plant/+/commands user=guest", "allow publish,subscribe plant/#"),
-            ("allow publish plant/# user=ann", "deny publish plant/#"),
-            ("allow publish plant/# listener=tcp", "deny publish plant/a"),
-            ("allow subscribe a", "deny publish,subscribe a"),
+            ("allow publish plant/# user=ann", "deny publish plant/#\nallow publish #"),
+            ("allow publish plant/# listener=tcp", "deny publish plant/a\nallow publish #"),
+            ("allow subscribe a", "deny publish,subscribe a\nallow publish #"),
+            ("allow subscribe a", "deny publish,subscribe #"),
             ("allow subscribe #", "deny subscribe $share/archive/#"),
             ("allow publish #", "deny publish $delayed/#"),
         ]:
             with self.subTest(second):
                 self.assertEqual(self.store(f"default deny\n{first}\n{second}\n"), "")
+
+    def test_an_appended_revocation_is_named(self):
+        text = "default deny\nallow publish,subscribe plant/#\ndeny publish,subscribe # user=guest\n"
+        self.assertIn(":3: has no effect", self.store(text))
+        self.use_file(text, "apus")
+        self.assertIn("rules:3: has no effect", harness.apus("check", str(self.node.config)).stderr)
 
     def test_check_names_an_overruled_line_of_the_rule_file(self):
         self.use_file("default deny\nallow publish a/#\ndeny publish a/b\n", "apus")
@@ -87,6 +94,11 @@ class RuleWarningTests(unittest.TestCase):
         warnings = self.store(PUMPS)
         self.assertIn("denies publishing to 'events/#', and so overrules line 2 of the node's rule file", warnings)
         self.assertIn("refuses broad subscriptions", warnings)
+
+    def test_a_copy_of_the_rule_file_is_told_of_no_loss(self):
+        text = "user camera\ntopic write events/#\npattern read pumps/%u/#\n"
+        self.use_file(text, "mosquitto")
+        self.assertNotRegex(self.store(text, "--format", "mosquitto"), "refuses broad|overrules")
 
     def test_the_key_of_a_tenant_learns_no_topic_of_the_cluster(self):
         self.store("default deny\nallow publish hidden/#\n")

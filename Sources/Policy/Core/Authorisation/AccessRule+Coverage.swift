@@ -58,6 +58,14 @@ extension AccessRule {
                 && other.listeners.allSatisfy { name in listeners.contains { $0.covers(name) } }
     }
 
+    /// Whether this rule matches whatever `part` does.
+    func covers(_ part: AccessRule, in format: AccessFormat) -> Bool {
+        guard appliesToClients(of: part), appliesAtListeners(of: part) else { return false }
+        // Only in a denial of a plain topic does `#` also cover topics that begin with `$`.
+        let namesPrefix = part.filters.contains(where: \.namesPrefix)
+        return coversActions(of: part, in: isAllowing || namesPrefix ? .mosquitto : format)
+    }
+
     func coversActions(of part: AccessRule, in format: AccessFormat) -> Bool {
         guard actions.contains(part.actions) else { return false }
         guard let denied = part.filters.first else { return true }
@@ -72,7 +80,7 @@ extension AccessRule {
 }
 
 extension AccessRule.NamePattern {
-    fileprivate func covers(_ other: Self) -> Bool {
+    func covers(_ other: Self) -> Bool {
         // Only a pattern with a slash sees a user's tenant.
         guard hasSlash == other.hasSlash else { return self == Self("*") }
         return switch (self, other) {
@@ -84,7 +92,7 @@ extension AccessRule.NamePattern {
 
 extension FilterPattern {
     /// A filter for all that the pattern can match for any client.
-    fileprivate var widest: [UInt8] { denied(withGapAt: Self.clientMark...Self.tenantMark) }
+    var widest: [UInt8] { denied(withGapAt: Self.clientMark...Self.tenantMark) }
 
     /// What a denial matches if the names for these marks cannot be substituted.
     private func denied(withGapAt marks: ClosedRange<UInt8>) -> [UInt8] {

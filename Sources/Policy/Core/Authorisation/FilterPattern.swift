@@ -61,6 +61,12 @@ package struct FilterPattern: Equatable, Sendable {
         self.hasMark = hasMark
     }
 
+    /// `filter` is valid, and has no marks.
+    init(filter: [UInt8]) {
+        bytes = filter
+        hasMark = false
+    }
+
     var namesPrefix: Bool { TopicPrefix(of: bytes) != nil }
     var namesGroup: Bool { TopicPrefix(of: bytes)?.isShared == true }
     /// Whether it is about `$stream/NAME`, which stands for the right to read a stream.

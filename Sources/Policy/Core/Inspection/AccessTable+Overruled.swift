@@ -4,9 +4,30 @@ extension AccessTable {
     /// checked first, because operators append new ones.
     private static let overruledWorkMax = 400_000
 
-    /// Warns of each rule that earlier rules of the opposite effect cover. In mosquitto's format
-    /// the order of the lines does not matter.
+    /// Warns of overruled rules, and of the other denials that never change a decision.
     package func warningsOfOverruledRules(path: String) -> [String] {
+        let overruled = overruledRules(path: path)
+        let remedy =
+            format == .apus
+            ? "remove it; the first matching rule decides, so it restricts no line above it"
+            : "remove it; a topic line applies only to its user, and overrules all pattern lines"
+        let redundant = RedundantDenials.find(
+            in: self, skipping: Set(overruled.compactMap(\.line)), budget: Self.overruledWorkMax
+        ).map {
+            PolicyFileError(
+                path: path, line: $0.line,
+                problem: "has no effect, because every decision is the same without it",
+                remedy: remedy)
+        }
+        // The last lines are the likeliest to be new, so they must not be cut off.
+        let all = (overruled + redundant).sorted { $0.line ?? 0 < $1.line ?? 0 }
+        let shown = all.suffix(FileWarnings.countMax) + all.dropLast(FileWarnings.countMax)
+        return shown.reduce(into: FileWarnings()) { $0.add($1) }.messages
+    }
+
+    /// The rules that earlier rules of the opposite effect cover. In mosquitto's format the order
+    /// of the lines does not matter.
+    private func overruledRules(path: String) -> [PolicyFileError] {
         guard format == .apus else { return [] }
         let groups = Dictionary(grouping: rules, by: \.isAllowing)
         let sizes = groups.mapValues { $0.reduce(0) { $0 + $1.size } }
@@ -22,7 +43,7 @@ extension AccessTable {
             else { continue }
             found.append(warning)
         }
-        return found.reversed().reduce(into: FileWarnings()) { $0.add($1) }.messages
+        return found
     }
 }
 
@@ -32,7 +53,9 @@ extension AccessRule {
     fileprivate func warning(among opposite: [AccessRule], path: String) -> PolicyFileError? {
         let parts = parts
         let pairs = parts.compactMap { part in
-            opposite.first { $0.overrules(part) }.map { (part: part, earlier: $0) }
+            opposite.first { $0.line < line && $0.covers(part, in: .apus) }.map {
+                (part: part, earlier: $0)
+            }
         }
         let isWhole = pairs.count == parts.count
         let relevant = pairs.filter { part, earlier in
@@ -47,14 +70,5 @@ extension AccessRule {
             problem: "has \(isWhole ? "no" : "only part of its") effect, because line \(first) "
                 + "comes first and \(isAllowing ? "denies" : "allows") the same",
             remedy: "move it above line \(first)")
-    }
-
-    private func overrules(_ part: AccessRule) -> Bool {
-        guard line < part.line, appliesToClients(of: part), appliesAtListeners(of: part) else {
-            return false
-        }
-        // Only in a denial of a plain topic does `#` also cover topics that begin with `$`.
-        let namesPrefix = part.filters.contains(where: \.namesPrefix)
-        return coversActions(of: part, in: isAllowing || namesPrefix ? .mosquitto : .apus)
     }
 }
