@@ -28,6 +28,9 @@ import Testing
         max_qos 1 => tenantDefaults.MaximumQoS: 1
         retain_available false => tenantDefaults.RetainEnabled: false
         sys_interval 30 => sysTopicsInterval: 30s
+        max_qos 2 => tenantDefaults.NoLWTWhenServerShuttingDown: false; \
+        tenantDefaults.MaxUserProperties: 65535; listeners.tcp.connectTimeout: 90s
+        certfile /pem; keyfile /pem => listeners.tls.alpn: ["mqtt", "x-amzn-mqtt-ca"]
         certfile /pem; keyfile /pem; tls_version tlsv1.3 => listeners.tls.minimumTLS: 1.3
         certfile /pem; keyfile /pem; cafile /pem; require_certificate true; \
         use_identity_as_username true => listeners.tls.clientCertificate: required; \
@@ -85,6 +88,19 @@ import Testing
     @Test("an option becomes its documented equivalent", arguments: conversions)
     func conversion(row: [String]) throws {
         try Table.expect(row[1], in: migrate(row[0]).output.yaml)
+    }
+
+    @Test("the report names a default that differs only where it applies")
+    func defaults() throws {
+        func named(_ options: String) throws -> [String] {
+            let words = try migrate(options).output.cautions.lines.flatMap {
+                $0.split(separator: " ")
+            }
+            return ["alpn", "tenantDefaults.ClientIdBoundToPrincipal", "WriteTimeoutSeconds"]
+                .filter { words.contains($0[...]) }
+        }
+        #expect(try named("allow_anonymous true") == ["WriteTimeoutSeconds"])
+        #expect(try named("certfile /pem\nkeyfile /pem\npassword_file /pem").count == 3)
     }
 
     @Test("an invalid option, or one that may restrict access, is an error", arguments: errors)

@@ -161,6 +161,10 @@ struct MosquittoListener {
         let prefix = "listeners.\(name)."
         output.set(prefix + "kind", try kind())
         output.set(prefix + "address", (address?.description ?? "").quotedForJSON)
+        output.set(prefix + "connectTimeout", MosquittoDefaults.connectTimeout)
+        if try kind() == "tls" {
+            output.set(prefix + "alpn", list: MosquittoDefaults.applicationProtocols)
+        }
         if let most = try section["max_connections"]?.number(), most > 0 {
             output.set(prefix + "connections", most)
         }

@@ -51,10 +51,12 @@ package struct MosquittoMigration {
         for client in clients {
             imported.addSession(of: client, owner: access.owner(of: client, in: database), limits)
         }
-        bindClientIDs(of: clients, access)
+        let bindsClientIDs = bindClientIDs(of: clients, access)
         let checksSource = try broker["check_retain_source"]?.flag() ?? true
         imported.addRetained(checksSource: checksSource, bridges: bridges)
         noteOmissions(access.listeners)
+        try MosquittoDefaults.write(
+            for: access.listeners, bindsClientIDs: bindsClientIDs, to: &output)
         for note in imported.notes.lines { output.note(note) }
         losses += imported.losses.lines
         data = imported.data
@@ -70,14 +72,15 @@ package struct MosquittoMigration {
     }
 
     /// mosquitto 2.0 saves an anonymous session under the user of the session before it, so the
-    /// owners of sessions are reliable only if all clients have logged in.
+    /// owners of sessions are reliable only if all clients have logged in. Returns whether a client
+    /// ID that any user could take over now belongs to one.
     private mutating func bindClientIDs(
         of clients: [MosquittoDatabase.Client], _ access: MosquittoAccess
-    ) {
+    ) -> Bool {
         guard
             access.listeners.contains(where: \.allowsAnonymous)
                 || clients.contains(where: \.user.isEmpty)
-        else { return }
+        else { return !access.protectsClientIDs }
         if !access.protectsClientIDs {
             output.set("tenantDefaults.ClientIdBoundToPrincipal", false)
         } else if !clients.isEmpty, !access.listeners.allSatisfy(\.usesNameAsID) {
@@ -86,6 +89,7 @@ package struct MosquittoMigration {
                     + "database may name the wrong user; if a client gets 'identifier rejected', "
                     + "set ClientIdBoundToPrincipal to false until it has reconnected")
         }
+        return false
     }
 
     /// Without a key, every user of the host could read and publish everything.
@@ -115,6 +119,7 @@ package struct MosquittoMigration {
             output.note(
                 "\(files.configuration): persistence is off, so there are no sessions or messages "
                     + "to read; 'apus ctl retained copy' copies from a running broker")
+            output.note("sessions and retained messages now outlast a restart")
             return MosquittoDatabase()
         }
         guard FileBytes.exists(path) else {

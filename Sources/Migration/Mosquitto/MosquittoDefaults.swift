@@ -1,0 +1,39 @@
+/// The behaviour for which mosquitto has no option, and in which the defaults of Apus differ. Each
+/// difference is either removed or reported.
+enum MosquittoDefaults {
+    /// The names that clients are known to offer. mosquitto ignores ALPN.
+    static let applicationProtocols = ["mqtt", "x-amzn-mqtt-ca"]
+    /// mosquitto applies a keep alive of 60 seconds until CONNECT arrives.
+    static let connectTimeout = "90s"
+
+    private static let settings: KeyValuePairs<String, String> = [
+        "NoLWTWhenServerShuttingDown": "false", "PayloadFormatValidationEnabled": "false",
+        "MaxUserProperties": "\(UInt16.max)", "MaxGroupFanout": "\(Int32.max)",
+        "MaxSharedGroupMembers": "\(Int32.max)",
+    ]
+
+    static func write(
+        for listeners: [MosquittoListener], bindsClientIDs: Bool, to output: inout MigratedFiles
+    ) throws {
+        for (name, value) in settings { output.set("tenantDefaults." + name, value) }
+        if try listeners.contains(where: { try $0.kind() == "tls" }) {
+            output.cautions.add(
+                "a TLS client that offers application protocols (ALPN) must now offer "
+                    + applicationProtocols.joined(separator: " or ")
+                    + "; add other names to the option alpn of its listener")
+        }
+        if bindsClientIDs {
+            output.cautions.add(
+                "a client ID now belongs to the user of its session; if several users share one, "
+                    + "set tenantDefaults.ClientIdBoundToPrincipal to false")
+        }
+        output.cautions.add(
+            "a subscriber that falls behind now slows its publishers at first, and one that stops "
+                + "reading is disconnected; see tenantDefaults.SlowConsumerPolicy and "
+                + "WriteTimeoutSeconds")
+        output.cautions.add(
+            "an MQTT 5 client now gets topic aliases if it allows them, and a message with an "
+                + "expiry interval of 0 expires at once; for no aliases, set "
+                + "tenantDefaults.MaxTopicAlias to 0")
+    }
+}
