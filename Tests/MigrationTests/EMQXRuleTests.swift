@@ -69,6 +69,12 @@ import Testing
         Table.expectError("acl.conf") { try convert(String(repeating: "{", count: 20_000)) }
     }
 
+    @Test("a permission that is appended to the converted rules holds")
+    func appended() throws {
+        let text = try convert("{deny, all}.").text + "allow publish a\n"
+        #expect(try AccessFileDecoder.decode(Array(text.utf8), path: "rules").allows("u publish a"))
+    }
+
     @Test("a file without a final rule for everything gets a warning")
     func noMatch() throws {
         #expect(try convert(#"{allow, all, all, ["a"]}."#).warnings.messages.count == 1)

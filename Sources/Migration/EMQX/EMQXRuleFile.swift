@@ -31,10 +31,12 @@ package struct EMQXRuleFile {
             String($0.filter.prefix { $0 != "/" })
         }
         dollarRoots = Set(roots).filter { $0.hasPrefix("$") }.sorted()
-        for rule in rules { try add(rule) }
-        if last.alternatives != [[:]] || !last.publishes || !last.subscribes
-            || last.topics.first?.filter != "#"
-        {
+        let coversRest =
+            last.alternatives == [[:]] && last.publishes && last.subscribes
+            && last.topics.first?.filter == "#"
+        // `default deny` has the same effect, and lets a rule that is appended later decide.
+        for rule in rules.dropLast(coversRest && !last.isAllowing ? 1 : 0) { try add(rule) }
+        if !coversRest {
             warnings.add(
                 last.line.error(
                     "whatever no rule matches is denied",
