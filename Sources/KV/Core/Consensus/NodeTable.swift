@@ -175,9 +175,17 @@ extension ConsensusMachine {
             at: options.tick * peers.ticks)
         health.clocks.record(
             clusterTime: WallTime(milliseconds: try reader.readUInt64(body)), of: node)
+        var beginsStop = false
         while !reader.isAtEnd {
-            connectivity.links.record(try LinkReport(body, reader: &reader), from: node)
+            let report = try LinkReport(body, reader: &reader)
+            connectivity.links.record(report, from: node)
+            if report.isStopping, !connectivity.links.stopping.contains(report.node) {
+                beginsStop = true
+            }
         }
+        // This node may be stopped next, before its next heartbeat. Its workers must know by then
+        // that the quorum needs it.
+        if beginsStop { reviewConnectivity() }
         guard peers.note(standing, of: node) else { return }
         for group in groups.values
         where group.node.isQuiescent && group.node(of: group.node.leader) == node {
