@@ -44,7 +44,8 @@ extension RigOptions {
         let budgets: [WorkloadKind: Int] = [
             .comparison: ComparisonWorkload.queueBudget, .meters: MeterWorkload.queueBudget,
         ]
-        if hasDisk { measureDisks(queueBudget: scenario.workloads.compactMap { budgets[$0] }.first) }
+        let budget = scenario.workloads.compactMap { budgets[$0] }.first
+        if hasDisk { measureDisks(queueBudget: budget) }
         if scenario.has(.checkpointBytes) { layerBytesMax = scenario[.checkpointBytes] }
         if scenario.has(.logMemoryBytes) { consensus.logMemoryMax = scenario[.logMemoryBytes] }
         // No scenario writes as much as the usual allowance.
