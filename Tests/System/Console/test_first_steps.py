@@ -9,7 +9,7 @@ from console_test import ConsoleTest
 from harness import wait_until
 from selenium.webdriver.common.keys import Keys
 
-MESSAGE = "-q 1 -t hello -m world"
+MESSAGE = "-q 1 -r -t hello -m world"
 STORE = {"authentication.order": "store"}
 WILDCARD = {"listeners.tcp": "0.0.0.0:0"}
 NO_LOGIN = "Stored users cannot log in"
@@ -72,6 +72,16 @@ class FirstStepTests(ConsoleTest):
         self.open("Clients").click("How to connect")
         browser.expect(f"-p {self.port()}", "dialog")
         self.screenshots_in_both_themes("first-dialog")
+
+    def test_the_first_message_is_in_a_topic_tree_that_is_opened_afterwards(self):
+        self.start()
+        self.load(self.node)
+        self.assert_command_works()
+        browser = self.browser
+        browser.click("Messages in")
+        browser.expect("1 topic", "main")
+        browser.click("hello")
+        browser.expect("world", ".payload")
 
     def test_stored_users_are_asked_for_and_then_named_safely_in_the_command(self):
         self.start(STORE)

@@ -6,7 +6,8 @@ import { admitsRemote, isLocalOnly, isLoopback } from "./mqtt-listeners.js";
 /** @typedef {import("./mqtt-listeners.js").MQTTListener} MQTTListener */
 /** @typedef {{words: string[], notes: string[]}} Part the notes have code in backticks */
 
-const message = ["-q", "1", "-t", "hello", "-m", "world"];
+/** The message is retained, because the topic tree shows no other message from before it opened. */
+const message = ["-q", "1", "-r", "-t", "hello", "-m", "world"];
 const passwordMethods = ["store", "password", "postgres", "http"];
 
 /**
@@ -24,6 +25,7 @@ function commandOf(...parts) {
       .map((name) => `\`${name}\``));
   const notes = parts.flatMap((part) => part.notes);
   if (names) notes.unshift(`Fill in ${names}.`);
+  notes.push("`-r` retains the message, so Topics shows it in the client's tenant.");
   return { text: words.map(quoted).join(" "), notes };
 }
 
