@@ -54,6 +54,31 @@ class RetainedTests(ConsoleTest):
         browser.click("Download")
         self.assertEqual(browser.downloaded("apus-payload-*.bin").read_bytes(), image)
 
+    def test_publish_here_republishes_a_large_retained_message_unchanged(self):
+        payloads = {"again/text": json.dumps(device_list(4000)).encode(), "again/binary": bytes(range(256)) * 400}
+        for topic, payload in payloads.items():
+            with self.subTest(topic):
+                self.device.publish(topic, payload, retain=True)
+                browser = self.choose(topic)
+                browser.click("Publish here")
+                self.assertTrue(browser.field("retain").is_selected())
+                browser.click("Publish")
+                browser.expect("Published at")
+                with self.node.connect("reader") as reader:
+                    reader.subscribe(topic)
+                    # A failure of assertEqual would print both payloads.
+                    self.assertTrue(reader.receive().payload == payload)
+
+    def test_publish_here_says_why_it_lacks_a_large_message_that_is_not_retained(self):
+        self.device.publish("gate/state", "closed", retain=True)
+        browser = self.choose("gate/state")
+        self.device.publish("gate/state", "x" * 100_000)
+        browser.expect("1 seen")
+        browser.click("Publish here")
+        browser.expect("the console has only its start", "dialog")
+        self.assertEqual(browser.field("payload").get_attribute("value"), "")
+        self.assertFalse(browser.field("retain").is_selected())
+
     def test_a_read_only_key_follows_a_retained_message_but_cannot_delete_it(self):
         self.device.publish("hall/devices", "[]", retain=True)
         self.sign_in(self.viewer_key)

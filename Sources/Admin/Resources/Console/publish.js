@@ -10,14 +10,15 @@ import { toast } from "./toast.js";
 import { disclosure, grid } from "./widgets.js";
 
 /** @param {TopicMessage} draft a message to start from */
-export function publishFields({ topic, payload, payloadBase64, qos = 1, retain } = {}) {
+export function publishFields({ topic, payload, payloadBase64, qos = 1, retain, truncated } = {}) {
   /** @type {[string, string][]} */
   const notations = [["text", "Text"], ["json", "JSON"], ["hex", "Hex"], ["base64", "Base64"]];
   const area = { class: "mono", ...literal };
   return [
     input("Topic", "topic", { value: topic, required: true }),
     field("Payload",
-      el("textarea", { name: "payload", rows: 6, ...area }, payload ?? payloadBase64)),
+      el("textarea", { name: "payload", rows: 6, ...area }, payload ?? payloadBase64),
+      truncated ? "The last message is not filled in: the console has only its start." : undefined),
     grid("fields",
       select("Payload is", "notation", notations, payloadBase64 ? "base64" : "text"),
       qosSelect(String(qos))),

@@ -10,6 +10,14 @@ import { card, empty, errorNotice, stack } from "./widgets.js";
 const requestsAfterWatch = 2;
 
 /**
+ * @param {string} topic
+ * @param {string} tenant
+ * @returns {Promise<Message | undefined>}
+ */
+export const readRetained = (topic, tenant) =>
+  getIfPresent(`/retained/${segment(topic)}`, { tenant });
+
+/**
  * A card that is hidden while the topic has no retained message. Each `update` makes at most one
  * request, and only after the message has changed.
  * @param {import("./topic-index.js").TopicLevel} level
@@ -26,8 +34,7 @@ export function retainedMessage(level, tenant, actions) {
   let [requestsDue, isLoading, shown] = [1, false, ""];
 
   async function load() {
-    /** @type {Message | undefined} */
-    const message = await getIfPresent(`/retained/${segment(level.topic)}`, { tenant });
+    const message = await readRetained(level.topic, tenant);
     const text = JSON.stringify([message]);
     if (text === shown) return;
     shown = text;

@@ -7,7 +7,7 @@ import { isInUse } from "./live.js";
 import { numbersIn, payloadPreview, PayloadView, plottedFieldsMax } from "./payload.js";
 import { askToPublish } from "./publish.js";
 import { deleteBranchButton, deleteRetainedButton } from "./retained-deletion.js";
-import { retainedMessage } from "./retained-message.js";
+import { readRetained, retainedMessage } from "./retained-message.js";
 import { topicHistory } from "./stream-history.js";
 import { table } from "./table.js";
 import { TimeChart } from "./time-chart.js";
@@ -75,6 +75,20 @@ function valueChart(history, signal) {
 }
 
 /**
+ * The topic's last message, to publish it again. The tree has only the start of a large payload,
+ * so a retained one is requested: its card may still be loading, or show an earlier message.
+ * @param {import("./topic-index.js").TopicLevel} level
+ * @param {string} tenant
+ * @returns {Promise<TopicMessage>} `truncated` and without a payload if the whole one is gone
+ */
+async function draftOf({ topic, history }, tenant) {
+  const last = history.at(-1);
+  if (!last?.truncated) return { ...last, topic };
+  const whole = last.retain ? await readRetained(topic, tenant) : undefined;
+  return whole ? { ...whole, retain: true } : { topic, qos: last.qos, truncated: true };
+}
+
+/**
  * @param {import("./topic-index.js").TopicIndex} index
  * @param {import("./topic-index.js").TopicLevel} level
  * @param {PageContext} context its signal aborts when another level is chosen
@@ -90,9 +104,12 @@ export function topicDetails(index, level, { tenant, signal, reload }, redraw) {
     redraw();
   }));
   const removeBranch = deleteBranchButton(tenant, topic, reload);
-  const draft = () => ({ ...(history.at(-1)?.truncated ? {} : history.at(-1)), topic });
+  async function publishHere() {
+    const draft = await draftOf(level, tenant);
+    if (!signal.aborted) askToPublish(tenant, draft);
+  }
   const actions = el("div", { class: "row compact" },
-    button("Publish here", () => askToPublish(tenant, draft()), { role: "operator" }),
+    button("Publish here", publishHere, { role: "operator" }),
     level.hasChildren
       ? linkButton("topics", { tenant, filter: `${topic}/#` }, "Watch only this")
       : linkButton("subscriptions", { tenant, topic }, "Subscribers"),
