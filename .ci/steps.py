@@ -83,6 +83,8 @@ def ci_steps() -> list[Step]:
         system("cluster-slice"),
         system("compatibility"),
         system("examples"),
+        # The other tests of the console take several minutes, and run in a night.
+        system("console-test/every_page", "FILTER=test_every_page.py"),
         system("differential", "ARGS='--rounds 40'"),
         system("soak", "ARGS='2 5'"),
         *(system(f"end-to-end/{file.stem.removeprefix('test_')}", f"FILTER={file.name}") for file in files),
@@ -90,7 +92,8 @@ def ci_steps() -> list[Step]:
     # The inner quotes are for the shell that make starts.
     deterministic = f"\"'{swift_suites.deterministic_pattern(ROOT)}'\""
     steps = [
-        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "shells", "examples", "cluster", "bench"),
+        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "shells", "examples", "cluster", "bench",
+              "console"),
         Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["setup"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,

@@ -143,11 +143,11 @@ backup-scaling: deps ## back up three nodes, then ten times the data [MESSAGES=5
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_backup.py $(MESSAGES)
 
-console-test: ## drive the web console with Chromium against three nodes [SCREENSHOTS=folder]
+console-test: ## drive the web console with Chromium against three nodes [FILTER=test_name.py] [SCREENSHOTS=folder]
 	Packaging/install-deps.sh --console
 	$(call build,apus)
 	SCREENSHOTS="$(SCREENSHOTS)" PYTHONPATH=Tests/System/EndToEnd /usr/bin/python3 -B -m unittest \
-		discover --verbose --start-directory Tests/System/Console
+		discover --verbose --start-directory Tests/System/Console $(if $(FILTER),--pattern '$(FILTER)')
 
 monitoring: ## check /metrics, the alerts and the dashboard with promtool and Prometheus
 	Packaging/install-deps.sh --monitoring

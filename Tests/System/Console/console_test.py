@@ -18,6 +18,9 @@ class ConsoleTest(harness.ClusterTest):
         cls.addClassCleanup(cls.browser.close)
 
     def tearDown(self):
+        self.assert_no_script_failed_or_was_injected()
+
+    def assert_no_script_failed_or_was_injected(self):
         self.assertEqual(self.browser.errors(), [])
         self.assertIsNone(self.browser.run("return window.injected"))
         self.assertEqual(self.browser.count("img[src=x], body script, iframe, b:not(.legend b)"), 0)
