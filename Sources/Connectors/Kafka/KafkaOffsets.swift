@@ -2,7 +2,7 @@ import Base
 import CKafka
 import Sinks
 
-/// One partition of a source.
+/// One partition of a Kafka topic.
 struct KafkaPartition: Hashable, Sendable, CustomStringConvertible {
     let topic: String
     let number: Int32

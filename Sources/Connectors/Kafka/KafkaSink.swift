@@ -4,9 +4,12 @@ import Sinks
 
 /// Produces a batch, and waits for its delivery reports.
 ///
-/// The producer is idempotent, and stops at the first record that Kafka refuses, so that no later
-/// one overtakes it. It is replaced after every failure. The other partitions have meanwhile
-/// confirmed later messages, which the next attempt passes over.
+/// Kafka accepts any first sequence number from a producer, so idempotence alone lets a request
+/// overtake a refused one. The producer therefore has one request in flight on each connection,
+/// never gives up a request that it may repeat, and stops at one that it may not.
+///
+/// It is replaced after every failure. The other partitions have meanwhile confirmed later
+/// messages, which the next attempt passes over.
 final class KafkaSink: SinkConnector {
     private enum Target {
         case topic(OpaquePointer?, name: String)
@@ -18,24 +21,22 @@ final class KafkaSink: SinkConnector {
     private static let lookupTime = Duration.milliseconds(500)
     /// Bounds `confirmed` if its messages expire or are skipped. It is far above one batch.
     private static let confirmedMax = 1 << 20
-    /// librdkafka's pause between two attempts to produce.
-    private static let retryPause = Duration.milliseconds(100)
+    /// More than a record needs for its framing and the headers that every record has.
+    private static let recordOverheadBytes = 256
 
     private let destination: KafkaDestination
     private let client: KafkaClient
     private var idText = ByteWriter()
     private var topics = KafkaTopics()
-    /// The messages that Kafka has confirmed behind one that has failed.
+    /// The messages that Kafka has confirmed behind one that has failed in another partition.
     private var confirmed: Set<SinkMessage.ID> = []
 
     init(_ destination: KafkaDestination, name: String, _ context: ConnectorContext)
         throws(ConnectorFailure)
     {
         self.destination = destination
-        // librdkafka names an error only once it stops retrying, so it must do that in time.
-        let retries = max(Int(destination.cluster.timeout / 2 / Self.retryPause), 1)
         let options = [
-            ("message.send.max.retries", String(retries)),
+            ("max.in.flight", "1"),
             ("client.id", context.remoteName(name)), ("enable.idempotence", "true"),
             ("enable.gapless.guarantee", "true"), ("message.timeout.ms", "0"), ("linger.ms", "1"),
             // The Java client's choice of partition.
@@ -67,25 +68,27 @@ final class KafkaSink: SinkConnector {
     {
         var progress = BatchProgress(count: batch.count)
         var targets: [Target] = []
-        var written: [Int] = []
+        var reports = KafkaReports()
         var hasFoundForbidden = false
         do {
             if topics.isFull { close() }
             let handle = try client.open()
             targets = try self.targets(of: batch, handle)
+            var bytes = 0
             for (message, target) in zip(batch, targets) where progress.canStart {
                 switch target {
-                case .topic(let topic, let name): produce(message, to: topic, name, &progress)
+                case .topic(let topic, let name):
+                    bytes += produce(message, to: topic, name, &progress)
                 case .confirmed: progress.confirm(progress.start())
                 case .rejected(let reason, let evidence):
                     progress.reject(progress.start(), reason, evidence)
                 }
             }
-            try awaitReports(&progress, count: targets.count) { offset, error, progress in
+            try awaitReports(&progress, count: targets.count, bytes: bytes) { report, progress in
+                let offset = Int(bitPattern: report._private)
                 guard case .topic(_, let name) = targets[offset] else { return }
-                guard let error else {
+                guard let error = reports.add(report, at: offset, topic: name) else {
                     if destination.hasVaryingTopic { topics.recordWritten(name) }
-                    written.append(offset)
                     return progress.confirm(offset)
                 }
                 let failure = failure(error, topic: name)
@@ -100,7 +103,7 @@ final class KafkaSink: SinkConnector {
         }
         let result = progress.result
         guard let failure = progress.failure else { return (result, false) }
-        confirmed.formUnion(written.map { batch[batch.startIndex + $0].id })
+        confirmed.formUnion(reports.writtenInOrder.map { batch[batch.startIndex + $0].id })
         topics.forgetLookups()
         let explained = client.close(after: failure)
         let whole = SendResult(
@@ -109,24 +112,28 @@ final class KafkaSink: SinkConnector {
         return (whole, hasFoundForbidden)
     }
 
-    /// Passes the outcome of each pending message to `body`, which ends it in `progress`.
+    /// Passes the report of each pending message to `body`, which ends it in `progress`.
     private func awaitReports(
-        _ progress: inout BatchProgress, count: Int,
-        _ body: (_ offset: Int, KafkaError?, inout BatchProgress) -> Void
+        _ progress: inout BatchProgress, count: Int, bytes: Int,
+        _ body: (rd_kafka_message_t, inout BatchProgress) -> Void
     ) throws(ConnectorFailure) {
         var deadline = client.deadline
+        // On a slow link, the endless retries of a refused request look like one long upload.
+        var uploadEnd: UInt64?
         while progress.pending > 0 {
             let slice = Result { () throws(ConnectorFailure) in try deadline.slice() }
                 .mapError { Self.explain(silence: $0, count: count) }
             client.poll(milliseconds: try slice.get()) { event in
                 while let report = client.library.call.event_message_next(event)?.pointee {
-                    let error =
-                        report.err == RD_KAFKA_RESP_ERR_NO_ERROR ? nil : KafkaError(report.err)
-                    body(Int(bitPattern: report._private), error, &progress)
+                    body(report, &progress)
                 }
                 deadline = deadline.renewed
+                uploadEnd = nil
             }
-            _ = client.renew(&deadline)
+            guard let sockets = client.handle?.sockets, sockets.hasTransferred() else { continue }
+            let end = uploadEnd ?? sockets.sentBytes + 2 * UInt64(bytes)
+            uploadEnd = end
+            if sockets.sentBytes <= end { deadline = deadline.renewed }
         }
     }
 
@@ -171,10 +178,11 @@ final class KafkaSink: SinkConnector {
         return targets
     }
 
+    /// Returns about how many bytes the record takes in a request.
     private func produce(
         _ message: SinkMessage, to topic: OpaquePointer?, _ name: String,
         _ progress: inout BatchProgress
-    ) {
+    ) -> Int {
         let offset = progress.start()
         do {
             let (key, value) = try destination.record(for: message)
@@ -188,8 +196,11 @@ final class KafkaSink: SinkConnector {
             } else if code != RD_KAFKA_RESP_ERR_NO_ERROR {
                 progress.fail(failure(KafkaError(code), topic: name), at: offset)
             }
+            let headerBytes = message.topic.count + message.properties.count
+            return (key?.count ?? 0) + value.count + headerBytes + Self.recordOverheadBytes
         } catch {
             progress.reject(offset, error.reason)
+            return 0
         }
     }
 

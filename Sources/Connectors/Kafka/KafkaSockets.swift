@@ -9,6 +9,7 @@ final class KafkaSockets: Sendable {
     private struct State {
         /// The counts of each descriptor at the last sample.
         var counts: [Int32: (sent: UInt64, received: UInt64)] = [:]
+        var sentBytes: UInt64 = 0
         var nextSample = Instant.zero
         var isClosed = false
     }
@@ -19,6 +20,9 @@ final class KafkaSockets: Sendable {
     private static let transferBytesMin: UInt64 = 1_024
 
     private let state = Guarded(State())
+
+    /// What the brokers have acknowledged, as of the last sample.
+    var sentBytes: UInt64 { state.withLock { $0.sentBytes } }
 
     func open(domain: Int32, type: Int32, transport: Int32) -> Int32 {
         state.withLock { state in
@@ -57,6 +61,7 @@ final class KafkaSockets: Sendable {
             for (descriptor, old) in state.counts {
                 guard let new = TransferWatch.counts(of: descriptor) else { continue }
                 state.counts[descriptor] = new
+                state.sentBytes &+= new.sent &- old.sent
                 let moved = [new.sent &- old.sent, new.received &- old.received].sorted()
                 if moved[0] == 0, moved[1] >= Self.transferBytesMin { isUnderWay = true }
             }
