@@ -160,9 +160,12 @@ final class KafkaClient {
     private func note(_ event: OpaquePointer) {
         var code = library.call.event_error(event)
         guard reported == nil || code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN else { return }
-        if code == RD_KAFKA_RESP_ERR__FATAL {
-            var text = [CChar](repeating: 0, count: 8)
-            code = library.call.fatal_error(handle?.client, &text, text.count)
+        var text = [CChar](repeating: 0, count: 8)
+        let fatal = library.call.fatal_error(handle?.client, &text, text.count)
+        if fatal != RD_KAFKA_RESP_ERR_NO_ERROR {
+            // The other errors are its consequences.
+            guard code == RD_KAFKA_RESP_ERR__FATAL else { return }
+            code = fatal
         }
         var reason = String(nullable: library.call.event_error_string(event))
         if code == RD_KAFKA_RESP_ERR__AUTHENTICATION, let sasl = cluster.sasl {

@@ -36,7 +36,11 @@ final class KafkaHandle: @unchecked Sendable {
         let call = library.call
         let settings = call.conf_new()
         call.conf_set_events(settings, RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR)
-        call.conf_set_log_cb(settings, nil)
+        // A refused record is a fatal error, but librdkafka still sends the request that it has
+        // prepared next. Only this callback runs in between, on the thread of that connection.
+        call.conf_set_log_cb(settings) { _, _, facility, _ in
+            if String(nullable: facility) == "FATAL" { KafkaSockets.disconnectThisThread() }
+        }
         call.conf_set_opaque(settings, Unmanaged.passUnretained(sockets).toOpaque())
         call.conf_set_socket_cb(settings) { domain, type, transport, sockets in
             KafkaSockets.from(sockets)?.open(domain: domain, type: type, transport: transport) ?? -1

@@ -19,6 +19,13 @@ final class KafkaSockets: Sendable {
     /// More than a few small requests take that wait for their responses.
     private static let transferBytesMin: UInt64 = 1_024
 
+    /// librdkafka has a thread for each broker. This holds that thread's descriptor plus one.
+    private static let threadKey = {
+        var key = pthread_key_t()
+        invariant(pthread_key_create(&key, nil) == 0, "the process has no thread key left")
+        return key
+    }()
+
     private let state = Guarded(State())
 
     /// What the brokers have acknowledged, as of the last sample.
@@ -32,6 +39,7 @@ final class KafkaSockets: Sendable {
             }
             let descriptor = socket(domain, type | Int32(SOCK_CLOEXEC.rawValue), transport)
             if descriptor >= 0 { state.counts[descriptor] = (0, 0) }
+            pthread_setspecific(Self.threadKey, UnsafeRawPointer(bitPattern: Int(descriptor) + 1))
             return descriptor
         }
     }
@@ -39,8 +47,15 @@ final class KafkaSockets: Sendable {
     func close(_ descriptor: Int32) -> Int32 {
         state.withLock { state in
             state.counts[descriptor] = nil
+            pthread_setspecific(Self.threadKey, nil)
             return Glibc.close(descriptor)
         }
+    }
+
+    /// Ends the connection that the calling thread of librdkafka has open, if it has one.
+    static func disconnectThisThread() {
+        guard let stored = pthread_getspecific(threadKey) else { return }
+        shutdown(Int32(Int(bitPattern: stored) - 1), Int32(SHUT_RDWR))
     }
 
     /// Ends all connections for good, so that the handle sends nothing after its successor.
