@@ -58,10 +58,9 @@ extension KafkaDestination: DestinationKind {
 
     var addresses: [RemoteAddress] { cluster.addresses }
     var summary: String { "\(cluster.servers)/\(topic)" }
-    /// librdkafka divides a batch into requests itself, so a large one only saves waiting for the
-    /// last of them.
+    /// A batch takes a round trip for each of a broker's partitions, so it has to be large.
     var defaultBatch: SinkDefinition.Batch {
-        .init(messages: 10_000, bytes: 2 << 20, delay: Self.batchDelay)
+        .init(messages: 10_000, bytes: 8 << 20, delay: Self.batchDelay)
     }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
