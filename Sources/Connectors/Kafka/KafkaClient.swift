@@ -27,6 +27,8 @@ final class KafkaClient {
     private(set) var handle: KafkaHandle?
     /// For each topic, as of the last query.
     private(set) var states: [Result<KafkaHandle.Topic, ConnectorFailure>] = []
+    /// When each of the topics was first seen missing.
+    private(set) var missingSince: [String: WallTime] = [:]
     /// Whether a request may have to wait behind a download. `close` resets it.
     var isFetching = false
     private var lastProbe: Instant?
@@ -60,9 +62,7 @@ final class KafkaClient {
         if let lastProbe, Deadline.now < lastProbe + gap { return handle }
         do throws(ConnectorFailure) {
             if topics.isEmpty { _ = try probe(topic: nil) }
-            states = try topics.map { name throws(ConnectorFailure) in
-                try probe(topic: name).mapError { library.failure($0, "Kafka topic " + name) }
-            }
+            states = try topics.map(state)
             let isAnyUsable = states.contains { (try? $0.get()) != nil }
             if let topicFailure, !isAnyUsable { throw topicFailure }
         } catch {
@@ -70,6 +70,17 @@ final class KafkaClient {
         }
         (lastProbe, reported) = (Deadline.now, nil)
         return handle
+    }
+
+    private func state(of topic: String) throws(ConnectorFailure)
+        -> Result<KafkaHandle.Topic, ConnectorFailure>
+    {
+        let askedAt = Deadline.wallTime
+        let result = try probe(topic: topic)
+        if case .failure(let error) = result, error.isMissingTopic, missingSince[topic] == nil {
+            missingSince[topic] = askedAt
+        }
+        return result.mapError { library.failure($0, "Kafka topic " + topic) }
     }
 
     /// Why one of the topics cannot be used.

@@ -40,14 +40,14 @@ struct KafkaOffsets {
     }
 
     /// The first offsets of records that are not older than `time`. A partition without any is left
-    /// out, and so are all if Kafka cannot search by time.
+    /// out, and so are all if Kafka cannot search by time. Nil if Kafka responds with an error.
     func firsts(_ partitions: [KafkaPartition], since time: WallTime) throws(ConnectorFailure)
-        -> Table
+        -> Table?
     {
         let asked = Dictionary(
             uniqueKeysWithValues: partitions.map { ($0, Int64(time.milliseconds)) })
         let found = try request(asked) { $0.library.call.offsets_for_times($0.client, $1, $2) }
-        return ((try? found.get()) ?? [:]).filter { $0.value >= 0 }
+        return (try? found.get())?.filter { $0.value >= 0 }
     }
 
     func assign(_ starts: Table) throws(ConnectorFailure) {

@@ -23,8 +23,7 @@ final class KafkaSource: SourceConnector {
     /// The handle that has been assigned its partitions, and those; none if they must start again.
     private weak var assigned: KafkaHandle?
     private var assignment: [KafkaPartition] = []
-    /// The topics of `start: latest` that this source has not begun to read.
-    private var unstartedTopics: Set<String>
+    private var latest: KafkaLatestStart
     /// The offset that should come next in each partition, and whether it is from the group.
     private var expected: [KafkaPartition: (offset: Int64, isStored: Bool)] = [:]
     /// The next offsets of the partitions that have advanced, at each stage.
@@ -41,7 +40,7 @@ final class KafkaSource: SourceConnector {
         throws(ConnectorFailure)
     {
         self.definition = definition
-        unstartedTopics = origin.start == "latest" ? Set(definition.topics) : []
+        latest = KafkaLatestStart(topics: origin.start == "latest" ? definition.topics : [])
         let name = context.remoteName(definition.name)
         let options = [
             ("client.id", name), ("group.id", origin.group ?? name),
@@ -119,7 +118,7 @@ final class KafkaSource: SourceConnector {
             handle = try open()
         }
         var starts = try storedOffsets(handle)
-        try storeEnds(in: &starts)
+        try latest.store(in: &starts, of: partitions, offsets)
         assignment = partitions
         stored = starts
         expected = starts.mapValues { ($0, true) }
@@ -156,7 +155,8 @@ final class KafkaSource: SourceConnector {
         -> KafkaOffsets.Table
     {
         var starts = try offsets.ends(deleted)
-        starts.merge(try offsets.firsts(deleted, since: offsetsSeenAt.time), uniquingKeysWith: min)
+        let firsts = try offsets.firsts(deleted, since: offsetsSeenAt.time)
+        starts.merge(firsts ?? [:], uniquingKeysWith: min)
         starts.merge(stored.filter { starts[$0.key] != nil }, uniquingKeysWith: min)
         try offsets.commit(starts)
         for (partition, start) in starts where stored.updateValue(start, forKey: partition) != start
@@ -165,16 +165,6 @@ final class KafkaSource: SourceConnector {
             assignment = []
         }
         return starts
-    }
-
-    /// Applies `start: latest` to the topics that have no offset at all. Any other partition
-    /// without one was added later, or its topic was created again, so all its records are new.
-    private func storeEnds(in starts: inout KafkaOffsets.Table) throws(ConnectorFailure) {
-        unstartedTopics.subtract(starts.keys.map(\.topic))
-        let ends = try offsets.ends(partitions.filter { unstartedTopics.contains($0.topic) })
-        try offsets.commit(ends)
-        starts.merge(ends) { $1 }
-        unstartedTopics.subtract(ends.keys.map(\.topic))
     }
 
     // MARK: Reading
@@ -210,6 +200,7 @@ final class KafkaSource: SourceConnector {
             if isAtEnd { continue }
             let message = client.library.message(pointer)
             bytes += record.len + record.key_len + message.properties.count
+            if latest.skips(offset: record.offset, time: message.time, in: partition) { continue }
             batch.add(message, if: definition.condition, as: definition.publish)
         }
         if !advanced.isEmpty, Deadline.now >= offsetsSeenAt.instant + Self.offsetsTrustTime {
