@@ -29,6 +29,10 @@ final class KafkaClient {
     private(set) var states: [Result<KafkaHandle.Topic, ConnectorFailure>] = []
     /// When each of the topics was first seen missing.
     private(set) var missingSince: [String: WallTime] = [:]
+    /// The partitions without a leader, and the first query in a row that has shown them so.
+    private(set) var offlineSince: [KafkaPartition: Instant] = [:]
+    /// Names a partition that has had no leader for longer than an election takes.
+    private(set) var leaderFailure: ConnectorFailure?
     /// Whether a request may have to wait behind a download. `close` resets it.
     var isFetching = false
     private var lastProbe: Instant?
@@ -63,6 +67,7 @@ final class KafkaClient {
         do throws(ConnectorFailure) {
             if topics.isEmpty { _ = try probe(topic: nil) }
             states = try topics.map(state)
+            reviewLeaders()
             let isAnyUsable = states.contains { (try? $0.get()) != nil }
             if let topicFailure, !isAnyUsable { throw topicFailure }
         } catch {
@@ -81,6 +86,19 @@ final class KafkaClient {
             missingSince[topic] = askedAt
         }
         return result.mapError { library.failure($0, "Kafka topic " + topic) }
+    }
+
+    private func reviewLeaders() {
+        let now = Deadline.now
+        let earlier = exchange(&offlineSince, with: [:])
+        for case (let topic, .success(let state)) in zip(topics, states) {
+            for number in state.offline {
+                let partition = KafkaPartition(topic: topic, number: number)
+                offlineSince[partition] = earlier[partition] ?? now
+            }
+        }
+        let lasting = offlineSince.filter { now >= $0.value + Self.probeInterval }
+        leaderFailure = lasting.keys.min()?.failure("has no leader")
     }
 
     /// Why one of the topics cannot be used.

@@ -3,11 +3,19 @@ import CKafka
 import Sinks
 
 /// One partition of a Kafka topic.
-struct KafkaPartition: Hashable, Sendable, CustomStringConvertible {
+struct KafkaPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
     let topic: String
     let number: Int32
 
     var description: String { "partition \(number) of Kafka topic \(topic)" }
+
+    static func < (left: Self, right: Self) -> Bool {
+        (left.topic, left.number) < (right.topic, right.number)
+    }
+
+    func failure(_ symptom: String) -> ConnectorFailure {
+        ConnectorFailure(.temporary, "\(self) \(symptom); check Kafka's brokers and their logs")
+    }
 }
 
 /// The requests about offsets that a source makes. Each throws after closing the client.

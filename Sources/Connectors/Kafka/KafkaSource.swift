@@ -61,7 +61,9 @@ final class KafkaSource: SourceConnector {
     }
 
     var descriptor: Int32? { nil }
-    var obstacle: ConnectorFailure? { client.topicFailure ?? stalls.problem }
+    var obstacle: ConnectorFailure? {
+        client.topicFailure ?? client.leaderFailure ?? stalls.problem
+    }
     private var call: apus_kafka { client.library.call }
 
     func close() { client.close() }
@@ -243,21 +245,17 @@ final class KafkaSource: SourceConnector {
 
     private func reviewStalls() throws(ConnectorFailure) {
         nextReview = Deadline.now + KafkaClient.probeInterval
-        guard !stalls.isCatchingUp else { return stalls.review(unread: [], offline: []) }
-        var offline: Set<KafkaPartition> = []
-        for case (let topic, .success(let state)) in zip(definition.topics, client.states) {
-            offline.formUnion(state.offline.map { KafkaPartition(topic: topic, number: $0) })
-        }
+        guard !stalls.isCatchingUp else { return stalls.review(unread: []) }
         let ends: KafkaOffsets.Table
         do throws(ConnectorFailure) {
-            ends = try offsets.ends(assignment.filter { !offline.contains($0) })
+            ends = try offsets.ends(assignment.filter { client.offlineSince[$0] == nil })
         } catch {
             // A throttled client gets no answer. Its next handle would seem to run.
             for partition in assignment { stalls.record(error, of: partition) }
             throw error
         }
         let unread = ends.filter { expected[$0.key]?.offset ?? -1 < $0.value }
-        stalls.review(unread: Set(unread.keys), offline: offline)
+        stalls.review(unread: Set(unread.keys))
         // A new handle shows whether the problem has ended, even if no record is waiting.
         if stalls.problem != nil { client.close() }
     }

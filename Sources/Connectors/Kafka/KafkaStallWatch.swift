@@ -14,9 +14,7 @@ struct KafkaStallWatch {
     /// A problem outlasts the handle, and ends when its partition is heard of.
     private var problems: [KafkaPartition: ConnectorFailure] = [:]
 
-    var problem: ConnectorFailure? {
-        problems.min { ($0.key.topic, $0.key.number) < ($1.key.topic, $1.key.number) }?.value
-    }
+    var problem: ConnectorFailure? { problems.min { $0.key < $1.key }?.value }
 
     /// Whether partitions may only be waiting for their turn behind the backlog of others.
     var isCatchingUp: Bool { hasTransferred || !heard.isSubset(of: ended) }
@@ -40,16 +38,13 @@ struct KafkaStallWatch {
         problems[partition] = failure
     }
 
-    /// `unread` are the partitions with unread records, and `offline` those without a leader.
-    mutating func review(unread: Set<KafkaPartition>, offline: Set<KafkaPartition>) {
-        let waiting = unread.union(offline)
-        for partition in waiting.intersection(behind).subtracting(heard)
+    /// `unread` are the partitions with unread records.
+    mutating func review(unread: Set<KafkaPartition>) {
+        for partition in unread.intersection(behind).subtracting(heard)
         where problems[partition] == nil {
-            let reason = offline.contains(partition) ? "has no leader" : "gives no records"
-            problems[partition] = ConnectorFailure(
-                .temporary, "\(partition) \(reason); check Kafka's brokers and their logs")
+            problems[partition] = partition.failure("gives no records")
         }
-        self = KafkaStallWatch(behind: waiting, problems: problems)
+        self = KafkaStallWatch(behind: unread, problems: problems)
     }
 }
 
