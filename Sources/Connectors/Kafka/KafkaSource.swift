@@ -68,6 +68,10 @@ final class KafkaSource: SourceConnector {
 
     func close() { client.close() }
 
+    /// Only a resume follows the group's offsets. Two sources with one group would otherwise skip
+    /// each other's records.
+    func resume() { assignment = [] }
+
     /// Kafka deletes an offset of a group without members a week after its last commit. So all are
     /// committed again and again, also while the source is paused or its topics are quiet.
     func maintain() throws(ConnectorFailure) {

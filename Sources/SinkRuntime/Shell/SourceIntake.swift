@@ -16,6 +16,8 @@ final class SourceIntake {
     /// For failures of the connector.
     private var backoff: Backoff
     private var publish: LocalPublish?
+    /// Whether the source has been paused since the last `receive`.
+    private var wasPaused = false
     /// Whether a batch was received and is not committed.
     private(set) var isBusy = false
     /// The connector's descriptor while the next step waits for its input.
@@ -41,6 +43,7 @@ final class SourceIntake {
     /// Returns when to call it again.
     func step(_ orders: PartitionRun.Orders) -> Instant {
         awaitedInput = nil
+        if orders.isPaused { wasPaused = true }
         defer { run.account(machine.takeCounts()) }
         if !machine.isEmpty { return forward() }
         _ = machine.takeFinished()
@@ -49,6 +52,7 @@ final class SourceIntake {
             if exchange(&isBusy, with: false) { try connector.commit() }
             guard !orders.isPaused, orders.stopBy == nil else { return .distantFuture }
             guard run.channel.now >= backoff.retryAt else { return backoff.retryAt }
+            if exchange(&wasPaused, with: false) { connector.resume() }
             let waits = connector.descriptor == nil
             let batch = try connector.receive(waiting: waits ? ManagementLimits.waitSlice : .zero)
             backoff.succeed()

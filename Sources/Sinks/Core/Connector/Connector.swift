@@ -54,10 +54,14 @@ package protocol SourceConnector: Connector {
     func receive(waiting: Duration) throws(ConnectorFailure) -> SourceBatch
     /// Acknowledges everything that `receive` has returned.
     func commit() throws(ConnectorFailure)
+    /// Call it before the first `receive` after a pause, in which an operator may have changed the
+    /// position that the other system stores.
+    func resume()
     /// Why a part of the input cannot be read, while `receive` returns the rest.
     var obstacle: ConnectorFailure? { get }
 }
 
 extension SourceConnector {
+    package func resume() {}
     package var obstacle: ConnectorFailure? { nil }
 }
