@@ -15,17 +15,18 @@ struct TransferWatch {
     /// words of 8 bytes. glibc's declaration ends before them.
     private static let countWords = 15...16
 
-    private var bytes: UInt64 = 0
+    /// At the last advance.
+    private var bytes: (sent: UInt64, received: UInt64) = (0, 0)
     private var nextCheck = Instant.zero
 
-    mutating func hasAdvanced(_ descriptor: Int32) -> Bool {
+    mutating func hasAdvanced(_ descriptor: Int32, countsInput: Bool = true) -> Bool {
         let now = Deadline.now
         guard now >= nextCheck else { return false }
         nextCheck = now + Self.interval
         guard let (sent, received) = Self.counts(of: descriptor) else { return false }
-        let total = sent &+ received
-        guard total >= bytes + Self.progressBytesMin else { return false }
-        bytes = total
+        let moved = (sent &- bytes.sent) &+ (countsInput ? received &- bytes.received : 0)
+        guard moved >= Self.progressBytesMin else { return false }
+        bytes = (sent, received)
         return true
     }
 

@@ -66,7 +66,7 @@ final class MQTTSink: SinkConnector {
             let socket = try checkedSocket()
             try transfer(batch, over: socket, &progress)
             // Some brokers close the connection after a PUBACK with a failure code.
-            if progress.hasRefusal { try socket.ping(session.deadline) }
+            if progress.hasRefusal { try socket.ping(session.deadline, .oneMessage) }
             sendsAlone = progress.failure != nil
         } catch {
             if progress.started > 0, let socket = session.socket, mayBeRefusal(socket) {
@@ -92,7 +92,7 @@ final class MQTTSink: SinkConnector {
             repeat {
                 try session.maintain(waiting: session.deadline.slice(until: idleEnd))
             } while Deadline.now < idleEnd
-            if sendsAlone { try socket.ping(session.deadline) }
+            if sendsAlone { try socket.ping(session.deadline, .wholeBacklog) }
             return socket
         } catch {
             trial.recordBreak()
@@ -154,7 +154,7 @@ final class MQTTSink: SinkConnector {
             guard mayStart || progress.pending > 0 else { return }
             if let failure = socket.failure { throw failure }
             if progress.pending == 0 { deadline = deadline.renewed }
-            socket.renewWhileMoving(&deadline)
+            socket.renewWhileMoving(&deadline, .oneMessage)
             var hasRoom = mayStart
             var unacknowledged: [Int] = []
             socket.write { writer in
@@ -171,7 +171,7 @@ final class MQTTSink: SinkConnector {
                 }
             }
             if !unacknowledged.isEmpty {
-                try socket.ping(deadline)
+                try socket.ping(deadline, .oneMessage)
                 for offset in unacknowledged { progress.confirm(offset) }
                 readAcknowledgements(socket, of: batch, &progress)
                 deadline = deadline.renewed

@@ -7,6 +7,15 @@ import Sinks
 /// One TCP or TLS connection to a broker, on an event loop of its own. The loop runs only during
 /// `turn`, on the connector's thread. The owner must call `close`.
 final class RemoteSocket: LoopHandler {
+    /// Which inbound bytes renew a deadline.
+    enum Patience {
+        /// All. The response is sure to come, but may be behind the backlog of a resumed session.
+        case wholeBacklog
+        /// Those up to the first complete message. The broker may withhold the response while it
+        /// goes on sending, and nothing is published during the wait.
+        case oneMessage
+    }
+
     private static let packetBytesMax = (256 << 20) + FixedHeader.sizeMax
 
     private let loop: EventLoop
@@ -77,29 +86,32 @@ final class RemoteSocket: LoopHandler {
         } while !loop.isIdle && !needsResponse && !input.hasMessages && failure == nil
     }
 
-    func wait(_ deadline: Deadline, until isDone: () -> Bool) throws(ConnectorFailure) {
+    func wait(_ deadline: Deadline, _ patience: Patience = .wholeBacklog, until isDone: () -> Bool)
+        throws(ConnectorFailure)
+    {
         var deadline = deadline
         while !isDone() {
             if let failure { throw failure }
-            renewWhileMoving(&deadline)
+            renewWhileMoving(&deadline, patience)
             turn(waiting: .milliseconds(try deadline.slice()), needsResponse: true)
         }
     }
 
     /// A timeout means silence: on a slow link, a response waits behind other bytes. The broker
     /// must hear from the bridge during a long download too.
-    func renewWhileMoving(_ deadline: inout Deadline) {
-        guard let socket = loop.socketDescriptor(of: id), transfer.hasAdvanced(socket) else {
-            return
-        }
+    func renewWhileMoving(_ deadline: inout Deadline, _ patience: Patience) {
+        let countsInput = patience == .wholeBacklog || !input.hasMessages
+        guard let socket = loop.socketDescriptor(of: id),
+            transfer.hasAdvanced(socket, countsInput: countsInput)
+        else { return }
         deadline = deadline.renewed
         if let keepAlive, Deadline.now - lastOutput >= keepAlive / 2 { startPing() }
     }
 
     /// Returns once the broker has read everything that was written before.
-    func ping(_ deadline: Deadline) throws(ConnectorFailure) {
+    func ping(_ deadline: Deadline, _ patience: Patience) throws(ConnectorFailure) {
         startPing()
-        try wait(deadline) { input.pingsPending == 0 }
+        try wait(deadline, patience) { input.pingsPending == 0 }
     }
 
     func startPing() {
