@@ -32,7 +32,7 @@ final class MQTTSource: SourceConnector {
         let (messages, dropped) = socket.input.takeMessages()
         var batch = session.takeLosses()
         batch.dropped += dropped
-        for case (_, var message, let fault) in messages {
+        for case (_, var message, let fault) in session.takeLeftovers() + messages {
             // The session may still have the subscriptions of an earlier definition.
             guard fault != nil || topics.contains(message.topic) else {
                 batch.filtered += 1

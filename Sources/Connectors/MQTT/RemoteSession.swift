@@ -35,6 +35,8 @@ final class RemoteSession {
     private var unexplainedSessions = 0
     /// The losses that have not been reported yet.
     private var losses = SourceBatch()
+    /// The messages with QoS 0 that one closed connection has left. The broker repeats only others.
+    private var leftovers: [RemoteInput.Received] = []
 
     init(
         _ remote: RemoteBroker, clientID: String, filters: [BridgedTopics.Mapping],
@@ -136,7 +138,9 @@ final class RemoteSession {
 
     func close() {
         if let (unread, dropped) = socket?.input.takeMessages() {
-            losses.dropped += dropped + unread.count { $0.message.qos == .atMostOnce }
+            let unrepeated = unread.filter { $0.message.qos == .atMostOnce }
+            losses.dropped += dropped + (leftovers.isEmpty ? 0 : unrepeated.count)
+            if leftovers.isEmpty { leftovers = unrepeated }
         }
         // Without DISCONNECT, the will reports that the bridge is down.
         socket?.close(disconnects: stateTopic == nil)
@@ -144,6 +148,9 @@ final class RemoteSession {
         state.isConnected = false
         state.refusal = nil
     }
+
+    /// They precede the messages of the current connection.
+    func takeLeftovers() -> [RemoteInput.Received] { exchange(&leftovers, with: []) }
 
     /// A batch without messages that reports what was lost since the last call.
     func takeLosses() -> SourceBatch {
