@@ -143,8 +143,7 @@ final class MQTTSink: SinkConnector {
     ) throws(ConnectorFailure) {
         let limits = socket.input.connack?.properties ?? ConnackProperties()
         let encoder = PublishEncoder(destination, limits, version: socket.input.version)
-        let window = min(
-            Int(limits.receiveMaximum), destination.receiveMaximum ?? Self.defaultWindow)
+        let window = try awaitWindow(socket, limits)
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
@@ -185,6 +184,16 @@ final class MQTTSink: SinkConnector {
             readAcknowledgements(socket, of: batch, &progress)
             if progress.pending < before { deadline = deadline.renewed }
         }
+    }
+
+    /// The messages of a batch that may be in flight beside the bridge's state message.
+    private func awaitWindow(_ socket: RemoteSocket, _ limits: ConnackProperties)
+        throws(ConnectorFailure) -> Int
+    {
+        let most = min(Int(limits.receiveMaximum), destination.receiveMaximum ?? Self.defaultWindow)
+        var window: Int { socket.input.pendingStateID == nil ? most : most - 1 }
+        try socket.wait(session.deadline, .oneMessage) { window > 0 }
+        return window
     }
 
     /// Returns the QoS with which the message was written, if it was.

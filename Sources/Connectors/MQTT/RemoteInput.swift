@@ -21,6 +21,8 @@ struct RemoteInput {
     let version: ProtocolVersion
     var dropsWhenFull = false
     var pingsPending = 0
+    /// The packet ID of the bridge's state message, until its PUBACK arrives.
+    var pendingStateID: UInt16?
     private(set) var connack: ConnackPacket?
     private(set) var disconnect: ReasonCode?
     var suback: SubackPacket?
@@ -167,6 +169,7 @@ struct RemoteInput {
         let start = Int(body.offset)
         let id = bytes.unsafeLoadUnaligned(fromByteOffset: start, as: UInt16.self).bigEndian
         let code = body.count > 2 ? bytes.unsafeLoad(fromByteOffset: start + 2, as: UInt8.self) : 0
+        if id == pendingStateID { return pendingStateID = nil }
         acknowledgements.append((id, ReasonCode(rawValue: code) ?? .unspecifiedError))
     }
 

@@ -104,6 +104,7 @@ final class RemoteSession {
         let fields = PublishFields(
             version: socket.input.version, qos: .atLeastOnce, dup: false, retain: true,
             packetID: Self.statePacketID, topicAlias: 0, messageExpiry: nil)
+        socket.input.pendingStateID = Self.statePacketID
         socket.write {
             PublishEncoding.encode(
                 fields, topic: stateTopic, forwarded: [], subscriptionIDs: [],
