@@ -46,6 +46,7 @@ final class PostgresSink: SinkConnector {
     /// The statement for `groupRows` messages, if it has such a form.
     private let groupStatement: String?
     private var connection: PostgresConnection?
+    private var keepalive = PostgresKeepalive()
     /// The index of the address that was the primary last. It is tried first.
     private var primary = 0
     /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
@@ -106,6 +107,7 @@ final class PostgresSink: SinkConnector {
             try opened.requireWritable()
             return opened
         }
+        keepalive = try PostgresKeepalive(askingOver: opened, call)
         connection = opened
         primary = index
         return opened
@@ -215,6 +217,7 @@ final class PostgresSink: SinkConnector {
         let idle = min(milliseconds * idleFactor, Int64(Int32.max))
         connection.queue("SET LOCAL idle_in_transaction_session_timeout = \(idle)")
         connection.queue("SET LOCAL statement_timeout = \(milliseconds)")
+        for command in keepalive.commands(idleMilliseconds: idle) { connection.queue(command) }
         if let table = destination.progressTable, let queue {
             connection.queue(
                 "INSERT INTO \(table) AS p (queue, sequence, milliseconds) VALUES ($1, -1, 0) "
