@@ -75,6 +75,9 @@ final class PostgresConnection {
 
     deinit { call.finish(handle) }
 
+    /// Whether libpq has seen the connection end. A timeout does not end it.
+    var isClosed: Bool { call.status(handle) == CONNECTION_BAD }
+
     /// Notices a connection that the server has closed.
     func check() throws(ConnectorFailure) {
         guard call.consumeInput(handle) == 1 else { throw lastError }

@@ -52,7 +52,7 @@ final class PostgresSink: SinkConnector {
     /// Shrinks after a refusal, because the rows after a refused one are sent in vain.
     private var rowsMax = rowLimits.upperBound
     /// The server counts the upload of a row as idle time, so a slow link needs this many times
-    /// the timeout. It doubles whenever the server gives up.
+    /// the timeout. It doubles whenever the server gives up, or may have.
     private var idleFactor: Int64 = 1
 
     init(_ destination: PostgresDestination, name: String, _ context: ConnectorContext)
@@ -86,13 +86,18 @@ final class PostgresSink: SinkConnector {
     func dryRun(_ batch: ArraySlice<SinkMessage>) -> SendResult { send(batch, isDryRun: true) }
 
     private func send(_ batch: ArraySlice<SinkMessage>, isDryRun: Bool) -> SendResult {
+        var idleEnd = Instant.distantFuture
         do {
-            return try write(batch.prefix(rowsMax), to: open(), isDryRun: isDryRun)
+            let connection = try open()
+            idleEnd = Deadline.now + destination.timeout * idleFactor
+            return try write(batch.prefix(rowsMax), to: connection, isDryRun: isDryRun)
         } catch {
-            if error.kind != .message { close() }
-            if error.reason.contains("SQLSTATE \(Self.idleTimeoutState)") {
+            // With TLS, the close often hides the server's error.
+            let isLateClose = connection?.isClosed == true && Deadline.now >= idleEnd
+            if isLateClose || error.reason.contains("SQLSTATE \(Self.idleTimeoutState)") {
                 idleFactor = min(2 * idleFactor, Self.idleFactorMax)
             }
+            if error.kind != .message { close() }
             return SendResult(handled: 0, failure: error)
         }
     }
