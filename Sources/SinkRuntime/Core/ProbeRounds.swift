@@ -17,11 +17,8 @@ struct ProbeRounds {
     }
 
     /// When a probe may be a later message of a held one's topic. If it is accepted, the held one
-    /// becomes a dead letter, even if an outage has just ended. After `throttledRounds`, any may,
-    /// except with `never`.
+    /// becomes a dead letter, even if an outage has just ended. After `throttledRounds`, any may.
     enum Overtaking {
-        /// A probe does not pass a message of its publisher either, so an outage reorders nothing.
-        case never
         case always
         /// Until a second message is refused, which suggests an outage or a rate limit.
         case once
@@ -53,7 +50,7 @@ struct ProbeRounds {
     /// A later round takes a twentieth of the longest pause.
     private static let roundTime = SinkLimits.retryDelayMax / 20
 
-    let overtaking: Overtaking
+    private let overtaking: Overtaking
     /// The sequence numbers of the first two refused messages.
     private var firstRefused: Set<UInt64> = []
     private var survey = SenderSurvey()
@@ -77,7 +74,7 @@ struct ProbeRounds {
 
     /// The senders of the waiting messages, once their refusals have outlasted most outages.
     var longRefused: (topics: Int, publishers: Int)? {
-        rounds > Self.shortRounds && !mustPause && overtaking != .never ? survey.counts : nil
+        rounds > Self.shortRounds && !mustPause ? survey.counts : nil
     }
 
     mutating func recordRefusal(at offset: Int, in waiting: WaitingMessages) {
@@ -110,18 +107,13 @@ struct ProbeRounds {
     }
 
     private var mayOvertake: Bool {
-        if overtaking == .never { return false }
         if overtaking == .always || rounds > Self.throttledRounds { return true }
         return firstRefused.count < 2 && (overtaking == .once || rounds > Self.shortRounds)
     }
 
     private func maySend(_ offset: Int, of waiting: WaitingMessages) -> Bool {
-        let (topic, publisher) = (waiting[offset].topic, waiting[offset].clientID)
-        return mayOvertake
-            || !(0..<offset).contains {
-                waiting[$0].topic == topic
-                    || overtaking == .never && waiting[$0].clientID == publisher
-            }
+        let topic = waiting[offset].topic
+        return mayOvertake || !(0..<offset).contains { waiting[$0].topic == topic }
     }
 
     private mutating func beginRound(_ waiting: WaitingMessages, held: Int) {

@@ -5,6 +5,8 @@ import Sinks
 ///
 /// While messages are held, `ProbeRounds` looks for one that is accepted. That message ends the
 /// run. It shows that the destination works, so the older ones that are still refused are at fault.
+/// A destination that is half down also accepts some messages, and gives handler errors for the
+/// others. After such an error, `PublisherProbes` therefore tries every waiting publisher.
 ///
 /// Owned by a `SinkMachine`.
 struct RefusalRun {
@@ -31,8 +33,10 @@ struct RefusalRun {
     /// The first of those that have used this partition, up to one more than a few.
     private var topics: [[UInt8]] = []
     private var publishers: [[UInt8]] = []
-    /// Set while messages are held.
-    var probes: ProbeRounds?
+    private var failing = FailingSenders()
+    /// One of these is set while messages are held.
+    private var probes: ProbeRounds?
+    private var publisherProbes: PublisherProbes?
 
     /// With 0, nothing is held.
     init(blockAfter: Int, isBridge: Bool = false) {
@@ -42,6 +46,9 @@ struct RefusalRun {
     }
 
     var isOngoing: Bool { blame.refusals > 0 }
+    var isHolding: Bool { probes != nil || publisherProbes != nil }
+    /// Whether the messages at hand have not sufficed to end the run.
+    var hasPaused: Bool { (probes?.hasPaused ?? publisherProbes?.hasPaused) == true }
 
     /// Turns the failure of a single message into its refusal, if it may be one. A handler error
     /// must repeat first, except in a probe, which is only held.
@@ -55,7 +62,7 @@ struct RefusalRun {
         if failure.kind == .message { return refusal(.refused) }
         // Without holding, an outage would turn every message into a dead letter.
         guard failure.isHandlerError, holdsMessages else { return result }
-        guard errors >= Self.handlerErrorsMin || probes != nil else {
+        guard errors >= Self.handlerErrorsMin || isHolding else {
             handlerErrors = errors
             return result
         }
@@ -68,44 +75,104 @@ struct RefusalRun {
 
     /// Returns false if the message becomes a dead letter now.
     mutating func holds(
-        _ rejection: SendResult.Rejection, at offset: Int, in waiting: WaitingMessages
+        _ rejection: SendResult.Rejection, at offset: Int, in waiting: WaitingMessages,
+        now: Instant
     ) -> Bool {
         let isExpected = rejection.evidence == .suspicious && refusesSelectively
         let evidence = isExpected ? .refused : rejection.evidence
         let isRepeat = waiting[note: offset].refusal != nil
-        let verdict = blame.recordRefusal(
-            of: waiting.sequence(at: offset), evidence, isRepeat: isRepeat)
+        var sequence = waiting.sequence(at: offset)
+        if let handlerError {
+            // The verdict on a held message must outlast its repetitions, however slow they are.
+            if !isHolding, !isRepeat { failing.forgetOld(now: now) }
+            publisherProbes?.recordFailure(handlerError)
+            failing.recordFailure(at: offset, in: waiting, now: now)
+            // A later message that was accepted says nothing about a sender that is new to this.
+            if !failing.isAtFault(for: waiting[offset]) { sequence = .max }
+        }
+        let verdict = blame.recordRefusal(of: sequence, evidence, isRepeat: isRepeat)
         guard verdict == .held else {
             if isRepeat { recordSelectiveRefusal() }
             return false
         }
-        // Rounds that may overtake would make dead letters at the end of an outage.
-        if probes == nil || handlerError != nil && probes?.overtaking != .never {
+        if handlerError != nil {
+            // Rounds that may overtake would make dead letters at the end of an outage.
+            probes = nil
+            if publisherProbes == nil { publisherProbes = PublisherProbes() }
+        } else if !isHolding {
             probes = ProbeRounds(
                 isRefusalLasting: isBridge && evidence == .refused, overtaking(after: evidence))
         }
         return true
     }
 
+    /// Call it for a held message, once the finished messages of its batch are removed.
+    mutating func recordHeld(at offset: Int, in waiting: WaitingMessages) {
+        probes?.recordRefusal(at: offset, in: waiting)
+    }
+
+    /// Returns nil if the sink pauses, or if the run has ended. `isDue` says that the last pause is
+    /// over.
+    mutating func nextProbe(in waiting: WaitingMessages, isDue: Bool, now: Instant)
+        -> ProbeRounds.Probe?
+    {
+        guard publisherProbes != nil else {
+            return probes?.next(in: waiting, isDue: isDue, now: now)
+        }
+        if isDue, publisherProbes?.endPause() == true { failing.forgetOld(now: now) }
+        // A known bad device would slow all others if each of its messages needed a whole round.
+        let isKnown = publisherProbes?.accepted != nil && failing.areAllAtFault
+        if !isKnown, let offset = publisherProbes?.next(in: waiting) {
+            return .single(offset: offset)
+        }
+        if let accepted = publisherProbes?.accepted, publisherProbes?.isCutShort == false,
+            failing.areFew
+        {
+            failing.blameAll()
+            end(blamingBefore: accepted)
+        }
+        publisherProbes?.pause()
+        return nil
+    }
+
+    /// Ends the round after a failure that is not a refusal.
+    mutating func abandonRound() {
+        probes?.abandonRound()
+        publisherProbes?.abandonRound()
+    }
+
+    /// `offsets` ascend.
+    mutating func recordAcceptance(
+        of offsets: some BidirectionalCollection<Int>, in waiting: WaitingMessages
+    ) {
+        guard let last = offsets.last else { return }
+        if !failing.isEmpty {
+            for offset in offsets { failing.recordAcceptance(of: waiting[offset]) }
+        }
+        let sequence = waiting.sequence(at: last)
+        guard publisherProbes != nil, last > 0 else { return end(blamingBefore: sequence) }
+        publisherProbes?.recordAcceptance(of: waiting[last], sequence: sequence)
+    }
+
     /// Call it when a message that was held becomes a dead letter.
     mutating func recordSelectiveRefusal() { refusesSelectively = true }
 
     private func overtaking(after evidence: Blame.Evidence) -> ProbeRounds.Overtaking {
-        if handlerError != nil { return .never }
         guard isBridge, evidence != .refused else { return .always }
         return evidence == .suspicious || refusesSelectively ? .once : .onceAfterShortRounds
     }
 
     /// Until the next call, refused messages before `sequence` become dead letters at once.
-    mutating func end(blamingBefore sequence: UInt64) {
+    private mutating func end(blamingBefore sequence: UInt64) {
         blame.recordAcceptance(blamingBefore: sequence)
         blamedBytes = 0
-        probes = nil
+        stopHolding()
     }
 
     mutating func stopHolding(blamingBefore sequence: UInt64? = nil) {
         blame.stopHolding(blamingBefore: sequence)
         probes = nil
+        publisherProbes = nil
     }
 
     mutating func recordSender(of message: SinkMessage) {
@@ -143,7 +210,7 @@ struct RefusalRun {
 
     /// Explains a pause.
     func failure(_ reason: String) -> ConnectorFailure {
-        if let handlerError { return handlerError }
+        if let failure = handlerError ?? publisherProbes?.failure { return failure }
         let refusals = blame.refusals
         let subject = refusals == 1 ? "a message was" : "\(refusals) messages in a row were"
         return ConnectorFailure(

@@ -37,7 +37,7 @@ struct SenderSurvey {
     /// Up to this many publishers and topics may well be faulty devices.
     static let fewSenders = 3
     /// More probes than this would say nothing new about the destination.
-    private static let probesMax = 256
+    static let probesMax = 256
 
     private var topics: Set<[UInt8]> = []
     /// Topics of which only refused probes have been seen. Their next message is a probe too, so

@@ -84,7 +84,7 @@ package struct SinkMachine {
     package var isEmpty: Bool { waiting.isEmpty && letters.isEmpty }
 
     /// Whether the caller should read further ahead than usual, to get past refused messages.
-    package var isSearching: Bool { refusals.probes?.hasPaused == true }
+    package var isSearching: Bool { refusals.hasPaused }
 
     package var waitingBytes: Int { waiting.byteCount }
 
@@ -135,7 +135,7 @@ package struct SinkMachine {
     /// Ends the wait after a failure, because its cause has probably gone.
     package mutating func retryNow() {
         backoff.retryNow()
-        refusals.probes?.abandonRound()
+        refusals.abandonRound()
     }
 
     // MARK: Decisions
@@ -147,7 +147,7 @@ package struct SinkMachine {
         if wallTime >= nextExpiryScan { expire(at: wallTime) }
         guard !isEmpty else { return .wait(until: .distantFuture) }
         if exchange(&hasUnstoredDrops, with: false) { return .storeDrops }
-        if letters.isEmpty, refusals.probes != nil { return probe(now: now, isFull: isFull) }
+        if letters.isEmpty, refusals.isHolding { return probe(now: now, isFull: isFull) }
         guard now >= backoff.retryAt else { return .wait(until: backoff.retryAt) }
         guard letters.isEmpty else {
             return .deadLetter(letters.prefix(ManagementLimits.writeMessages).map(\.letter))
@@ -163,9 +163,12 @@ package struct SinkMachine {
 
     private mutating func probe(now: Instant, isFull: Bool) -> Action {
         let isDue = now >= backoff.retryAt
-        switch refusals.probes?.next(in: waiting, isDue: isDue, now: now) {
+        switch refusals.nextProbe(in: waiting, isDue: isDue, now: now) {
         case .single(let offset): return send(from: offset, messagesMax: 1, now: now)
         case .batch(let offset): return send(from: offset, messagesMax: size.limit, now: now)
+        case nil where !refusals.isHolding:
+            backoff.succeed()
+            return send(from: 0, messagesMax: 1, now: now)
         case nil:
             if isFinishingSource
                 ? refusals.blameRest(waiting) : isFull && refusals.blameOlderHalf(of: waiting)
@@ -200,12 +203,12 @@ package struct SinkMachine {
         if isHandlerError, result.failure == nil { counts.retried += count }
         let handled = min(max(result.handled, 0), count)
         if isDryRun, handled > 0, result.rejections.isEmpty, !result.wroteNothing {
-            refusals.end(blamingBefore: waiting.sequence(at: sentOffset))
+            refusals.recordAcceptance(of: [sentOffset], in: waiting)
             return backoff.succeed()
         }
-        settle(sentOffset..<sentOffset + handled, result)
+        settle(sentOffset..<sentOffset + handled, result, now: now)
         size.recordDone(handled)
-        if handled > 0, refusals.probes == nil { backoff.succeed() }
+        if handled > 0, !refusals.isHolding { backoff.succeed() }
         let stall = handled == 0 ? ConnectorFailure(.temporary, "nothing was confirmed") : nil
         if handled < count, let failure = result.failure ?? stall {
             fail(count - handled, failure, now: now)
@@ -227,7 +230,7 @@ package struct SinkMachine {
         if cause.isHandlerError, refusals.refusesSelectively, isSmaller || refusals.isRepeating {
             backoff.retryNow()
         }
-        refusals.probes?.abandonRound()
+        refusals.abandonRound()
     }
 
     private func namingOldest(_ cause: ConnectorFailure) -> ConnectorFailure {
@@ -246,7 +249,7 @@ package struct SinkMachine {
         }
         if let failure {
             backoff.fail(failure, now: now)
-        } else if refusals.probes == nil {
+        } else if !refusals.isHolding {
             backoff.succeed()
         }
     }
@@ -260,15 +263,15 @@ package struct SinkMachine {
     package mutating func takeCounts() -> SinkCounts { exchange(&counts, with: SinkCounts()) }
 
     /// Finishes, sets aside or holds each message that the destination has handled.
-    private mutating func settle(_ offsets: Range<Int>, _ result: SendResult) {
+    private mutating func settle(_ offsets: Range<Int>, _ result: SendResult, now: Instant) {
         let rejections = Dictionary(result.rejections.map { (sentOffset + $0.offset, $0) }) {
             first, _ in first
         }
         let accepted = offsets.lazy.filter { rejections[$0] == nil }
         var done: [Int] = []
         var held: [UInt64] = []
-        if !result.wroteNothing, let last = accepted.last {
-            refusals.end(blamingBefore: waiting.sequence(at: last))
+        if !result.wroteNothing, !accepted.isEmpty {
+            refusals.recordAcceptance(of: accepted, in: waiting)
             if sentOffset > 0 {
                 done = setAside(overtakenOn: Set(Array(accepted).map { waiting[$0].topic }))
             }
@@ -280,7 +283,7 @@ package struct SinkMachine {
                 done.append(offset)
                 continue
             }
-            if refusals.holds(rejection, at: offset, in: waiting) {
+            if refusals.holds(rejection, at: offset, in: waiting, now: now) {
                 waiting.setRefusal(rejection.reason, at: offset)
                 held.append(waiting.sequence(at: offset))
             } else {
@@ -290,7 +293,7 @@ package struct SinkMachine {
         }
         remove(done)
         for sequence in held {
-            refusals.probes?.recordRefusal(at: waiting.count(before: sequence), in: waiting)
+            refusals.recordHeld(at: waiting.count(before: sequence), in: waiting)
         }
     }
 

@@ -1,0 +1,67 @@
+import Base
+import Sinks
+
+/// The senders whose messages have lately got a handler error. A few are bad devices, and more are
+/// a partial outage.
+///
+/// Owned by a `RefusalRun`, with at most `SenderSurvey.manySenders` entries.
+struct FailingSenders {
+    private struct Sender {
+        let publisher: [UInt8]
+        /// Set if the publisher had only one message waiting on this topic. Some devices take a new
+        /// client ID for each message, so only the topic identifies them.
+        let topic: [UInt8]?
+        let failedAt: Instant
+        /// Whether none of its messages has been accepted since.
+        var isFailing = true
+        /// Whether it has failed while nearly all other senders were accepted.
+        var isAtFault = false
+
+        func hasSent(_ message: SinkMessage) -> Bool {
+            message.clientID == publisher || message.topic == topic
+        }
+    }
+
+    /// Longer than the pause between two rounds of probes.
+    private static let memoryTime = SinkLimits.retryDelayMax * 2
+
+    /// The latest failure is last.
+    private var senders: [Sender] = []
+
+    var isEmpty: Bool { senders.isEmpty }
+    var areFew: Bool { senders.count(where: \.isFailing) <= SenderSurvey.fewSenders }
+    /// Whether only known bad devices fail.
+    var areAllAtFault: Bool { senders.allSatisfy { $0.isAtFault || !$0.isFailing } }
+
+    func isAtFault(for message: SinkMessage) -> Bool {
+        senders.contains { $0.isAtFault && $0.hasSent(message) }
+    }
+
+    mutating func recordFailure(at offset: Int, in waiting: WaitingMessages, now: Instant) {
+        let message = waiting[offset]
+        let isRegular = (offset + 1..<waiting.count).contains {
+            waiting[$0].clientID == message.clientID && waiting[$0].topic == message.topic
+        }
+        let sender = Sender(
+            publisher: message.clientID, topic: isRegular ? nil : message.topic, failedAt: now,
+            isAtFault: isAtFault(for: message))
+        senders = senders.filter { !$0.hasSent(message) }.suffix(SenderSurvey.manySenders - 1)
+        senders.append(sender)
+    }
+
+    mutating func recordAcceptance(of message: SinkMessage) {
+        for index in senders.indices where senders[index].hasSent(message) {
+            senders[index].isFailing = false
+        }
+    }
+
+    mutating func blameAll() {
+        for index in senders.indices where senders[index].isFailing {
+            senders[index].isAtFault = true
+        }
+    }
+
+    mutating func forgetOld(now: Instant) {
+        senders.removeAll { now - $0.failedAt > Self.memoryTime }
+    }
+}
