@@ -18,6 +18,12 @@ package struct Backoff {
         delay = min(delay * 2, SinkLimits.retryDelayMax)
     }
 
+    /// For a failure whose retry changes something. The next delay stays as it is.
+    mutating func failWithoutPause(_ failure: ConnectorFailure) {
+        self.failure = failure
+        retryAt = .zero
+    }
+
     mutating func succeed() {
         failure = nil
         retryNow()

@@ -225,7 +225,13 @@ package struct SinkMachine {
         let failure = cause.suspect != nil && isAlone ? namingOldest(cause) : cause
         // A retry that changes something need not wait longer.
         if isSmaller, cause.suspect != nil { backoff.retryNow() }
-        backoff.fail(failure, now: now)
+        if !isSmaller, size.limit < count, cause.kind == .temporary, cause.retryAfter == nil {
+            // A `SizeTrial` follows at once. A limit of rate then still applies, so that the pauses
+            // earn only full batches.
+            backoff.failWithoutPause(failure)
+        } else {
+            backoff.fail(failure, now: now)
+        }
         // This destination is known to fail on some messages, and the others wait for the verdict.
         if cause.isHandlerError, refusals.refusesSelectively, isSmaller || refusals.isRepeating {
             backoff.retryNow()
