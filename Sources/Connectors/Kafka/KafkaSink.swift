@@ -70,6 +70,7 @@ final class KafkaSink: SinkConnector {
         var targets: [Target] = []
         var reports = KafkaReports()
         var hasFoundForbidden = false
+        var longestWait: Duration?
         do {
             if topics.isFull { close() }
             let handle = try client.open()
@@ -84,7 +85,8 @@ final class KafkaSink: SinkConnector {
                     progress.reject(progress.start(), reason, evidence)
                 }
             }
-            try awaitReports(&progress, count: targets.count, bytes: bytes) { report, progress in
+            longestWait = try awaitReports(&progress, count: targets.count, bytes: bytes) {
+                report, progress in
                 let offset = Int(bitPattern: report._private)
                 guard case .topic(_, let name) = targets[offset] else { return }
                 guard let error = reports.add(report, at: offset, topic: name) else {
@@ -101,7 +103,8 @@ final class KafkaSink: SinkConnector {
         } catch {
             progress.fail(error)
         }
-        let result = progress.result
+        var result = progress.result
+        result.longestWait = longestWait
         guard let failure = progress.failure else { return (result, false) }
         confirmed.formUnion(reports.writtenInOrder.map { batch[batch.startIndex + $0].id })
         topics.forgetLookups()
@@ -112,12 +115,14 @@ final class KafkaSink: SinkConnector {
         return (whole, hasFoundForbidden)
     }
 
-    /// Passes the report of each pending message to `body`, which ends it in `progress`.
+    /// Passes the report of each pending message to `body`, which ends it in `progress`. Returns
+    /// the longest wait for a report.
     private func awaitReports(
         _ progress: inout BatchProgress, count: Int, bytes: Int,
         _ body: (rd_kafka_message_t, inout BatchProgress) -> Void
-    ) throws(ConnectorFailure) {
+    ) throws(ConnectorFailure) -> Duration {
         var deadline = client.deadline
+        var (lastReport, longestWait) = (Deadline.now, Duration.zero)
         // On a slow link, the endless retries of a refused request look like one long upload.
         var uploadEnd: UInt64?
         while progress.pending > 0 {
@@ -129,12 +134,15 @@ final class KafkaSink: SinkConnector {
                 }
                 deadline = deadline.renewed
                 uploadEnd = nil
+                longestWait = max(longestWait, Deadline.now - lastReport)
+                lastReport = Deadline.now
             }
             guard let sockets = client.handle?.sockets, sockets.hasTransferred() else { continue }
             let end = uploadEnd ?? sockets.sentBytes + 2 * UInt64(bytes)
             uploadEnd = end
             if sockets.sentBytes <= end { deadline = deadline.renewed }
         }
+        return longestWait
     }
 
     /// A smaller batch helps against a quota. A single message is not to blame for a silence.

@@ -213,7 +213,7 @@ package struct SinkMachine {
         if handled < count, let failure = result.failure ?? stall {
             fail(count - handled, failure, now: now)
         } else if !refusals.isOngoing {
-            size.recordSuccess(of: count, after: now - sentAt)
+            size.recordSuccess(of: count, after: result.longestWait ?? now - sentAt)
         }
     }
 

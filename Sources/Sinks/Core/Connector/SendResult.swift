@@ -27,6 +27,9 @@ package struct SendResult: Equatable, Sendable {
     /// do not show that the destination works.
     package let wroteNothing: Bool
 
+    /// The longest wait for a response, if the batch took several that each had a timeout.
+    package var longestWait: Duration?
+
     /// How the attempt has ended. A destination that takes no message for now is unreachable.
     package var outcome: Blame.Outcome {
         if let failure { return failure.kind == .message ? .refused : .unreachable }
