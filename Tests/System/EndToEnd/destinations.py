@@ -224,11 +224,14 @@ class PgBouncer(Program):
 
 
 class Kafka:
-    """librdkafka's mock cluster, in this process. It keeps only 5 MiB for each partition."""
+    """librdkafka's mock cluster, in this process. It keeps only 5 MiB for each partition.
+
+    It checks no sequence numbers. `relays.KafkaLink` adds that.
+    """
 
     PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR = 0, 1, 8, 9, 10
 
-    def __init__(self):
+    def __init__(self, brokers=1):
         self.library = library = ctypes.CDLL("librdkafka.so.1")
         for function in (library.rd_kafka_conf_new, library.rd_kafka_new, library.rd_kafka_mock_cluster_new):
             function.restype = ctypes.POINTER(ctypes.c_byte)
@@ -236,7 +239,7 @@ class Kafka:
         settings = library.rd_kafka_conf_new()
         library.rd_kafka_conf_set_log_cb(settings, None)
         self.client = library.rd_kafka_new(0, settings, None, ctypes.c_size_t(0))
-        self.cluster = library.rd_kafka_mock_cluster_new(self.client, 1)
+        self.cluster = library.rd_kafka_mock_cluster_new(self.client, brokers)
         self.address = library.rd_kafka_mock_cluster_bootstraps(self.cluster).decode()
 
     def start(self):
@@ -259,6 +262,9 @@ class Kafka:
 
     def heal(self, request):
         self.library.rd_kafka_mock_clear_request_errors(self.cluster, request)
+
+    def limit_version(self, request, most):
+        self.library.rd_kafka_mock_set_apiversion(self.cluster, request, 0, most)
 
     def create_topic(self, topic, partitions):
         self.library.rd_kafka_mock_topic_create(self.cluster, topic.encode(), partitions, 1)

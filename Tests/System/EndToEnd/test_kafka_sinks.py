@@ -5,6 +5,7 @@ import unittest
 
 import destinations
 from destinations import Kafka, running
+from relays import KafkaLink
 from test_connectors import NUMBERS, ConnectorTest
 
 CORRUPT, UNKNOWN_TOPIC, NO_LEADER, NOT_LEADER, TIMED_OUT, TOO_LARGE, INVALID_TOPIC = 2, 3, 5, 6, 7, 10, 17
@@ -15,12 +16,15 @@ ALWAYS = 5000
 
 @unittest.skipUnless(destinations.KCAT, destinations.REMEDY)
 class SinkTest(ConnectorTest):
+    brokers = 1
+
     def setUp(self):
         super().setUp()
-        self.kafka = running(self, Kafka())
+        self.kafka = running(self, Kafka(self.brokers))
+        self.link = running(self, KafkaLink(self.kafka))
 
     def sink(self, topic="t", **options):
-        self.create(kafka={"servers": [self.kafka.address], "topic": topic, **options})
+        self.create(kafka={"servers": self.link.servers, "topic": topic, **options})
 
     def values(self, topic="t"):
         return [value for _, value in self.kafka.messages(topic)]
@@ -56,11 +60,11 @@ class ErrorClassTests(SinkTest):
                 self.kafka.heal(Kafka.PRODUCE)
                 self.expect(backlog=0, deadLetters=0, delivered=1)
 
-    def test_too_few_replicas_are_named_and_blame_no_message(self):
+    def test_too_few_replicas_are_suggested_and_blame_no_message(self):
         self.sink(timeout="4s")
         self.kafka.fail_produce(*[FEW_REPLICAS] * ALWAYS)
         self.publish("kept")
-        self.expect("Not enough in-sync replicas", state="retrying")
+        self.expect("check the topic's in-sync replicas", state="retrying")
         self.assertNotIn("skip", self.status["lastError"])
 
     def test_a_confirmed_record_is_not_sent_again(self):
@@ -73,6 +77,74 @@ class ErrorClassTests(SinkTest):
         self.node.api("POST", self.path + "/resume")
         self.expect(backlog=0)
         self.assertEqual(sorted(self.values(), key=int), NUMBERS)
+
+
+class OrderTests(SinkTest):
+    """Each request has one record, and several are ready before the first response."""
+
+    brokers = 2
+    RECORDS = tuple(f"<{number}>".ljust(1100, ".") for number in range(6))
+
+    def setUp(self):
+        super().setUp()
+        self.kafka.create_topic("t", 1)
+        self.kafka.set_leader("t", 0, 1)
+        self.link.round_trip = 0.05
+
+    def backlog(self, **options):
+        self.use("sinks", self.name)
+        kafka = {"servers": self.link.servers, "topic": "t", "maximumRecordSize": "2KiB"} | options
+        self.node.api("PUT", self.path + "?pause=true", {"topics": ["t/#"], "kafka": kafka})
+        self.publish(*self.RECORDS)
+        self.node.api("POST", self.path + "/resume")
+
+    def assert_written(self, records):
+        self.expect(backlog=0)
+        self.assertEqual([value[:3] for value in self.values()], [record[:3] for record in records])
+
+    def test_a_replica_that_returns_between_two_requests_costs_no_record(self):
+        codes = iter([FEW_REPLICAS])
+        self.link.refuse = lambda *_: next(codes, 0)
+        self.backlog()
+        self.assert_written(self.RECORDS)
+
+    def test_no_record_overtakes_one_that_is_retried_until_the_timeout(self):
+        self.link.refuse = lambda _, records: FEW_REPLICAS * (b"<0>" in records)
+        self.backlog(timeout="2s")
+        self.expect(state="retrying")
+        self.link.refuse = lambda *_: 0
+        self.assert_written(self.RECORDS)
+
+    def test_a_new_leader_gets_the_refused_request_first(self):
+        def move(*_):
+            self.link.refuse = lambda *_: 0
+            self.kafka.set_leader("t", 0, 2)
+            return NOT_LEADER
+        self.link.refuse = move
+        self.backlog()
+        self.assert_written(self.RECORDS)
+
+    def test_no_record_overtakes_one_that_shares_its_request_with_a_refused_one(self):
+        self.link.refuse = lambda _, records: TOO_LARGE * (b"<1>" in records)
+        self.backlog(maximumRecordSize="3KiB")
+        self.assert_written(self.RECORDS[:1] + self.RECORDS[2:])
+        self.expect(deadLetters=1)
+
+
+class SlowLinkTests(SinkTest):
+    def setUp(self):
+        super().setUp()
+        self.link = running(self, KafkaLink(self.kafka, rate=32 << 10))
+        self.sink(timeout="3s")
+
+    def test_an_upload_may_outlast_the_timeout(self):
+        self.publish("x" * (256 << 10))
+        self.expect(delivered=1, retried=0)
+
+    def test_endless_retries_are_not_shown_as_running(self):
+        self.link.refuse = lambda *_: FEW_REPLICAS
+        self.publish("x" * (64 << 10))
+        self.expect("in-sync replicas", state="retrying")
 
 
 class TemplateTests(SinkTest):
