@@ -12,7 +12,8 @@ import unittest
 import destinations
 from destinations import Mosquitto, running
 from harness import wait_until
-from mqtt_client import Message
+from mqtt_client import PUBACK, PUBLISH, Message, packet, prefixed
+from relays import Relay, mqtt_packets
 from test_connectors import NUMBERS, ConnectorTest
 
 COUNT = 10_000
@@ -153,3 +154,53 @@ class BridgeRefusalTests(ConnectorTest):
         self.publish(*NUMBERS, topic="r/1")
         self.assert_receives(reader, *NUMBERS)
         self.expect(backlog=0, deadLetters=1, dropped=0)
+
+
+@unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
+class LatePubackTests(ConnectorTest):
+    def setUp(self):
+        super().setUp()
+        self.remote = running(self, Mosquitto())
+        self.relay = running(self, Relay(self.remote.port, mqtt_packets))
+
+    def test_messages_with_qos_0_that_arrive_meanwhile_are_published(self):
+        device = self.subscriber(self.node, "prices")
+        self.create(mqtt={"address": self.relay.address, "timeout": "2s", "inbound": {"topics": ["prices"]}})
+        backend = self.subscriber(self.remote)
+
+        def download(data, _):
+            if data[0] >> 4 != PUBACK:
+                return data
+            self.relay.download = lambda data, _: data
+            return b"".join(packet(PUBLISH, prefixed("prices") + b"\0" + text.encode(), 0) for text in NUMBERS)
+
+        self.relay.download = download
+        self.publish("reading")
+        self.assert_receives(backend, "reading", "reading")
+        self.assert_receives(device, *NUMBERS)
+        self.expect(backlog=0, dropped=0)
+
+    def test_the_state_message_counts_against_receive_maximum(self):
+        in_flight, peaks = set(), []
+
+        def upload(data, _):
+            if data[0] >> 4 == PUBLISH:
+                in_flight.add(data[4 + data[3]:][:2])
+                peaks.append(len(in_flight))
+            return data
+
+        def download(data, _):
+            if data[0] >> 4 == PUBACK:
+                time.sleep(1 if len(peaks) == 1 else 0)
+                in_flight.discard(data[2:4])
+            return data
+
+        self.relay.upload, self.relay.download = upload, download
+        for most in (1, 2):
+            peaks.clear()
+            self.create(mqtt={"address": self.relay.address, "version": "3.1.1", "receiveMaximum": most,
+                              "remoteStateTopic": "state"})
+            self.publish(*NUMBERS[:4])
+            self.expect(backlog=0, delivered=4)
+            self.assertLessEqual(max(peaks), most)
+            self.node.api("DELETE", self.path + "?purge=true")

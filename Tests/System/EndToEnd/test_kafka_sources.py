@@ -5,6 +5,7 @@ import unittest
 import destinations
 from destinations import Kafka, running
 from harness import wait_until
+from relays import KafkaLink
 from test_connectors import NUMBERS, ConnectorTest
 
 UNKNOWN_TOPIC, NOT_LEADER, COORDINATOR_LOADING, NOT_COORDINATOR, UNKNOWN_MEMBER = 3, 6, 14, 16, 25
@@ -64,6 +65,33 @@ class OffsetTests(SourceTest):
         self.source(start="latest")
         self.assert_once("added")
 
+    def test_latest_reads_a_topic_from_the_time_at_which_it_was_missing(self):
+        self.produce("old")
+        self.kafka.fail_topic("orders", UNKNOWN_TOPIC)
+        link = running(self, KafkaLink(self.kafka))
+        self.source(start="latest", servers=link.servers)
+        self.expect("Unknown topic")
+        link.relays[0].is_refusing = True
+        self.kafka.fail_topic("orders", 0)
+        self.produce(*NUMBERS)
+        link.relays[0].is_refusing = False
+        self.assert_once(*NUMBERS)
+
+    def test_a_resume_follows_an_offset_that_was_reset(self):
+        self.produce(*NUMBERS)
+        link = running(self, KafkaLink(self.kafka))
+        self.source(servers=link.servers)
+        self.assert_receives(self.reader, *NUMBERS)
+        wait_until(lambda: [self.kafka.offset("g", "orders", number) for number in (0, 1)] == [len(NUMBERS), 0])
+        self.node.api("POST", self.path + "/pause")
+        self.expect(state="paused")
+        # The next renewal of the offsets shows that the source's thread has seen the pause.
+        link.answered.clear()
+        wait_until(lambda: Kafka.OFFSET_COMMIT in link.answered)
+        self.kafka.set_offset("g", "orders", 20)
+        self.node.api("POST", self.path + "/resume")
+        self.assert_once(*NUMBERS[20:])
+
     def test_a_refused_commit_repeats_no_record(self):
         self.source()
         # The ends of the empty partitions are committed first.
@@ -107,6 +135,18 @@ class StallTests(SourceTest):
         self.expect("gives no records", state="retrying")
         self.kafka.heal(Kafka.FETCH)
         self.assert_once(*NUMBERS)
+
+    def test_a_busy_partition_does_not_hide_one_without_a_leader(self):
+        # The mock gives one of these records to each fetch, so they last for more than a minute.
+        count = 4000
+        self.kafka.kcat("-P", "-t", "orders", "-p", "0", "-X", "batch.num.messages=1", stdin="busy\n" * count)
+        self.kafka.set_leader("orders", 1, -1)
+        self.reader.close()
+        self.source(servers=running(self, KafkaLink(self.kafka, round_trip=0.02)).servers)
+        self.expect("partition 1 of Kafka topic orders has no leader", state="retrying")
+        self.assertIn(self.status["delivered"], range(1, count))
+        self.kafka.set_leader("orders", 1, 1)
+        self.expect(state="running")
 
 
 class DeletedTopicTests(SourceTest):

@@ -6,6 +6,7 @@ import unittest
 
 import destinations
 from destinations import Mosquitto, Postgres, Web, running
+from relays import Relay
 from slow_link import SlowLink
 from test_connectors import ConnectorTest
 
@@ -71,6 +72,21 @@ class SlowLinkTests(ConnectorTest):
         link = self.link(database)
         self.create(postgres=database.login() | {
             "address": link.address, "timeout": TIMEOUT, "table": "pictures", "columns": {"body": "${payload}"}})
+        self.publish(LARGE)
+        self.expect(backlog=0, delivered=1)
+        self.assertEqual(database.rows("SELECT body FROM pictures"), [(LARGE,)])
+
+    @unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
+    def test_a_postgres_sink_allows_more_time_if_the_close_hides_the_servers_error(self):
+        database = running(self, Postgres())
+        self.cluster.write("postgres.secret", database.password)
+        database.run("CREATE TABLE pictures (body text)")
+        # With TLS, libpq often loses the error in this way.
+        relay = running(self, Relay(database.port))
+        relay.download = lambda data, _: None if b"25P03" in data else data
+        self.create(postgres=database.login() | {
+            "address": self.link(relay).address, "timeout": TIMEOUT, "table": "pictures",
+            "columns": {"body": "${payload}"}})
         self.publish(LARGE)
         self.expect(backlog=0, delivered=1)
         self.assertEqual(database.rows("SELECT body FROM pictures"), [(LARGE,)])
