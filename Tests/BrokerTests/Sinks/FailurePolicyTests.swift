@@ -143,6 +143,143 @@ struct FailurePolicyTests {
         #expect(sink.letters.count == 2)
     }
 
+    /// A handler that fails any batch with a bad message. A request takes `time`.
+    private static func handler(
+        taking time: Duration = .milliseconds(5), failing isBad: @escaping (UInt64) -> Bool
+    ) -> ModelSink.Destination {
+        { numbers, now in
+            now = now + time
+            return numbers.contains(where: isBad)
+                ? handlerError() : SendResult(handled: numbers.count)
+        }
+    }
+
+    @Test(
+        "a handler that fails for more than three of its publishers causes no letter",
+        arguments: [(4, 5), (4, 16), (20, 21), (50, 200)] as [(UInt64, UInt64)])
+    func partialOutage(failing: UInt64, publishers: UInt64) throws {
+        var sink = try ModelSink(destination: Self.http)
+        // The failing publishers are spread among the others.
+        let isBad = { (number: UInt64) in number * failing % publishers < failing }
+        for number in 1...1_000 as ClosedRange<UInt64> {
+            sink.publish("t/\(number % publishers)", by: "\(number % publishers)")
+        }
+        sink.run(for: .seconds(600), Self.handler(failing: isBad))
+        #expect(sink.requests < 500)
+        sink.run(for: .seconds(60), Self.handler { _ in false })
+        #expect(sink.letters == [] && sink.queued.isEmpty)
+        #expect(Self.isInOrder(sink, publishers: publishers))
+    }
+
+    @Test("devices that share a topic cannot be probed, and cost at most three letters a minute")
+    func partialOutageOfSharedTopic() throws {
+        var sink = try ModelSink(destination: Self.http)
+        for number in 1...3_000 {
+            let isHeartbeat = number % 50 == 0
+            sink.publish(isHeartbeat ? "up" : "data", by: isHeartbeat ? "hub" : "\(number % 20)")
+            sink.run(for: .milliseconds(100), Self.handler { $0 % 50 != 0 })
+        }
+        sink.run(for: .seconds(60), Self.handler { _ in false })
+        #expect(sink.letters.count <= 3 * 5 && sink.queued.isEmpty)
+    }
+
+    @Test("a shard whose devices fail one after the other makes letters of only three")
+    func failingShard() throws {
+        var sink = try ModelSink(destination: Self.http)
+        // After this letter, the sink repeats a failing message without pauses.
+        let odd = sink.publish("t/odd", by: "odd")
+        sink.publish("t/1", by: "1")
+        sink.run(for: .seconds(600), Self.handler { $0 == odd })
+        for number in 3..<1_000 {
+            sink.publish("t/\(number % 40)", by: "\(number % 40)")
+            sink.run(for: .milliseconds(200), Self.handler { $0 % 4 == 0 })
+        }
+        sink.run(for: .seconds(60), Self.handler { _ in false })
+        #expect(sink.letters.count <= 1 + 3 && sink.queued.isEmpty)
+    }
+
+    @Test(
+        "a handler that fails three requests in four causes no letter while many publishers wait",
+        arguments: 0..<10)
+    func frequentHandlerErrors(seed: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        var random = SeededRandom(seed: UInt64(seed))
+        for _ in 0..<600 {
+            for number in 0..<20 { sink.publish("t/\(number)", by: "\(number)") }
+        }
+        sink.run(for: .seconds(600)) { numbers, _ in
+            random.chance(percent: 75) ? Self.handlerError() : SendResult(handled: numbers.count)
+        }
+        #expect(sink.queued.count > 20)
+        #expect(sink.letters == [])
+    }
+
+    @Test(
+        "one bad device among many costs few requests, also if it keeps changing its client ID",
+        arguments: [false, true], [Duration.milliseconds(5), .seconds(14)])
+    func badDeviceInFleet(changesID: Bool, time: Duration) throws {
+        var sink = try ModelSink(destination: Self.http)
+        var bad: Set<UInt64> = []
+        for round in 0..<10 {
+            bad.insert(sink.publish("t/odd", by: changesID ? "odd\(round)" : "odd"))
+            for number in 0..<200 { sink.publish("t/\(number)", by: "\(number)") }
+        }
+        sink.run(
+            for: time * 4_000 + .seconds(20), Self.handler(taking: time, failing: bad.contains))
+        #expect(sink.letters == bad && sink.queued.isEmpty)
+        if time < .seconds(1) { #expect(sink.requests < 200 + 10 * 50) }
+    }
+
+    @Test("a limit of size that answers 429 delays a backlog by less than 20 s")
+    func limitOfSize() throws {
+        var sink = try ModelSink(destination: Self.http)
+        sink.window.usual = 8_192
+        for _ in 0..<3_000 { sink.publish("t", by: "device") }
+        sink.run(for: .seconds(20)) { numbers, _ in
+            numbers.count > 100 ? Self.tooManyRequests : SendResult(handled: numbers.count)
+        }
+        #expect(sink.queued.isEmpty)
+    }
+
+    @Test(
+        "a limit of rate that answers 429 gets only full batches", arguments: [1, 5, 10, 60, 200])
+    func limitOfRate(seconds: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        sink.window.usual = 8_192
+        for _ in 0..<8_000 { sink.publish("t", by: "device") }
+        var opensAt = Instant.zero
+        var sizes: [Int] = []
+        sink.run(for: .seconds(3_600)) { numbers, now in
+            now = now + .milliseconds(5)
+            guard now >= opensAt else { return Self.tooManyRequests }
+            opensAt = now + .seconds(seconds)
+            sizes.append(numbers.count)
+            return SendResult(handled: numbers.count)
+        }
+        #expect(sizes == Array(repeating: 1_000, count: 8))
+    }
+
+    @Test("after a timeout, batches grow while each of their responses is prompt")
+    func growthAfterTimeout() throws {
+        var sink = try ModelSink(destination: Self.http)
+        sink.window.usual = 8_192
+        for _ in 0..<5_000 { sink.publish("t", by: "device") }
+        var sizes: [Int] = []
+        sink.run(for: .seconds(3_600)) { numbers, now in
+            now = now + .seconds(15)
+            guard now > .zero + .seconds(60) else {
+                return SendResult(handled: 0, failure: .init(.temporary, "timeout", suspect: .size))
+            }
+            sizes.append(numbers.count)
+            var result = SendResult(handled: numbers.count)
+            result.longestWait = .milliseconds(100)
+            return result
+        }
+        #expect(sizes.max() == 1_000)
+    }
+
+    private static let tooManyRequests = SendResult(handled: 0, failure: .init(.temporary, "429"))
+
     /// How a destination says that it refuses a message.
     enum Style: CaseIterable {
         /// As an HTTP server, PostgreSQL, PostgreSQL's row security and Elasticsearch do.
