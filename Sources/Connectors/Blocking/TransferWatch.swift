@@ -15,6 +15,11 @@ struct TransferWatch {
     /// words of 8 bytes. glibc's declaration ends before them.
     private static let countWords = 15...16
 
+    /// A slower input does not fill even a slow link, so no response waits behind it.
+    private static let backlogBytesPerSecondMin: UInt64 = 1_024
+
+    /// At the last call of `receivesBacklog` that measured.
+    private var sample: (received: UInt64, at: Instant) = (0, .zero)
     /// At the last advance.
     private var bytes: (sent: UInt64, received: UInt64) = (0, 0)
     private var nextCheck = Instant.zero
@@ -28,6 +33,17 @@ struct TransferWatch {
         guard moved >= Self.progressBytesMin else { return false }
         bytes = (sent, received)
         return true
+    }
+
+    /// Measures once a second, and returns false in between.
+    mutating func receivesBacklog(_ descriptor: Int32) -> Bool {
+        let now = Deadline.now
+        let seconds = UInt64(clamping: (now - sample.at).nanoseconds / 1_000_000_000)
+        guard seconds > 0, let received = Self.counts(of: descriptor)?.received else {
+            return false
+        }
+        defer { sample = (received, now) }
+        return (received &- sample.received) / seconds >= Self.backlogBytesPerSecondMin
     }
 
     /// The bytes that the peer has acknowledged, and those that it has sent.

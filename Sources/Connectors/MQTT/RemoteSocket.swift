@@ -11,8 +11,9 @@ final class RemoteSocket: LoopHandler {
     enum Patience {
         /// All. The response is sure to come, but may be behind the backlog of a resumed session.
         case wholeBacklog
-        /// Those up to the first complete message. The broker may withhold the response while it
-        /// goes on sending, and nothing is published during the wait.
+        /// Those up to the first complete message, and a backlog that no ping has passed yet. The
+        /// broker may withhold the response while it goes on sending, and nothing is published
+        /// during the wait.
         case oneMessage
     }
 
@@ -31,6 +32,8 @@ final class RemoteSocket: LoopHandler {
     private(set) var lastInput = Deadline.now
     private(set) var lastOutput = Deadline.now
     private var transfer = TransferWatch()
+    /// Whether nothing has been written since the last ping.
+    private var endsWithPing = false
     /// What the broker has agreed to. Nil until then.
     var keepAlive: Duration?
     var input: RemoteInput
@@ -67,6 +70,7 @@ final class RemoteSocket: LoopHandler {
         guard !writer.isEmpty else { return }
         loop.append(id, writer.bytes)
         lastOutput = Deadline.now
+        endsWithPing = false
     }
 
     /// Writes and reads. Unless a response is needed, it does not read while `input` is full.
@@ -103,9 +107,17 @@ final class RemoteSocket: LoopHandler {
         let countsInput = patience == .wholeBacklog || !input.hasMessages
         guard let socket = loop.socketDescriptor(of: id),
             transfer.hasAdvanced(socket, countsInput: countsInput)
+                || !countsInput && mayBeBehindBacklog(socket)
         else { return }
         deadline = deadline.renewed
         if let keepAlive, Deadline.now - lastOutput >= keepAlive / 2 { startPing() }
+    }
+
+    /// A response that the broker has sent arrives before that to a later ping.
+    private func mayBeBehindBacklog(_ socket: Int32) -> Bool {
+        guard !input.isFull, transfer.receivesBacklog(socket) else { return false }
+        if !endsWithPing { startPing() }
+        return input.pingsPending > 0
     }
 
     /// Returns once the broker has read everything that was written before.
@@ -117,6 +129,7 @@ final class RemoteSocket: LoopHandler {
     func startPing() {
         input.pingsPending += 1
         write(PingEncoding.pingreq)
+        endsWithPing = true
     }
 
     func close(disconnects: Bool = true) {
