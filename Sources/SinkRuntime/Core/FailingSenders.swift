@@ -4,7 +4,7 @@ import Sinks
 /// The senders whose messages have lately got a handler error. A few are bad devices, and more are
 /// a partial outage.
 ///
-/// Owned by a `RefusalRun`, with at most `SenderSurvey.manySenders` entries.
+/// Owned by a `RefusalRun`, with at most `countMax` entries.
 struct FailingSenders {
     private struct Sender {
         let publisher: [UInt8]
@@ -25,11 +25,14 @@ struct FailingSenders {
     /// Longer than the pause between two rounds of probes.
     private static let memoryTime = SinkLimits.retryDelayMax * 2
 
+    /// More than a round of probes can blame.
+    private static let countMax = SenderSurvey.probesMax / PublisherProbes.acceptancesPerFailure + 2
+
     /// The latest failure is last.
     private var senders: [Sender] = []
 
     var isEmpty: Bool { senders.isEmpty }
-    var areFew: Bool { senders.count(where: \.isFailing) <= SenderSurvey.fewSenders }
+    var count: Int { senders.count(where: \.isFailing) }
     /// Whether only known bad devices fail.
     var areAllAtFault: Bool { senders.allSatisfy { $0.isAtFault || !$0.isFailing } }
 
@@ -45,7 +48,7 @@ struct FailingSenders {
         let sender = Sender(
             publisher: message.clientID, topic: isRegular ? nil : message.topic, failedAt: now,
             isAtFault: isAtFault(for: message))
-        senders = senders.filter { !$0.hasSent(message) }.suffix(SenderSurvey.manySenders - 1)
+        senders = senders.filter { !$0.hasSent(message) }.suffix(Self.countMax - 1)
         senders.append(sender)
     }
 
@@ -57,6 +60,12 @@ struct FailingSenders {
 
     mutating func blameAll() {
         for index in senders.indices where senders[index].isFailing {
+            senders[index].isAtFault = true
+        }
+    }
+
+    mutating func blame(senderOf message: SinkMessage) {
+        for index in senders.indices where senders[index].hasSent(message) {
             senders[index].isAtFault = true
         }
     }

@@ -8,15 +8,19 @@ import Sinks
 ///   waiting:   A1  B1  A2  C1  B2  D1
 ///   a round:   1.  2.      3.      4.      the oldest message of each publisher, alone
 /// ```
-/// A round ends early once more than a few probes have failed, and a growing pause follows it. A
-/// publisher that appears during the pause is probed at once. Owned by a `RefusalRun`, and bounded
-/// by the waiting messages. Invariant: no probe passes a message of its publisher or its topic.
+/// A round ends early once more than `failuresMax` probes have failed, and a growing pause follows
+/// it. A publisher that appears during the pause is probed at once. Owned by a `RefusalRun`, and
+/// bounded by the waiting messages. Invariant: no probe passes a message of its publisher or topic.
 struct PublisherProbes {
+    /// One failing publisher among this many accepted ones is no outage.
+    static let acceptancesPerFailure = 20
+
     /// The messages before this sequence number have been probed or passed in this round.
     private var cursor: UInt64 = 0
     private var lastProbe: UInt64?
     private var probes = 0
     private var failures = 0
+    private var acceptances = 0
     /// Those that need no further probe, and those of the messages that were passed.
     private var publishers: Set<[UInt8]> = []
     private var topics: Set<[UInt8]> = []
@@ -30,8 +34,11 @@ struct PublisherProbes {
     /// Whether the messages at hand have not sufficed for a verdict.
     private(set) var hasPaused = false
 
+    /// The most failing publishers that count as bad devices. A large fleet has more than a few.
+    var failuresMax: Int { max(SenderSurvey.fewSenders, acceptances / Self.acceptancesPerFailure) }
+
     /// Whether the round has ended before every publisher had its probe.
-    var isCutShort: Bool { mustPause || failures > SenderSurvey.fewSenders }
+    var isCutShort: Bool { mustPause || failures > failuresMax }
 
     /// Returns whether a new round has begun. Call it when the last pause is over.
     mutating func endPause() -> Bool {
@@ -78,5 +85,6 @@ struct PublisherProbes {
     mutating func recordAcceptance(of probe: SinkMessage, sequence: UInt64) {
         publishers.insert(probe.clientID)
         accepted = sequence
+        acceptances += 1
     }
 }

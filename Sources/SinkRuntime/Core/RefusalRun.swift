@@ -17,6 +17,10 @@ struct RefusalRun {
     /// and a dead letter needs it twice.
     private static let handlerErrorsMin = 6
 
+    /// A few bad devices look like a partial outage. After this time the oldest message is given
+    /// up, so that they do not stop the sink for good.
+    private static let partialOutageTimeMax = Duration.seconds(15 * 60)
+
     private var blame: Blame
     /// The handler errors in a row of a message that was sent alone.
     private var handlerErrors = 0
@@ -37,6 +41,8 @@ struct RefusalRun {
     /// One of these is set while messages are held.
     private var probes: ProbeRounds?
     private var publisherProbes: PublisherProbes?
+    /// The first acceptance beside handler errors. It lasts until the oldest message is finished.
+    private var partialOutage: (oldest: UInt64, since: Instant)?
 
     /// With 0, nothing is held.
     init(blockAfter: Int, isBridge: Bool = false) {
@@ -125,14 +131,28 @@ struct RefusalRun {
         if !isKnown, let offset = publisherProbes?.next(in: waiting) {
             return .single(offset: offset)
         }
-        if let accepted = publisherProbes?.accepted, publisherProbes?.isCutShort == false,
-            failing.areFew
+        if let round = publisherProbes, let accepted = round.accepted, !round.isCutShort,
+            failing.count <= round.failuresMax
         {
             failing.blameAll()
             end(blamingBefore: accepted)
+        } else if waiting.count > 0 {
+            reviewPartialOutage(of: waiting, now: now)
         }
         publisherProbes?.pause()
         return nil
+    }
+
+    private mutating func reviewPartialOutage(of waiting: WaitingMessages, now: Instant) {
+        let oldest = waiting.sequence(at: 0)
+        if partialOutage?.oldest != oldest {
+            partialOutage = publisherProbes?.accepted == nil ? nil : (oldest, now)
+        }
+        guard let since = partialOutage?.since, now - since >= Self.partialOutageTimeMax else {
+            return
+        }
+        failing.blame(senderOf: waiting[0])
+        end(blamingBefore: oldest + 1)
     }
 
     /// Ends the round after a failure that is not a refusal.

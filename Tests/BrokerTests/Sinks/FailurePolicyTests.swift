@@ -171,6 +171,30 @@ struct FailurePolicyTests {
         #expect(Self.isInOrder(sink, publishers: publishers))
     }
 
+    @Test("rare bad messages of many devices do not stop a backlog")
+    func rareBadMessages() throws {
+        var sink = try ModelSink(destination: Self.http)
+        var bad: Set<UInt64> = []
+        for number in 0..<200 {
+            let sequence = sink.publish("t/\(number)", by: "\(number)")
+            if number % 37 == 11 { bad.insert(sequence) }
+        }
+        sink.run(for: .seconds(600), Self.handler(failing: bad.contains))
+        #expect(sink.letters == bad && sink.queued.isEmpty)
+    }
+
+    @Test("four devices with one bad message each do not stop a sink for good")
+    func fourBadDevices() throws {
+        var sink = try ModelSink(destination: Self.http)
+        var bad: Set<UInt64> = []
+        for number in 0..<200 {
+            let sequence = sink.publish("t/\(number % 20)", by: "\(number % 20)")
+            if [23, 27, 31, 35].contains(number) { bad.insert(sequence) }
+        }
+        sink.run(for: .seconds(1_500), Self.handler(failing: bad.contains))
+        #expect(sink.letters == bad && sink.queued.isEmpty)
+    }
+
     @Test("devices that share a topic cannot be probed, and cost at most three letters a minute")
     func partialOutageOfSharedTopic() throws {
         var sink = try ModelSink(destination: Self.http)
