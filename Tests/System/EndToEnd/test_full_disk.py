@@ -51,12 +51,16 @@ class FullDiskTests(unittest.TestCase):
         size = shutil.disk_usage(self.disk).used + free
         subprocess.run(["mount", "-o", f"remount,size={size}", self.disk], check=True)
 
-    def fill_disk(self, free: int = FREE_BYTES) -> None:
+    def restart_with(self, free: int) -> None:
         """A stopped node has released the space that its log had reserved."""
         self.node.stop()
         self.leave_free(free)
         self.node.launch()
-        wait_until(lambda: self.node.is_listening() and self.metric("apus_disk_full") and self.node.login() == 0)
+        wait_until(self.node.is_listening)
+
+    def fill_disk(self) -> None:
+        self.restart_with(FREE_BYTES)
+        wait_until(lambda: self.metric("apus_disk_full") and self.node.login() == 0)
 
     def metric(self, prefix: str, label: str = "") -> float:
         return sum(value for key, value in self.node.metrics().items() if key.startswith(prefix) and label in key)
@@ -133,10 +137,14 @@ class FullDiskTests(unittest.TestCase):
         self.assertEqual(self.node.api("PUT", "/streams/status", {"topics": ["status/#"], "partitions": 1}).status, 201)
         self.subscribe_and_leave("archive", "status/#")
         self.fill_disk()
-        for number in range(FREE_BYTES // WILL_BYTES):
-            will = (f"status/{number}", os.urandom(WILL_BYTES))
-            self.node.connect(will=will, will_qos=1, will_retain=True).close()
-        self.assertGreater(self.metric("apus_messages_dropped_total", "diskFull"), 0)
+        codes = []
+        while codes.count(SERVER_BUSY) < 100 and len(codes) < FREE_BYTES // WILL_BYTES:
+            will = (f"status/{len(codes)}", os.urandom(WILL_BYTES))
+            device = self.node.connect(will=will, will_qos=1, will_retain=True)
+            codes.append(device.code)
+            device.close()
+        # A client is refused before its will would have to be dropped.
+        self.assertEqual(set(codes), {0, SERVER_BUSY})
         self.expect_survival()
         self.assertEqual(len(self.connect("archive", clean=False).receive().payload), WILL_BYTES)
 
@@ -167,7 +175,7 @@ class FullDiskTests(unittest.TestCase):
     def test_a_node_without_any_space_waits_for_it(self) -> None:
         self.subscribe_and_leave("backend", "readings")
         self.assertEqual(self.connect().publish("readings", "kept"), 0)
-        self.fill_disk(free=3 << 20)
+        self.restart_with(1 << 20)
         wait_until(lambda: "free space" in self.node.request("GET", "/readyz").text)
         self.leave_free(1 << 30)
         self.node.wait_ready()
