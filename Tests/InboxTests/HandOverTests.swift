@@ -110,6 +110,32 @@ struct HandOverTests {
         #expect(handOver(host).isEmpty && dropped(host) == 1)
     }
 
+    @Test("a later session leaves its groups while a step waits for room, and repeats no step")
+    mutating func secondSession() throws {
+        func steps() -> [HandOverCommand] {
+            host.take(.inboxCommand)
+                .compactMap { $0.body.withUnsafeBytes(LeaderCommandMessage.decode) }
+                .compactMap { HandOverCommand(requestIn: $0) }
+        }
+        host.insert("first", to: [member.receiver(ids: [mark])])
+        member.disconnect(host, expiry: 0)
+        for step in steps() { host.apply(bytes: step.completion.command) }
+        let waiting = try #require(steps().first)
+        let limits = QueueLimits(messagesMax: 10_000, bytesMax: 0, policy: .dropNewest)
+        try member.connect(host, expiry: 60, limits: limits)
+        host.apply(
+            .subscribe(
+                SubscribeCommand(
+                    session: member.session, ownerEpoch: member.epoch,
+                    subscriptions: [.init(filter: filter, options: 2)])))
+        host.insert("second", to: [member.receiver(ids: [mark])])
+        member.disconnect(host, expiry: 0)
+        for step in steps() { host.apply(bytes: step.completion.command) }
+        #expect(host.show(member)?.isLeavingGroups == false && steps().isEmpty)
+        host.apply(bytes: waiting.completion.command)
+        #expect(waiting.messages.count == 1 && handOver(host) == ["second"])
+    }
+
     @Test("a member that has unsubscribed still hands over, also after a restart")
     func unsubscribed() {
         host.insert("left", to: [member.receiver(ids: [mark])])

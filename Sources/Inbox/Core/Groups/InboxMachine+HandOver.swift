@@ -79,10 +79,12 @@ extension InboxMachine {
     /// On the leader, starts the next step.
     func continueHandOver(_ index: Int32, _ output: MachineOutput) {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
-            let handOver = extras.handOver, !extras.isHandingOver
+            let handOver = extras.handOver
         else { return }
-        extras.isHandingOver = true
+        // This must not wait for an open step, whose messages may wait for the client to return.
         guard handOver.leavingIncarnation == 0 else { return leaveGroups(handOver, index, output) }
+        guard !extras.isHandingOver else { return }
+        extras.isHandingOver = true
         let sequences = handOver.sequences
         let keys = sequences.prefix(InboxLimits.handOverEntries).map { sequence in
             beginKey(index, .entry, sequence)
@@ -166,7 +168,7 @@ extension InboxMachine {
         }
         rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
         setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)
-        extras(index).isHandingOver = false
+        if !command.isFirstStep { extras(index).isHandingOver = false }
         continueHandOver(index, output)
         schedule(index)
     }
