@@ -35,5 +35,12 @@ enum MosquittoDefaults {
             "an MQTT 5 client now gets topic aliases if it allows them, and a message with an "
                 + "expiry interval of 0 expires at once; for no aliases, set "
                 + "tenantDefaults.MaxTopicAlias to 0")
+        output.cautions.add(
+            "a publish to $SYS is now dropped, except a bridge's state under its own client ID; "
+                + "give a remote bridge another notification_topic if its state is missing")
+        output.cautions.add(
+            "a client that replaces its own connection now causes its will, overlapping "
+                + "subscriptions get one copy, and a packet with invalid flags or an invalid "
+                + "response topic ends the connection; test your oldest devices")
     }
 }
