@@ -132,4 +132,10 @@ struct RedundantDenialTests {
         let lines = ["topic deny a/b", "user ann", "topic a/#", "topic deny a/c"]
         #expect(try Self.warned(Self.table(lines, .mosquitto)) == [0])
     }
+
+    @Test("a denial that decides only within another set gets no warning")
+    func laterSet() throws {
+        let lines = ["user ann", "topic deny +/cmd", "topic write $app/#"]
+        #expect(try Self.warned(Self.table(lines, .mosquitto)) == [])
+    }
 }

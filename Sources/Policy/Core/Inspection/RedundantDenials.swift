@@ -37,7 +37,8 @@ struct RedundantDenials {
             guard budget > 0 else { return true }
             isOpen = permission.parts.contains { other in
                 guard other.actions == part.actions else { return false }
-                let forms = part.intersections(with: other, in: table.format)
+                // Within another set, a denial in mosquitto's format covers `$` topics too.
+                let forms = part.intersections(with: other, in: .apus)
                 return !forms.isEmpty
                     && !forms.contains { isDecided($0, above: later, allowedAbove: index, index) }
             }
