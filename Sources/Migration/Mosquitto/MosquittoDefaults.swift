@@ -16,11 +16,12 @@ enum MosquittoDefaults {
         for listeners: [MosquittoListener], bindsClientIDs: Bool, to output: inout MigratedFiles
     ) throws {
         for (name, value) in settings { output.set("tenantDefaults." + name, value) }
-        if try listeners.contains(where: { try $0.kind() == "tls" }) {
+        if try listeners.contains(where: { try ["tls", "wss"].contains($0.kind()) }) {
             output.cautions.add(
                 "a TLS client that offers application protocols (ALPN) must now offer "
                     + applicationProtocols.joined(separator: " or ")
-                    + "; add other names to the option alpn of its listener")
+                    + ", or http/1.1 for WebSocket; add other names to the option alpn of its "
+                    + "listener")
         }
         if bindsClientIDs {
             output.cautions.add(
