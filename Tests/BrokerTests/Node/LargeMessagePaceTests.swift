@@ -46,6 +46,14 @@ final class LargeMessagePaceTests {
         #expect(hasLargeTurn && smallTurns > 10)
     }
 
+    @Test("turns that are due together after a stall still keep their distance")
+    func stall() {
+        #expect(ask(usedMB: 79, at: 0) == .hasTurn)
+        #expect([0, 1].map { ask(usedMB: 79, at: 1, loop: $0) } == [.mustWait, .mustWait])
+        #expect([0, 1].map { ask(usedMB: 79, at: 5_000, loop: $0) } == [.hasTurn, .mustWait])
+        #expect([5_219, 5_220].map { ask(usedMB: 79, at: $0, loop: 1) } == [.mustWait, .hasTurn])
+    }
+
     @Test("a turn whose message has gone lapses")
     func lapse() {
         #expect(ask(usedMB: 70, at: 0) == .hasTurn)

@@ -20,8 +20,9 @@ package final class LargeMessagePace: Sendable {
     /// other messages cannot take it.
     package struct Booking: Sendable {
         fileprivate let size: Int
-        fileprivate let start: Instant
-        fileprivate let followsIdleTime: Bool
+        fileprivate var start: Instant
+        /// The idle time before the turn.
+        fileprivate let idle: Duration
         /// The size of the first other message that has asked since. It books next.
         fileprivate var nextSize: Int?
     }
@@ -41,6 +42,8 @@ package final class LargeMessagePace: Sendable {
 
     /// The end of the last turn that was booked.
     private let turnEnd = AtomicCells(count: 1)
+    /// The end of the last turn that has begun, which may have been later than booked.
+    private let begunEnd = AtomicCells(count: 1)
 
     package init() {}
 
@@ -57,13 +60,14 @@ package final class LargeMessagePace: Sendable {
             return .unpaced
         }
         var next: Int?
-        if let booked = booking, booked.size == size {
+        if var booked = booking, booked.size == size {
             guard now >= booked.start else { return .mustWait }
             next = booked.nextSize
             // The room may have shrunk since the turn was booked.
-            if room >= needed || booked.followsIdleTime {
-                booking = next.map { book($0, room: room, now: now) }
-                return .hasTurn
+            if room >= needed || booked.idle > .zero {
+                let hasBegun = begin(&booked, now: now)
+                booking = hasBegun ? next.map { book($0, room: room, now: now) } : booked
+                return hasBegun ? .hasTurn : .mustWait
             }
         } else if let booked = booking, now < booked.start + Self.lapseTime {
             booking?.nextSize = booked.nextSize ?? size
@@ -71,19 +75,29 @@ package final class LargeMessagePace: Sendable {
         }
         var booked = book(size, room: room, now: now)
         booked.nextSize = next
-        booking = now < booked.start ? booked : nil
-        return now < booked.start ? .mustWait : .hasTurn
+        let hasBegun = now >= booked.start && begin(&booked, now: now)
+        booking = hasBegun ? nil : booked
+        return hasBegun ? .hasTurn : .mustWait
+    }
+
+    /// Begins a turn that is due, or postpones it. After a stall, those of all loops are due.
+    private func begin(_ booking: inout Booking, now: Instant) -> Bool {
+        var previous = begunEnd.load(0)
+        booking.start = max(now, Instant(nanoseconds: previous) + booking.idle)
+        let end = (booking.start + .nanoseconds(booking.size * Self.nanosecondsPerByte)).nanoseconds
+        var booked = turnEnd.load(0)
+        while booked < end, !turnEnd.exchange(0, expected: &booked, desired: end) {}
+        return booking.start == now && begunEnd.exchange(0, expected: &previous, desired: end)
     }
 
     private func book(_ size: Int, room: Int, now: Instant) -> Booking {
         let turn = Duration.nanoseconds(size * Self.nanosecondsPerByte)
-        let needsIdleTime = room < Self.copies * size
-        let idle = needsIdleTime ? max(turn * Self.idleTurns, Self.idleMin) : .zero
+        let idle = room < Self.copies * size ? max(turn * Self.idleTurns, Self.idleMin) : .zero
         while true {
             var end = turnEnd.load(0)
             let start = max(now, Instant(nanoseconds: end) + idle)
             if turnEnd.exchange(0, expected: &end, desired: (start + turn).nanoseconds) {
-                return Booking(size: size, start: start, followsIdleTime: needsIdleTime)
+                return Booking(size: size, start: start, idle: idle)
             }
         }
     }
