@@ -381,7 +381,7 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
         wire.field(&openIntents)
         wire.field(&offlineSince)
         wire.flag(&isLeavingGroups, flags[16])
-        if wire.continues(if: !handOver.isEmpty) { wire.field(&handOver) }
+        if wire.has(flags[32], if: !handOver.isEmpty) { wire.field(&handOver) }
     }
 }
 
