@@ -4,7 +4,8 @@ import Base
 ///
 /// The leader sends the command to its home worker with the step's messages. The worker stores them
 /// in their groups' inboxes, and then proposes the command without them. The first step of a
-/// hand-over has no messages: the worker removes the member from its groups, and finds those that end.
+/// hand-over has no messages: the worker removes the member from its groups, and finds those that
+/// end.
 package struct HandOverCommand: Equatable, Sendable, WireRecord {
     /// A message that goes back to a group.
     package struct Message: Equatable, Sendable {

@@ -65,7 +65,8 @@ extension InboxMachine {
     }
 
     /// True for one insert while a queue grows from one power of two to the next. Its length would
-    /// not do: a sweep can return that to just below a power of two, and the next insert sweep again.
+    /// not do: a sweep can return that to just below a power of two, and the next insert would
+    /// sweep again.
     private func hasDoubled(_ index: Int32, _ queue: SessionQueue) -> Bool {
         guard queue.messages >= InboxLimits.residentEntriesOffline else { return false }
         guard version.sweepsAtLimits else { return queue.messages.nonzeroBitCount == 1 }

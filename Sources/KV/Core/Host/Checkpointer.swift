@@ -161,7 +161,8 @@ struct Checkpointer: ~Copyable {
         hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax && hasRoom)
     }
 
-    /// A checkpoint that does not fit stops the process. Without one, the log's end bounds the layers.
+    /// A checkpoint that does not fit stops the process. Without one, the log's end bounds the
+    /// layers.
     private var hasRoom: Bool { storePort?.hasRoom(forCheckpoint: layerBytes) == true }
 
     var isDiskExhausted: Bool { storePort?.isDiskExhausted == true }

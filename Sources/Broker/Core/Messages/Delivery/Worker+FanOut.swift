@@ -72,14 +72,20 @@ extension Worker {
         }
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
-            // The groups' inboxes may be in different ranges, and one client may be a member of
-            // several groups. A queued message has not proposed its inserts yet.
-            task.holdsLane =
-                progress.tracker != nil && plan.groups.count > 1
-                && plan.groupsMayShareMember(in: sendBuffer.versions.active)
-            if isQueued { task.holdsLane = true }
-            if !task.holdsLane { outboxFannedOut(task) }
+            releaseOrHoldLane(task, plan, isQueued: isQueued, isTracked: progress.tracker != nil)
         }
+    }
+
+    /// The groups' inboxes may be in different ranges, and one client may be a member of several
+    /// groups. A queued message has not proposed its inserts yet. Both hold the outbox's lane.
+    private func releaseOrHoldLane(
+        _ task: OutboxTask, _ plan: RoutePlan, isQueued: Bool, isTracked: Bool
+    ) {
+        task.holdsLane =
+            isTracked && plan.groups.count > 1
+            && plan.groupsMayShareMember(in: sendBuffer.versions.active)
+        if isQueued { task.holdsLane = true }
+        if !task.holdsLane { outboxFannedOut(task) }
     }
 
     // MARK: Local sessions

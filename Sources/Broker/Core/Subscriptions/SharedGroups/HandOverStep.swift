@@ -1,7 +1,7 @@
 import Inbox
 
-/// Counts the messages of a `HandOverCommand` that have not reached their groups, or the groups that
-/// its member has not left. Owned by the home worker of the ended session's range.
+/// Counts the messages of a `HandOverCommand` that have not reached their groups, or the groups
+/// that its member has not left. Owned by the home worker of the ended session's range.
 ///
 /// A group ends with its last member, and so do its messages. A later group of the same name must
 /// not get the rest of them: its member may be the same client, which has asked for a clean start.

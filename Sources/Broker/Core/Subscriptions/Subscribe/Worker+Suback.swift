@@ -21,7 +21,7 @@ extension Worker {
         // The connection is gone, so no SUBACK can report the rejection, so the session joins the
         // group anyway.
         if find(task.session) == nil { deferIntents(task, refused) }
-        // If this node is lost before the retained messages are sent, the open intents restart them.
+        // If this node is lost before it sends the retained messages, open intents restart them.
         let awaitsReplays =
             task.isSubscribe && refused.isEmpty
             && sendBuffer.versions.active.keepsReplaysOfLostNodes

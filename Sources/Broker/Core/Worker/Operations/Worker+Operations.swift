@@ -100,11 +100,7 @@ extension Worker {
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
         case .match(let batch): handleMatchResponse(batch, completion, result)
-        case .insert(let task):
-            fanOuts.stored.windows.release(&task.charge)
-            let outcomes = isDone ? InsertResult(result) : nil
-            if !task.joined.isEmpty { return joinedInsertsDone(task, completion.status, outcomes) }
-            insertDone(task, completion.status, outcomes)
+        case .insert(let task): handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
             withSession(ref) { acknowledged(received, finished, statuses, $0) }
@@ -156,6 +152,15 @@ extension Worker {
             delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach, .limits, .responseIgnored: break
         }
+    }
+
+    private func handleInsertResponse(
+        _ task: InsertTask, _ status: CompletionStatus, _ result: RawSpan
+    ) {
+        fanOuts.stored.windows.release(&task.charge)
+        let outcomes = status == .done ? InsertResult(result) : nil
+        if !task.joined.isEmpty { return joinedInsertsDone(task, status, outcomes) }
+        insertDone(task, status, outcomes)
     }
 
     private func handleAttachResponse(
