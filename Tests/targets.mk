@@ -73,9 +73,9 @@ core: deps ## build and test only the core, without the control plane and the co
 	APUS_CORE=1 $(BUILD_TESTS)
 	APUS_CORE=1 $(RUN_TESTS) $(if $(FILTER),--filter $(FILTER))
 
-conformance: deps ## run the conformance tests on both pollers, with faults, on disk and on three nodes
+conformance: deps ## run the conformance tests on both pollers, with faults, on disk, carried and on three nodes
 	$(BUILD_TESTS)
-	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,cluster $(RUN_TESTS) --filter Conformance
+	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,carried,cluster $(RUN_TESTS) --filter Conformance
 
 compatibility: deps ## check the data directories, backups, interfaces and sinks of all releases
 	@Packaging/install-deps.sh --connectors

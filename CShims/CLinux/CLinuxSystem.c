@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <limits.h>
+#include <linux/futex.h>
 #include <malloc.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -36,6 +38,16 @@ int apus_epoll_remove(int epoll, int descriptor) {
 }
 
 #define APUS_SHORT_WAIT_NANOSECONDS 5000000
+
+_Static_assert(sizeof(struct apus_watch) == sizeof(struct pollfd), "a watch is a pollfd");
+
+int apus_await_readable(struct apus_watch *watches, int count, int64_t nanoseconds) {
+    for (int index = 0; index < count; index++) watches[index].wanted = POLLIN;
+    struct timespec time = {
+        .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
+    int found = ppoll((struct pollfd *)watches, count, nanoseconds < 0 ? NULL : &time, NULL);
+    return found < 0 ? -errno : found;
+}
 
 int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nanoseconds) {
     struct epoll_event events[512];
@@ -123,7 +135,6 @@ int apus_socket_error(int descriptor) {
     return error;
 }
 
-int apus_shutdown_read(int descriptor) { return checked(shutdown(descriptor, SHUT_RD)); }
 
 int apus_shutdown_write(int descriptor) { return checked(shutdown(descriptor, SHUT_WR)); }
 
@@ -194,13 +205,19 @@ int apus_interface_addresses(struct sockaddr_storage *addresses, int limit) {
 
 static inline uint64_t read_clock(clockid_t clock) {
     struct timespec time;
-    clock_gettime(clock, &time);
+    if (clock_gettime(clock, &time) < 0) return 0;
     return (uint64_t)time.tv_sec * 1000000000u + (uint64_t)time.tv_nsec;
 }
 
 uint64_t apus_boot_clock(void) { return read_clock(CLOCK_BOOTTIME); }
 uint64_t apus_wall_clock(void) { return read_clock(CLOCK_REALTIME); }
-uint64_t apus_thread_cpu_clock(void) { return read_clock(CLOCK_THREAD_CPUTIME_ID); }
+uint64_t apus_cpu_time(int clock) { return read_clock(clock); }
+
+int apus_own_cpu_clock(void) {
+    clockid_t clock = CLOCK_THREAD_CPUTIME_ID;
+    pthread_getcpuclockid(pthread_self(), &clock);
+    return clock;
+}
 
 static int may_query_clock;
 
@@ -328,6 +345,16 @@ void apus_pause(int64_t nanoseconds) {
     struct timespec time = {
         .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
     nanosleep(&time, NULL);
+}
+
+void apus_futex_wait(uint32_t *word, uint32_t value, int64_t nanoseconds) {
+    struct timespec time = {
+        .tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000};
+    syscall(SYS_futex, word, FUTEX_WAIT_PRIVATE, value, nanoseconds < 0 ? NULL : &time, NULL, 0);
+}
+
+void apus_futex_wake(uint32_t *word) {
+    syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
 }
 
 uint64_t apus_thread_number(void) { return (uint64_t)syscall(SYS_gettid); }

@@ -5,8 +5,6 @@ import CLinux
 package enum Clocks {
     package static var boot: Instant { EventLoop.clock }
     package static var wall: WallTime { System.wallTime }
-    /// The CPU time that the calling thread has used.
-    package static var threadNanoseconds: UInt64 { apus_thread_cpu_clock() }
 
     package static var reading: ClockRecord.Reading {
         // The status comes first: a time service sets the clock before it calls it synchronized.

@@ -12,9 +12,6 @@ struct ConnectionRecord {
     var slot: Int32
     var listener: UInt16
     var stage: PipelineStage
-    /// The number of io_uring requests in flight (receive, send, cancel). The record is not reused
-    /// until they have completed. Always zero with epoll.
-    var operations: UInt8
     /// Index into the stage's own arena (TLS, PROXY header), or -1. The stage `open` has no arena,
     /// and stores `largePacketSize` here.
     var stageSlot: Int32
@@ -44,7 +41,7 @@ struct ConnectionRecord {
     static var free: ConnectionRecord {
         ConnectionRecord(
             generation: 1, descriptor: -1, flags: [], slot: -1, listener: 0, stage: .open,
-            operations: 0, stageSlot: -1, inputLimit: 0, pendingCount: 0, pendingStart: 0,
+            stageSlot: -1, inputLimit: 0, pendingCount: 0, pendingStart: 0,
             pendingCapacity: 0, pending: nil, outputHead: -1, outputTail: -1, outputCount: 0,
             deadline: .none)
     }
@@ -73,31 +70,27 @@ struct ConnectionFlags: OptionSet, Sendable {
     /// After the flush, the peer gets time to read. Input is discarded until the peer closes.
     static let lingers = ConnectionFlags(rawValue: 1 << 5)
     static let lingering = ConnectionFlags(rawValue: 1 << 6)
-    /// The connection is torn down and waits for its io_uring requests to complete.
+    /// The connection is being torn down.
     static let tearing = ConnectionFlags(rawValue: 1 << 7)
     /// On the list of connections with output.
     static let dirty = ConnectionFlags(rawValue: 1 << 8)
     /// On the list of connections whose input must be read or delivered without a new event.
     static let ready = ConnectionFlags(rawValue: 1 << 9)
-    /// On the list of connections that wait for their turn to be read again. With io_uring, no
-    /// receive is armed meanwhile.
+    /// On the list of connections that wait for their turn to be read again.
     static let busy = ConnectionFlags(rawValue: 1 << 23)
     /// The handler has paused reading.
     static let paused = ConnectionFlags(rawValue: 1 << 10)
     /// Buffered input must be delivered again although no new input arrived (after a pause).
     static let needsRedelivery = ConnectionFlags(rawValue: 1 << 11)
-    /// epoll: the socket may have more to read, and no further edge will report it.
+    /// The socket may have more to read, and no further edge will report it.
     static let readable = ConnectionFlags(rawValue: 1 << 12)
-    /// epoll: the socket's send buffer is full. An edge will report when it is writable again.
+    /// The socket's send buffer is full. An edge will report when it is writable again.
     static let writeBlocked = ConnectionFlags(rawValue: 1 << 13)
-    /// io_uring: the multishot receive (or the poll request in its place), or a send, is in flight.
-    static let receiveArmed = ConnectionFlags(rawValue: 1 << 14)
-    static let sendInFlight = ConnectionFlags(rawValue: 1 << 15)
     /// Output rose above the high watermark and has not fallen to the low one.
     static let aboveHigh = ConnectionFlags(rawValue: 1 << 16)
     /// The peer closed its side, and all input before the EOF has been read.
     static let peerEnded = ConnectionFlags(rawValue: 1 << 17)
-    /// epoll: the peer's hangup was reported. Input that precedes it may still be unread.
+    /// The peer's hangup was reported. Input that precedes it may still be unread.
     static let hungUp = ConnectionFlags(rawValue: 1 << 19)
     /// `arrived` admitted the connection, so `left` must be called.
     static let admitted = ConnectionFlags(rawValue: 1 << 20)
@@ -105,8 +98,6 @@ struct ConnectionFlags: OptionSet, Sendable {
     static let outgoing = ConnectionFlags(rawValue: 1 << 21)
     /// Space in the last output segment is being written in place.
     static let claimed = ConnectionFlags(rawValue: 1 << 22)
-    /// io_uring: the receive is being cancelled.
-    static let receiveCancelled = ConnectionFlags(rawValue: 1 << 18)
 
     /// New output goes behind an `OutputGap`.
     static let hasGap = ConnectionFlags(rawValue: 1 << 24)

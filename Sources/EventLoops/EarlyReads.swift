@@ -17,6 +17,8 @@ import Base
 /// whenever a queue grows would let one slow subscriber delay all others.
 struct EarlyReads: ~Copyable {
     static var connectionsMax: Int { 1_024 }
+    /// A turn with this many events counts as behind.
+    static var eventsMin: Int { 192 }
     /// With `clientBytesMax`, this bounds what early reads add to a turn, whatever clients send.
     static var connectionsPerTurn: Int { 32 }
     /// Holds 600 acknowledgements, even if each has a TLS record of its own.

@@ -39,7 +39,6 @@ extension EventLoop {
     /// Registers the listener with the poller. Pauses the listener if the kernel lacks the
     /// resources to watch it.
     func watchListener(_ number: Int) {
-        listeners[number].isArmed = true
         let result = poller.watchListener(listeners[number].descriptor, number: number)
         if result < 0 { pause(number, for: options.acceptPause, .exhausted(errno: -result)) }
     }
@@ -47,7 +46,7 @@ extension EventLoop {
     /// Stops accepting on a listener for `span`. New connections wait in the listen backlog.
     package func pauseAccepting(_ number: Int, for span: Duration) {
         guard listeners[number].descriptor >= 0, !listeners[number].isPaused else { return }
-        poller.unwatchListener(listeners[number].descriptor, number: number)
+        poller.unwatch(listeners[number].descriptor)
         pause(number, for: span, .asked)
     }
 
@@ -59,23 +58,11 @@ extension EventLoop {
         handler?.acceptPaused(listener: number, reason: reason)
     }
 
-    /// io_uring: accepts as epoll does, and polls again. A multishot accept would put a whole storm
-    /// of connections into the completion queue, ahead of the links to other nodes.
-    func completeListenerPoll(_ number: Int) {
-        listeners[number].isArmed = false
-        if !listeners[number].isPaused { acceptAll(number) }
-        if listeners[number].descriptor >= 0, !listeners[number].isPaused {
-            watchListener(number)
-        }
-    }
-
     private func acceptFailed(_ number: Int, _ error: Int32) {
         invariant(
             System.isExhaustion(error), "accept failed with \(System.describe(error))")
         guard !listeners[number].isPaused else { return }
-        if case .epoll = poller {
-            poller.unwatchListener(listeners[number].descriptor, number: number)
-        }
+        poller.unwatch(listeners[number].descriptor)
         pause(number, for: options.acceptPause, .exhausted(errno: error))
     }
 
@@ -83,20 +70,14 @@ extension EventLoop {
         guard listeners[number].descriptor >= 0, listeners[number].isPaused else { return }
         listeners[number].isPaused = false
         handler?.acceptResumed(listener: number)
-        if listeners[number].isPaused { return }
-        switch poller {
-        case .epoll: watchListener(number)
-        // A poll that is being cancelled still reports a final completion, which re-arms the
-        // listener.
-        case .uring: if !listeners[number].isArmed { watchListener(number) }
-        }
+        if !listeners[number].isPaused { watchListener(number) }
     }
 
     func closeListeners(where isToClose: (Listener) -> Bool = { _ in true }) {
         for number in listeners.indices
         where listeners[number].descriptor >= 0 && isToClose(listeners[number]) {
             if !listeners[number].isPaused, listeners[number].isOpen {
-                poller.unwatchListener(listeners[number].descriptor, number: number)
+                poller.unwatch(listeners[number].descriptor)
             }
             System.close(listeners[number].descriptor)
             listeners[number].descriptor = -1
@@ -121,16 +102,11 @@ extension EventLoop {
         record.pointee.listener = UInt16(truncatingIfNeeded: number)
         record.pointee.stage = listeners[number].firstStage
         record.pointee.inputLimit = UInt32(clamping: options.inputLimit)
-        let id = table.id(of: index)
-        switch poller {
-        case .epoll(let poller):
-            guard poller.watchConnection(descriptor, id) else {
-                counters.refused += 1
-                System.close(descriptor)
-                table.release(index)
-                return nil
-            }
-        case .uring: armReceive(index)
+        guard poller.watchConnection(descriptor, table.id(of: index)) else {
+            counters.refused += 1
+            System.close(descriptor)
+            table.release(index)
+            return nil
         }
         return index
     }

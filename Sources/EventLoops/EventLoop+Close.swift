@@ -69,9 +69,7 @@ extension EventLoop {
         record.pointee.deadline = timers.schedule(
             at: now + options.flushTime, token: id.rawValue,
             kind: TimerKind.connection.rawValue)
-        if record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight]) {
-            markDirty(record, id)
-        }
+        if !record.pointee.flags.contains(.writeBlocked) { markDirty(record, id) }
     }
 
     /// Called when a closing connection has flushed its last byte.
@@ -87,20 +85,15 @@ extension EventLoop {
         record.pointee.deadline = timers.schedule(
             at: now + options.lingerTime, token: id.rawValue,
             kind: TimerKind.connection.rawValue)
-        switch poller {
-        case .epoll:
-            // Read edges that arrived while the connection was closing have not been served yet.
-            record.pointee.flags.insert(.readable)
-            enlistReady(record, id)
-        case .uring:
-            if !record.pointee.flags.contains(.receiveArmed) { armReceive(index) }
-        }
+        // Read edges that arrived while the connection was closing have not been served yet.
+        record.pointee.flags.insert(.readable)
+        enlistReady(record, id)
     }
 
-    /// epoll: reads and discards input until the peer closes.
+    /// Reads and discards input until the peer closes.
     func discardInput(_ index: Int32) {
         let record = table[index]
-        guard case .epoll = poller, !record.pointee.flags.contains(.tearing) else { return }
+        guard !record.pointee.flags.contains(.tearing) else { return }
         let count = System.receive(record.pointee.descriptor, readBuffer, options.readSize)
         if count > 0 {
             enlistReady(record, table.id(of: index))
@@ -120,57 +113,14 @@ extension EventLoop {
         }
     }
 
-    /// Frees the connection's resources, either immediately or once its io_uring requests have
-    /// completed.
+    /// Frees the connection's resources.
     func tearDown(_ index: Int32) {
         let record = table[index]
         if record.pointee.flags.contains(.tearing) { return }
         record.pointee.flags.insert(.tearing)
         timers.cancel(record.pointee.deadline)
         freePending(record)
-        let isConnecting = record.pointee.stage == .connecting
         endPipeline(index)
-        guard record.pointee.operations > 0 else { return release(index) }
-        if isConnecting { cancel(.connecting, of: index) }
-        if record.pointee.flags.contains(.sendInFlight) { cancel(.send, of: index) }
-        if record.pointee.flags.contains(.receiveArmed) { stopReceiving(index) }
-    }
-
-    /// io_uring: ends the receive of a connection at a constant cost.
-    ///
-    /// Every idle connection has a receive in the kernel. A cancellation by descriptor searches all
-    /// of them, and one by token a 256th. Shutting the input down ends the receive without a
-    /// search, and leaves a prepared send alone. A receive that finds data may miss the end of the
-    /// input, so it is cancelled when that data is reported.
-    private func stopReceiving(_ index: Int32) {
-        if apus_shutdown_read(table[index].pointee.descriptor) != 0 { cancelArmedReceive(index) }
-    }
-
-    /// io_uring: cancels the connection's receive, unless that has been done.
-    func cancelArmedReceive(_ index: Int32) {
-        let flags = table[index].pointee.flags
-        guard flags.contains(.receiveArmed), !flags.contains(.receiveCancelled) else { return }
-        table[index].pointee.flags.insert(.receiveCancelled)
-        cancel(.connection, of: index)
-    }
-
-    private func cancel(_ request: Poller.Subject, of index: Int32) {
-        guard case .uring(let poller) = poller else { return }
-        table[index].pointee.operations += 1
-        poller.cancel(request, of: table.id(of: index))
-    }
-
-    /// io_uring: records that one of the connection's requests has completed.
-    func operationEnded(_ index: Int32) {
-        let record = table[index]
-        invariant(record.pointee.operations > 0, "io_uring request completed twice")
-        record.pointee.operations -= 1
-        if record.pointee.operations == 0, record.pointee.flags.contains(.tearing) {
-            release(index)
-        }
-    }
-
-    private func release(_ index: Int32) {
         freeOutput(index)
         // A connection that has moved to another loop has no descriptor.
         if table[index].pointee.descriptor >= 0 { System.close(table[index].pointee.descriptor) }
@@ -193,33 +143,12 @@ extension EventLoop {
         for index in 0..<table.highWater where table[index].pointee.flags.contains(.live) {
             tearDown(index)
         }
-        submitWrite()
-        // io_uring requests refer to output blocks, so they must complete before anything is freed.
-        while table.count > 0 || shared.pointee.writing != nil {
-            poller.wait(10_000_000)
-            while let event = poller.next() { finish(event) }
-            takePausedWrite()
+        if let write = state.pointee.pendingWrite.take() {
+            write.submit(onKernelThread: false)
+            while !write.collect() { write.wait(1_000_000_000) }
         }
-        endSharedWork()
         handler = nil
         closeDatagrams()
         poller.close()
-        state.pointee.pausePoller.take()?.close()
-    }
-
-    /// Handles an event during shutdown, when the only concern is releasing records and
-    /// descriptors.
-    private func finish(_ event: PollEvent) {
-        switch event {
-        case .received(let id, _, _, let isLast):
-            guard table.find(id) != nil else { return }
-            if isLast { operationEnded(id.index) } else { cancelArmedReceive(id.index) }
-        case .receiveEnded(let id, _), .sent(let id, _), .cancelEnded(let id),
-            .connecting(let id), .receivable(let id):
-            if table.find(id) != nil { operationEnded(id.index) }
-        case .written(let result): completeWrite(result)
-        case .ready, .acceptable, .listenerPolled, .datagrams, .pausePollerReady, .woken, .nothing:
-            break
-        }
     }
 }

@@ -90,9 +90,8 @@ struct PendingTLSConnect {
 ///   connect -> .connecting -> (TLS: .handshake -> .sealed) or .open -> connected
 ///                        failed, timed out, closed locally          -> connectFailed
 /// ```
-/// The kernel signals the result of a connect by making the socket writable. With epoll, the
-/// `writeBlocked` flag is set until the write edge arrives. With io_uring, a separate poll request
-/// waits for writability.
+/// The kernel signals the result of a connect by making the socket writable. The `writeBlocked`
+/// flag is set until the write edge arrives.
 extension EventLoop {
     /// Opens a connection. If the result is `started`, exactly one of `connected` and
     /// `connectFailed` is called later, never from within this call. Output appended before
@@ -112,16 +111,10 @@ extension EventLoop {
         record.pointee.flags.formUnion([.outgoing, .writeBlocked])
         record.pointee.inputLimit = UInt32(clamping: self.options.inputLimit)
         let id = table.id(of: index)
-        switch poller {
-        case .epoll(let poller):
-            guard poller.watchConnection(result, id) else {
-                System.close(result)
-                table.release(index)
-                return .failed(.exhausted(errno: ENOMEM))
-            }
-        case .uring(let poller):
-            record.pointee.operations += 1
-            poller.watchConnecting(result, id)
+        guard poller.watchConnection(result, id) else {
+            System.close(result)
+            table.release(index)
+            return .failed(.exhausted(errno: ENOMEM))
         }
         if let tls = options.tls {
             record.pointee.stageSlot = pendingTLSConnects.insert(
@@ -188,7 +181,6 @@ extension EventLoop {
         }
         let error = apus_socket_error(record.pointee.descriptor)
         guard error == 0 else { return beginClose(index, .reset(errno: error), flush: false) }
-        if case .uring = poller { armReceive(index) }
         let pendingTLSConnect = record.pointee.stageSlot
         record.pointee.stageSlot = -1
         if pendingTLSConnect >= 0 {
@@ -197,15 +189,6 @@ extension EventLoop {
             record.pointee.stage = .open
             announceOutgoing(index)
         }
-    }
-
-    /// io_uring: handles the completion of a connecting socket's poll request.
-    func completeConnect(_ id: ConnectionID) {
-        guard table.find(id) != nil else { return }
-        operationEnded(id.index)
-        guard let record = table.find(id) else { return }
-        record.pointee.flags.remove(.writeBlocked)
-        finishConnect(id.index)
     }
 
     /// Notifies the handler that an outgoing connection has reached the last pipeline stage.

@@ -96,11 +96,6 @@ extension EventLoop {
         }
     }
 
-    /// Re-arms the poll of a socket, because io_uring may terminate the poll request by itself.
-    func rearmDatagramWatch(_ number: Int) {
-        poller.watchDatagrams(datagramSockets[number].descriptor, number: number)
-    }
-
     func closeDatagrams() {
         for socket in datagramSockets { System.close(socket.descriptor) }
         datagramSockets = []

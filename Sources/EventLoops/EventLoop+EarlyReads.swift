@@ -29,19 +29,8 @@ extension EventLoop {
     @inline(never)
     func readEarly() {
         for _ in 0..<state.pointee.early.beginRound(at: now) {
-            let id = state.pointee.early.next(at: now)
-            if handleQueuedEvents(of: id) { readOnce(id) }
+            readOnce(state.pointee.early.next(at: now))
         }
-    }
-
-    /// Returns whether the connection's next bytes are in its socket. With io_uring, earlier bytes
-    /// may be in completions. No receive runs between this call and the read, because the kernel
-    /// runs them only while this thread is in `io_uring_enter`.
-    private func handleQueuedEvents(of id: ConnectionID) -> Bool {
-        guard case .uring(let poller) = poller else { return true }
-        var position: UInt32 = 0
-        while let event = poller.takeEvent(of: id, from: &position) { handle(event) }
-        return !poller.hasOverflow
     }
 
     private func readOnce(_ id: ConnectionID) {

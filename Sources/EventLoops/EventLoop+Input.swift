@@ -5,18 +5,15 @@ import CLinux
 /// that the handler does not consume (the tail).
 ///
 /// ```
-///   epoll:  | small tail | recv ................ |  in the loop's read buffer; with a large tail,
-///                                                   recv goes straight into the tail's block
-///   uring:  | small tail | provided buffer |        the tail goes in the buffer's headroom; with a
-///                                                   large tail, input is appended to its block
+///   alone:    | small tail | recv .......... |  in the loop's read buffer; with a large tail,
+///                                               recv goes straight into the tail's block
+///   batched:  | small tail | buffer |           the tail goes in the headroom: see `SocketRing`
 /// ```
-/// A peer that sends large packets (see `expectPacket`) is read as with epoll on both pollers, one
-/// packet per `recv`, so that its packets are not copied. With io_uring, a poll request then takes
-/// the place of the multishot receive.
+/// A peer that sends large packets (see `expectPacket`) is read alone, one packet per `recv`, so
+/// that its packets are not copied.
 ///
-/// A connection that has more input than one read takes is busy. Busy connections are read with
-/// `recv` on both pollers, in rotation (see `ReadSchedule`). They thus leave io_uring's buffers,
-/// and most of each turn, to the other connections.
+/// A connection that has more input than one read takes is busy. Busy connections are read alone,
+/// in rotation (see `ReadSchedule`). They thus leave most of each turn to the other connections.
 extension EventLoop {
     /// Smaller packets are cheaper to copy than to read one by one.
     private static var largePacketMin: Int { 32 * 1024 }
@@ -43,9 +40,7 @@ extension EventLoop {
         guard size >= Self.largePacketMin, let record = findOpen(connection),
             record.pointee.stage == .open, size <= Int(record.pointee.inputLimit)
         else { return }
-        let isFirst = record.pointee.largePacketSize == 0
         record.pointee.largePacketSize = size
-        if isFirst { cancelReceive(record, connection) }
     }
 
     /// Sets how much unconsumed input a connection may buffer. A connection that exceeds the limit
@@ -60,7 +55,6 @@ extension EventLoop {
             record.pointee.flags.isDisjoint(with: [.closing, .paused])
         else { return }
         record.pointee.flags.insert(.paused)
-        if case .uring = poller { state.pointee.pausing.append(connection) }
     }
 
     /// Resumes reading. Buffered input is delivered again in the next turn.
@@ -102,33 +96,7 @@ extension EventLoop {
         guard record.pointee.pendingCount == 0, !record.pointee.flags.contains(.needsRedelivery),
             state.pointee.deliveringIndex != id.index, !hasReceivedStageEOF(record)
         else { return false }
-        let flags = record.pointee.flags
-        switch poller {
-        case .epoll: return !flags.contains(.readable)
-        case .uring:
-            return flags.contains(.receiveArmed)
-                && flags.isDisjoint(with: [.receiveCancelled, .peerEnded])
-        }
-    }
-
-    /// At the end of a turn, cancels the receives of connections that are still paused. Cancelling
-    /// is deferred until now because most pauses wait for a response that arrives in the same turn.
-    func cancelReceives() {
-        let count = state.pointee.pausing.count
-        for position in 0..<count {
-            let id = state.pointee.pausing[position]
-            guard let record = table.find(id), record.pointee.flags.contains(.paused) else {
-                continue
-            }
-            cancelReceive(record, id)
-        }
-        state.pointee.pausing.removeFirst(count)
-    }
-
-    private func cancelReceive(
-        _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
-    ) {
-        if !record.pointee.flags.contains(.closing) { cancelArmedReceive(id.index) }
+        return !record.pointee.flags.contains(.readable)
     }
 
     func enlistReady(
@@ -164,15 +132,10 @@ extension EventLoop {
     }
 
     private func continueReading(_ index: Int32) {
-        if table[index].pointee.flags.contains(.busy) { return }
-        switch poller {
-        case .epoll:
-            guard table[index].pointee.flags.contains(.readable) else { return }
-            mustWaitForTurn(table[index]) ? enlistBusy(index) : readSocket(index)
-        case .uring:
-            table[index].pointee.flags.remove(.readable)
-            if !table[index].pointee.flags.contains(.receiveArmed) { armReceive(index) }
+        guard table[index].pointee.flags.intersection([.busy, .readable]) == .readable else {
+            return
         }
+        mustWaitForTurn(table[index]) ? enlistBusy(index) : readSocket(index)
     }
 
     // MARK: Busy connections
@@ -189,7 +152,7 @@ extension EventLoop {
             && !isReadEveryTurn(record)
     }
 
-    private func enlistBusy(_ index: Int32) {
+    func enlistBusy(_ index: Int32) {
         let record = table[index]
         if isReadEveryTurn(record) { return enlistReady(record, table.id(of: index)) }
         if record.pointee.flags.contains(.busy) { return }
@@ -218,8 +181,7 @@ extension EventLoop {
 
     // MARK: Reading with recv
 
-    /// Reads from a socket that has no receive armed. If it may hold more, reading continues when
-    /// its turn comes.
+    /// Reads from a socket. If it may hold more, reading continues when its turn comes.
     private func readSocket(_ index: Int32) {
         let record = table[index]
         record.pointee.flags.remove(.readable)
@@ -231,11 +193,7 @@ extension EventLoop {
         case .emptied where record.pointee.flags.contains(.hungUp):
             record.pointee.flags.insert(.readable)
             enlistReady(record, table.id(of: index))
-        case .ended, .emptied:
-            guard case .uring = poller, record.pointee.flags.contains(.live),
-                record.pointee.flags.isDisjoint(with: [.closing, .paused, .receiveArmed])
-            else { return }
-            armReceive(index)
+        case .ended, .emptied: break
         case .mayHaveMore:
             record.pointee.flags.insert(.readable)
             enlistBusy(index)
@@ -298,7 +256,7 @@ extension EventLoop {
         }
     }
 
-    // MARK: epoll
+    // MARK: Events
 
     func handleReadiness(_ id: ConnectionID, read: Bool, write: Bool, ended: Bool) {
         guard let record = table.find(id) else { return }
@@ -324,56 +282,13 @@ extension EventLoop {
         readSocket(id.index)
     }
 
-    // MARK: io_uring
-
-    func armReceive(_ index: Int32) {
-        guard case .uring(let poller) = poller else { return }
+    /// Delivers bytes in a buffer of the `SocketRing`, or keeps them if the connection is paused.
+    @inline(__always)
+    func deliverBatched(_ index: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int) {
         let record = table[index]
-        record.pointee.flags.insert(.receiveArmed)
-        record.pointee.operations += 1
-        if record.pointee.largePacketSize > 0, !record.pointee.flags.contains(.closing) {
-            poller.awaitInput(record.pointee.descriptor, table.id(of: index))
-        } else {
-            poller.receive(record.pointee.descriptor, table.id(of: index))
-        }
-    }
-
-    /// Reads a peer of large packets. If input remains in the socket, the next poll request
-    /// completes at once.
-    func completeInputPoll(_ id: ConnectionID) {
-        guard let record = table.find(id) else { return }
-        if record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]),
-            case .ended(let result) = readDirectly(id.index), Int32(-result) != System.again
-        {
-            return endReceive(id, result: Int32(result))
-        }
-        receiveDisarmed(id.index, record)
-    }
-
-    func completeReceive(_ id: ConnectionID, count: Int, buffer: UInt32, isLast: Bool) {
-        guard case .uring(let poller) = poller else { return }
-        if let record = table.find(id) {
-            counters.reads += 1
-            counters.bytesIn += UInt64(count)
-            accept(id.index, poller.buffer(buffer), count)
-            poller.returnBuffer(buffer)
-            if isLast {
-                receiveDisarmed(id.index, record)
-            } else if record.pointee.flags.contains(.tearing) {
-                cancelArmedReceive(id.index)
-            }
-        } else {
-            poller.returnBuffer(buffer)
-        }
-    }
-
-    /// Handles bytes received into a provided buffer, which has headroom in front of it.
-    private func accept(_ index: Int32, _ bytes: UnsafeMutableRawPointer, _ count: Int) {
-        let record = table[index]
-        if record.pointee.flags.contains(.closing) { return }
         let kept = Int(record.pointee.pendingCount)
         let isPaused = record.pointee.flags.contains(.paused)
-        if kept <= UringPoller.headroom, !isPaused {
+        if kept <= SocketRing.headroom, !isPaused {
             deliverFresh(index, start: bytes - kept, room: kept, fresh: count)
             return
         }
@@ -385,64 +300,13 @@ extension EventLoop {
         if !isPaused { deliverPending(index) }
     }
 
-    func endReceive(_ id: ConnectionID, result: Int32) {
-        guard let record = table.find(id) else { return }
-        if -result == System.noBuffers {
-            counters.bufferShortages += 1
-        } else if -result != System.cancelled {
-            record.pointee.flags.insert(.peerEnded)
-            if result < 0 {
-                System.check(-result, "recv")
-                recordSocketFailure(id.index, -result)
-            }
-            if record.pointee.flags.contains(.lingering) {
-                tearDown(id.index)
-            } else {
-                handlePeerEOF(id.index)
-            }
-        }
-        receiveDisarmed(id.index, record, lacksBuffer: -result == System.noBuffers)
-    }
-
-    /// Handles the termination of the multishot receive. Continues reading unless the connection is
-    /// paused or closing.
-    ///
-    /// A receive that found no buffer is replaced by a direct read. If it were armed again, it
-    /// would queue behind the same connections that took the buffers, and could fail forever.
-    private func receiveDisarmed(
-        _ index: Int32, _ record: UnsafeMutablePointer<ConnectionRecord>, lacksBuffer: Bool = false
-    ) {
-        record.pointee.flags.subtract([.receiveArmed, .receiveCancelled])
-        operationEnded(index)
-        guard record.pointee.flags.contains(.live),
-            record.pointee.flags.isDisjoint(with: [.tearing, .peerEnded])
-        else { return }
-        if record.pointee.flags.contains(.lingering) { return armReceive(index) }
-        guard record.pointee.flags.isDisjoint(with: [.closing, .paused]) else { return }
-        if lacksBuffer, !record.pointee.flags.contains(.needsRedelivery) {
-            readSocket(index)
-        } else if mustWaitForTurn(record) {
-            enlistBusy(index)
-        } else {
-            armReceive(index)
-        }
-    }
-
-    func completeCancel(_ id: ConnectionID) {
-        if table.find(id) != nil { operationEnded(id.index) }
-    }
-
     /// Handles the peer's EOF, once all input before it has been delivered.
     private func handlePeerEOF(_ index: Int32) {
         let record = table[index]
         guard record.pointee.flags.isDisjoint(with: [.closing, .paused, .needsRedelivery]) else {
             return
         }
-        if case .uring = poller, record.pointee.flags.contains(.peerEnded) {
-            closeAfterPeerEOF(index)
-        } else if hasReceivedStageEOF(record) {
-            endInput(index)
-        }
+        if hasReceivedStageEOF(record) { endInput(index) }
     }
 
     private func closeAfterPeerEOF(_ index: Int32) {

@@ -39,16 +39,11 @@ struct OutputSegment {
 /// Output is appended to pooled blocks during a turn and flushed once at the end of the turn.
 extension EventLoop {
     /// The maximum number of parts in one vectored send.
-    private static var partsPerSend: Int { 64 }
+    static var partsPerSend: Int { 64 }
     /// Shared ranges of up to this many bytes are copied, which is cheaper than a separate segment.
     private static var shareMin: Int { 1024 }
     /// The largest block that is allocated speculatively.
     private static var blockMax: Int { 64 * 1024 }
-
-    /// io_uring: up to this many connections are flushed with `send` instead of through the ring.
-    /// The completions of sends through the ring would end the next wait at once, and that extra
-    /// turn costs more than a few system calls.
-    private static var directSendsMax: Int { 8 }
 
     /// The number of bytes queued on a connection that the kernel has not accepted yet.
     package func outputCount(_ connection: ConnectionID) -> Int {
@@ -61,7 +56,7 @@ extension EventLoop {
     /// is waiting for the peer.
     package func stalledOutputBytes(_ connection: ConnectionID) -> Int? {
         guard let record = table.find(connection), record.pointee.outputCount > 0,
-            !record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight])
+            record.pointee.flags.contains(.writeBlocked)
                 || record.pointee.outputCount > options.outputLow
         else { return nil }
         var bytes = outputCount(connection) - record.pointee.outputCount
@@ -207,7 +202,7 @@ extension EventLoop {
     /// `bytes` the kernel took, which is 0 on a TLS connection. The caller must append the rest.
     package func sendNow(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
         guard let record = findOpen(connection), record.pointee.stage == .open,
-            record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight, .hasGap]),
+            record.pointee.flags.isDisjoint(with: [.writeBlocked, .hasGap]),
             record.pointee.flags.failure == 0
         else { return 0 }
         invariant(!record.pointee.flags.contains(.claimed), "sendNow during a claim")
@@ -308,7 +303,7 @@ extension EventLoop {
         if record.pointee.outputCount > options.outputHigh {
             record.pointee.flags.insert(.aboveHigh)
         }
-        if record.pointee.flags.isDisjoint(with: [.dirty, .writeBlocked, .sendInFlight]) {
+        if record.pointee.flags.isDisjoint(with: [.dirty, .writeBlocked]) {
             markDirty(record, id)
         }
     }
@@ -340,18 +335,26 @@ extension EventLoop {
     func flushDirty() {
         if state.pointee.early.isOutputReviewDue { expectResponses() }
         let count = dirty.count
+        let ring = count >= SocketRing.batchMin ? poller.ring : nil
+        var batched = 0
         for position in 0..<count {
             let id = dirty[position]
             guard let record = table.find(id) else { continue }
             if record.pointee.outputCount >= WriteSchedule.broadcastUnsentMax, hasBroadcast(record)
             {
                 state.pointee.writes.broadcasts.append(id)
-            } else {
-                flush(
-                    record, id.index, usesRing: count > Self.directSendsMax,
-                    budget: options.writeMax)
+                continue
             }
+            guard prepareFlush(record, id.index) else { continue }
+            guard let ring, record.pointee.outputCount > 0 else {
+                flushNow(id.index, budget: options.writeMax)
+                continue
+            }
+            ring[batched] = id
+            batched += 1
+            if batched == SocketRing.slotCount { send(exchange(&batched, with: 0), through: ring) }
         }
+        if let ring, batched > 0 { send(batched, through: ring) }
         dirty.removeFirst(count)
         if !state.pointee.writes.broadcasts.isEmpty { flushBroadcasts() }
     }
@@ -360,8 +363,8 @@ extension EventLoop {
         let count = min(state.pointee.writes.broadcasts.count, WriteSchedule.broadcastsPerTurn)
         for position in 0..<count {
             let id = state.pointee.writes.broadcasts[position]
-            guard let record = table.find(id) else { continue }
-            flush(record, id.index, usesRing: false, budget: WriteSchedule.broadcastWriteMax)
+            guard let record = table.find(id), prepareFlush(record, id.index) else { continue }
+            flushNow(id.index, budget: WriteSchedule.broadcastWriteMax)
         }
         state.pointee.writes.broadcasts.removeFirst(count)
     }
@@ -373,35 +376,32 @@ extension EventLoop {
             || head.next >= 0 && segments[pointer: head.next].pointee.isBroadcast
     }
 
+    /// Encrypts the next output. Returns false if the connection can send nothing.
     @inline(__always)
-    private func flush(
-        _ record: UnsafeMutablePointer<ConnectionRecord>, _ index: Int32, usesRing: Bool,
-        budget: Int
-    ) {
+    private func prepareFlush(_ record: UnsafeMutablePointer<ConnectionRecord>, _ index: Int32)
+        -> Bool
+    {
         record.pointee.flags.remove(.dirty)
-        if record.pointee.flags.contains(.tearing) { return }
-        if record.pointee.flags.failure != 0 { return dropOutput(index) }
-        guard seal(index) else { return }
-        if usesRing, case .uring(let poller) = poller {
-            flushThrough(poller, index)
-        } else if !record.pointee.flags.contains(.sendInFlight) {
-            flushNow(index, budget: budget)
+        if record.pointee.flags.contains(.tearing) { return false }
+        guard record.pointee.flags.failure == 0 else {
+            dropOutput(index)
+            return false
         }
+        return seal(index)
     }
 
-    /// Sends until the socket would block or `budget` bytes are sent.
-    private func flushNow(_ index: Int32, budget: Int) {
+    /// Sends until the socket would block or `budget` bytes are sent. `batched` is the result of
+    /// the first send, if the ring has made that.
+    func flushNow(_ index: Int32, budget: Int, after batched: Int? = nil) {
         let record = table[index]
         var budget = budget
+        var batched = batched
         while record.pointee.outputCount > 0, budget > 0 {
-            let result = sendOnce(record)
+            let result = batched.take() ?? sendOnce(record)
             counters.sends += 1
             if result < 0 {
                 if Int32(-result) == System.again {
-                    switch poller {
-                    case .epoll: record.pointee.flags.insert(.writeBlocked)
-                    case .uring(let poller): flushThrough(poller, index)
-                    }
+                    record.pointee.flags.insert(.writeBlocked)
                     handleOutputDecrease(record, index)
                 } else {
                     sendFailed(index, Int32(-result))
@@ -433,7 +433,7 @@ extension EventLoop {
         }
     }
 
-    private func collect(
+    func collect(
         _ record: UnsafeMutablePointer<ConnectionRecord>,
         into parts: UnsafeMutablePointer<iovec>
     ) -> Int {
@@ -452,46 +452,6 @@ extension EventLoop {
         return count
     }
 
-    /// io_uring: prepares one send; the next wait submits it.
-    private func flushThrough(_ poller: UringPoller, _ index: Int32) {
-        let record = table[index]
-        guard record.pointee.outputCount > 0,
-            !record.pointee.flags.contains(.sendInFlight)
-        else { return }
-        counters.sends += 1
-        record.pointee.flags.insert(.sendInFlight)
-        record.pointee.operations += 1
-        let id = table.id(of: index)
-        let head = segments[pointer: record.pointee.outputHead].pointee
-        if head.next < 0 {
-            poller.send(
-                record.pointee.descriptor, id, head.base + Int(head.start),
-                Int(head.end - head.start))
-        } else {
-            let parts = poller.partsForSend(max: Self.partsPerSend)
-            let count = collect(record, into: parts)
-            poller.send(record.pointee.descriptor, id, parts: parts, count: count)
-        }
-    }
-
-    func completeSend(_ id: ConnectionID, result: Int32) {
-        guard let record = table.find(id) else { return }
-        record.pointee.flags.remove(.sendInFlight)
-        if record.pointee.flags.contains(.tearing) { return operationEnded(id.index) }
-        operationEnded(id.index)
-        if result >= 0 {
-            counters.bytesOut += UInt64(result)
-            advance(record, Int(result))
-            if record.pointee.outputCount > 0 { markDirty(record, id) }
-            handleOutputDecrease(record, id.index)
-        } else if -result == System.again || -result == System.interrupted {
-            markDirty(record, id)
-        } else if -result != System.cancelled {
-            System.check(-result, "send")
-            sendFailed(id.index, -result)
-        }
-    }
-
     /// Handles a send error. A peer that has disconnected may have sent data beforehand, such as a
     /// DISCONNECT, so remaining input is read before the connection closes.
     private func sendFailed(_ index: Int32, _ error: Int32) {
@@ -500,7 +460,7 @@ extension EventLoop {
         }
         recordSocketFailure(index, error)
         let record = table[index]
-        guard case .epoll = poller, !record.pointee.flags.contains(.closing) else { return }
+        guard !record.pointee.flags.contains(.closing) else { return }
         record.pointee.flags.insert(.readable)
         enlistReady(record, table.id(of: index))
     }
@@ -517,10 +477,9 @@ extension EventLoop {
         markDirty(record, table.id(of: index))
     }
 
-    /// Drops the output of a failed socket, unless an io_uring send is still reading it.
+    /// Drops the output of a failed socket.
     private func dropOutput(_ index: Int32) {
         let record = table[index]
-        if record.pointee.flags.contains(.sendInFlight) { return }
         freeOutput(index)
         handleOutputDecrease(record, index)
     }

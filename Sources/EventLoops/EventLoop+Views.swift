@@ -3,10 +3,8 @@ import CLinux
 /// Read-only queries for the loop's handler.
 extension EventLoop {
     /// Becomes readable when a socket has an event, for a thread that runs the turns itself and
-    /// also waits for other things. Nil with io_uring.
-    package var pollerDescriptor: Int32? {
-        if case .epoll(let poller) = poller { poller.descriptor } else { nil }
-    }
+    /// also waits for other things.
+    package var pollerDescriptor: Int32 { poller.descriptor }
 
     /// The socket's remote address. For a proxied connection, this is the proxy's address.
     package func peerAddress(of connection: ConnectionID) -> PeerAddress? {

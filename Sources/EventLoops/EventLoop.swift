@@ -1,20 +1,20 @@
 import Base
 import CLinux
 
-/// An event loop. It holds one thread's connections, timers and mail, and defines the order of the
-/// steps in a turn.
+/// An event loop. It holds its connections, timers and mail, and defines the order of the steps in
+/// a turn.
 ///
 /// ```
 ///   turn:  sleep or poll -> clocks -> signals, mail -> drained output -> events -> deferred reads
 ///          -> busy sockets -> timers -> TLS handshakes -> closed connections -> turnEnding
-///          -> push mail -> flush dirty sockets -> borrowed turn, file write
+///          -> push mail -> flush dirty sockets -> file write
 /// ```
-/// The loop is confined to the thread that created it, and calls its handler only on that thread.
-/// The one exception is a `TurnLoan`.
+/// One thread at a time runs the loop and calls its handler: the thread that created it, or the
+/// `Carrier`. A handler must therefore keep nothing in thread-local storage between turns.
 ///
 /// It decides when bytes are read, delivered and sent, but does not interpret them. `LoopOptions`
 /// holds its bounds. Other files implement input, output, accepting, closing, the pipeline between
-/// sockets and handler, and the pollers.
+/// sockets and handler, and waiting.
 package final class EventLoop {
     /// Buffered input of up to this many bytes is copied in front of the next read.
     static let smallTailMax = 16 * 1024
@@ -39,9 +39,6 @@ package final class EventLoop {
         var isOpen: Bool
         /// See `ListenerOptions.isAlwaysOpen`.
         var isAlwaysOpen: Bool
-        /// io_uring: a poll request is in flight, though it may be in the process of being
-        /// cancelled.
-        var isArmed = false
         /// See `ListenerOptions.handshakeTime`.
         var handshakeTime: Duration?
         var proxy: ProxyOptions?
@@ -64,8 +61,9 @@ package final class EventLoop {
     let tls: TLSEngine
     /// Behind a pointer for the same reason as `state`.
     let handshakes: UnsafeMutablePointer<HandshakeSchedule>
-    let shared: UnsafeMutablePointer<SharedWork>
-    /// The loop's own read buffer (epoll).
+    /// The CPU clock of the loop's own thread.
+    let threadClock = apus_own_cpu_clock()
+    /// The buffer of the reads that are not batched.
     let readBuffer: UnsafeMutableRawPointer
     /// All mutable state. It is behind a pointer because the runtime exclusivity checks on a
     /// class's stored properties cost more than the work itself: an append takes 55 ns with them
@@ -84,7 +82,7 @@ package final class EventLoop {
             listeners: bound)
     }
 
-    /// Takes over a poller that this thread has opened.
+    /// Takes over a poller.
     init(
         worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, opened poller: Poller,
         listeners bound: [BoundListener]
@@ -99,8 +97,6 @@ package final class EventLoop {
         handshakes = .allocate(capacity: 1)
         handshakes.initialize(
             to: HandshakeSchedule(queue: HandshakeQueue(options.tls)))
-        shared = .allocate(capacity: 1)
-        shared.initialize(to: SharedWork())
         readBuffer = .allocate(byteCount: options.readSize, alignment: 16)
         state = .allocate(capacity: 1)
         state.initialize(
@@ -115,8 +111,6 @@ package final class EventLoop {
     deinit {
         handshakes.deinitialize(count: 1)
         handshakes.deallocate()
-        shared.deinitialize(count: 1)
-        shared.deallocate()
         readBuffer.deallocate()
         state.deinitialize(count: 1)
         state.deallocate()
@@ -156,27 +150,26 @@ package final class EventLoop {
 
     /// Runs turns until `stop` is called, then closes all connections.
     func run() {
-        while !isStopping { turn(waitingAtMost: nil) }
+        while !isStopping {
+            turn(waitingAtMost: nil)
+            if handle.custody.isCalled, !isStopping { handOver() }
+        }
         shutDown()
     }
 
     /// Runs one turn. Waits for work for at most `limit`, or indefinitely if `limit` is nil.
     package func turn(waitingAtMost limit: Duration?) {
-        var hasWaited = false
-        state.pointee.hasPolled = true
-        if hasWork {
-            poller.wait(0)
-        } else if state.pointee.wakeUps.isActive, !mailbox.isBlocked, pause() {
-            // This turn finishes a commit, and leaves new input in the sockets.
-            state.pointee.hasPolled = false
-            markMailUrgent()
-        } else {
-            wait(limit)
-            hasWaited = true
-        }
+        let wait = awaitWork(&state.pointee.wakeUps, atMost: limit)
+        // Such a turn finishes a commit.
+        if wait == .interrupted { markMailUrgent() }
         readClocks()
-        state.pointee.wakeUps.beginTurn(
-            at: now, hasWaited: hasWaited, reads: state.pointee.counters.reads)
+        state.pointee.wakeUps.beginTurn(at: now, hasWaited: wait == .complete, reads: readCount)
+        work(hasPolled: wait != .interrupted)
+    }
+
+    /// The part of a turn that follows the wait.
+    func work(hasPolled: Bool) {
+        state.pointee.hasPolled = hasPolled
         counters.turns += 1
         wantsTurn = false
         state.pointee.turnDeadline = .distantFuture
@@ -194,14 +187,13 @@ package final class EventLoop {
         if timers.hasDue { fireTimers() }
         if !handshakes.pointee.queue.isEmpty { runHandshakes() }
         if !closing.isEmpty { reportClosing() }
-        if hasPausedWrite { takePausedWrite() }
-        if shared.pointee.hasWrittenForLender { reportWriteToLender() }
+        if state.pointee.pendingWrite?.collect() == true { state.pointee.pendingWrite = nil }
         state.pointee.handler?.turnEnding()
-        if !state.pointee.pausing.isEmpty { cancelReceives() }
         pushMail()
         if !state.pointee.writes.isEmpty { flushDirty() }
         if !retiredScratch.isEmpty { freeRetiredScratch() }
-        if shared.pointee.isDue { finishSharedWork() }
+        state.pointee.pendingWrite?.submit(onKernelThread: isCarried)
+        if !state.pointee.moves.leaving.isEmpty { sendLeavingConnections() }
         measureTurn()
     }
 
@@ -209,47 +201,6 @@ package final class EventLoop {
     func readClocks() {
         now = System.now
         wallTime = state.pointee.wallClock.time(at: now) { System.wallTime }
-    }
-
-    var nextDeadline: Instant { min(timers.nextDeadline, state.pointee.turnDeadline) }
-
-    /// Whether the next turn has something to do already.
-    private var hasWork: Bool {
-        wantsTurn || isStopping || !state.pointee.reads.isEmpty || !state.pointee.writes.isEmpty
-            || !drained.isEmpty
-            || !closing.isEmpty || timers.hasDue || mailbox.draftCount > 0 && !mailbox.isBlocked
-    }
-
-    private func wait(_ limit: Duration?) {
-        if hasPausedWrite { state.pointee.pausePoller?.beginWatch(on: poller) }
-        handle.prepareToSleep()
-        if handle.hasPendingSignals || mailbox.hasArrivals {
-            poller.wait(0)
-        } else if shared.pointee.lendsTurns {
-            let time = sleepTime(limit)
-            fabric.loan.lock.unlock()
-            poller.wait(time)
-            handle.endSleep()
-            fabric.loan.lock.lock()
-        } else if shared.pointee.sharesWakeUp, case .uring(let poller) = poller {
-            poller.wait(sleepTime(limit), events: 2)
-        } else {
-            poller.wait(sleepTime(limit))
-        }
-        handle.endSleep()
-    }
-
-    /// Returns the nanoseconds until the next deadline, or -1 to sleep indefinitely.
-    private func sleepTime(_ limit: Duration?) -> Int64 {
-        var time = Int64.max
-        // A full mail ring gives no notification when it has space again, so check again soon.
-        if mailbox.isBlocked { time = 1_000_000 }
-        if let limit { time = min(time, limit.nanoseconds) }
-        let deadline = nextDeadline
-        if deadline != .distantFuture {
-            time = min(time, Int64(clamping: deadline.nanoseconds(since: System.now)))
-        }
-        return time == .max ? -1 : time
     }
 
     private func takePendingSignals() {
@@ -273,16 +224,15 @@ package final class EventLoop {
     }
 
     private func handleEvents() {
-        var budget = options.eventsPerTurn
-        let readsBefore = state.pointee.counters.reads
-        while budget > 0, let event = poller.next() {
-            handle(event)
-            budget -= 1
+        let count = poller.takeEvents()
+        if count >= SocketRing.batchMin, let ring = poller.ring {
+            handleEvents(count, through: ring)
+        } else {
+            for position in 0..<count { handle(poller.event(at: position)) }
         }
-        // The kernel has already reported the remaining events, so the loop must not sleep.
-        if budget == 0 { wantsTurn = true }
-        let reads = state.pointee.counters.reads &- readsBefore
-        if budget == 0 || reads >= options.collectedReadsMax { readEarly() }
+        // The kernel may have further events, so the loop must not pause.
+        if count == poller.eventsMax { wantsTurn = true }
+        if count >= min(poller.eventsMax, EarlyReads.eventsMin) { readEarly() }
     }
 
     @inline(__always)
@@ -291,21 +241,9 @@ package final class EventLoop {
         case .ready(let id, let read, let write, let ended):
             handleReadiness(id, read: read, write: write, ended: ended)
         case .acceptable(let listener): acceptAll(listener)
-        case .listenerPolled(let listener): completeListenerPoll(listener)
-        case .received(let id, let count, let buffer, let isLast):
-            completeReceive(id, count: count, buffer: buffer, isLast: isLast)
-        case .receivable(let id): completeInputPoll(id)
-        case .receiveEnded(let id, let result): endReceive(id, result: result)
-        case .sent(let id, let result): completeSend(id, result: result)
-        case .cancelEnded(let id): completeCancel(id)
-        case .connecting(let id): completeConnect(id)
-        case .datagrams(let socket, let isLast):
-            readDatagrams(socket)
-            if isLast { rearmDatagramWatch(socket) }
-        case .written(let result): completeWrite(result)
-        case .pausePollerReady: state.pointee.pausePoller?.endWatch()
+        case .datagrams(let socket): readDatagrams(socket)
         case .woken: counters.wakes += 1
-        case .nothing: break
+        case .written: break
         }
     }
 
@@ -375,9 +313,8 @@ package final class EventLoop {
     /// The number of bytes for `worker` that it has not handled yet, in the ring or held back.
     package func mailInTransit(to worker: WorkerIndex) -> Int { mailbox.inTransit(to: worker) }
 
-    func drainMail() {
+    private func drainMail() {
         let pauses = state.pointee.wakeUps.isActive
-        if pauses { handle.expectUrgentMail() }
         for sender in 0..<mailbox.workers {
             // Limit blocks and bytes, so that a busy sender cannot starve the loop.
             var budget = options.mailRingCapacity
@@ -392,21 +329,21 @@ package final class EventLoop {
                 mailbox.recordHandled(block, from: sender)
                 pool.give(block.base, capacity: block.capacity)
             }
+            if budget == 0 || bytes >= options.mailBytesPerTurn { wantsTurn = true }
             // A loop without pauses may finish a commit in any turn.
             if bytes > 0, !pauses, sender == options.workers { markMailUrgent() }
         }
     }
 
-    func pushMail() {
+    private func pushMail() {
         let own = Int(worker.rawValue)
         let handles = fabric.handles
         let isUrgent = exchange(&state.pointee.isMailUrgent, with: false)
         var woken: UInt64 = 0
         mailbox.push(ringBytesMax: options.mailRingBytes, &counters) { target in
-            if target == own { return }
-            if target == options.workers, fabric.loan.isOffered {
-                shared.pointee.hasMailedLender = true
-                shared.pointee.isDue = true
+            if target == own, !isCarried { return }
+            if target == options.workers, isCarried {
+                state.pointee.carried.hasMailedClusterLoop = true
             } else if handles[target].wake(isUrgent: isUrgent) {
                 woken += 1
             }

@@ -4,11 +4,11 @@ import CLinux
 /// Manages a node's event loops: starts their threads, opens their listeners and stops them.
 ///
 /// Created and used by the thread that starts the node. The loops own all other state. The group
-/// runs `LoopOptions.workers` threads, plus one for the optional cluster loop.
+/// runs `LoopOptions.workers` threads, plus one each for the optional cluster loop and `Carrier`.
 package final class LoopGroup {
     /// The poller in use and, if the loops fell back to epoll, the reason.
-    package private(set) var pollerKind: PollerKind
-    package private(set) var pollerReason: String?
+    package let pollerKind: PollerKind
+    package let pollerReason: String?
     /// One handle per loop, for use by other threads.
     package var handles: [LoopHandle] { fabric.handles }
     /// The bound address of each listener, including a kernel-chosen port, in the order of the
@@ -17,6 +17,7 @@ package final class LoopGroup {
 
     private let fabric: MailFabric
     private var threads: [UInt64] = []
+    private var carrier: (carrier: Carrier, thread: UInt64)?
     private var bound: [BoundListener]
 
     /// Binds the listeners, opens them unless `LoopOptions.opensLater` is set, and starts the
@@ -26,9 +27,11 @@ package final class LoopGroup {
         makeHandler: @escaping @Sendable (EventLoop) -> any LoopHandler
     ) throws(LoopError) {
         options.check()
-        (pollerKind, pollerReason) = try Poller.resolve(options.poller)
         fabric = try MailFabric(
             workers: options.loops, ringCapacity: options.mailRingCapacity)
+        let (pollers, reason) = try Poller.open(options.loops, options)
+        pollerKind = pollers[0].kind
+        pollerReason = reason
         var bound: [BoundListener] = []
         do {
             for listener in listeners {
@@ -40,25 +43,25 @@ package final class LoopGroup {
             }
         } catch {
             for listener in bound { listener.close() }
+            for poller in pollers { poller.close() }
             throw error
         }
         self.bound = bound
         addresses = bound.map(\.address)
-        let agreement = PollerAgreement(pollerKind, options)
+        let carrier = Carrier(fabric, options)
         for worker in 0..<options.loops {
             let start = LoopStart(
                 worker: WorkerIndex(UInt16(worker)), fabric: fabric, options: options,
-                poller: agreement, listeners: worker < options.workers ? bound : [],
-                makeHandler: makeHandler)
-            threads.append(try start.startThread())
+                poller: pollers[worker], listeners: worker < options.workers ? bound : [],
+                carrier: carrier, makeHandler: makeHandler)
+            threads.append(try LoopThread.start(start.run))
         }
-        guard let failure = agreement.awaitFailure() else { return }
-        guard agreement.allowsFallback else {
-            for listener in bound { listener.close() }
-            join()
-            throw failure
+        guard let carrier else { return }
+        let thread = try LoopThread.start {
+            apus_name_thread("carrier")
+            carrier.run()
         }
-        (pollerKind, pollerReason) = (.epoll, failure.description)
+        self.carrier = (carrier, thread)
     }
 
     /// Starts accepting connections. Needed only if `LoopOptions.opensLater` is set.
@@ -77,6 +80,11 @@ package final class LoopGroup {
     package func join() {
         for thread in threads { _ = apus_join_thread(thread) }
         threads = []
+        // The carrier exits last, because the kernel cancels the write of a thread that exits.
+        if let (carrier, thread) = carrier.take() {
+            carrier.end()
+            _ = apus_join_thread(thread)
+        }
         for listener in bound { listener.removeFile() }
         bound = []
     }
@@ -93,35 +101,45 @@ package final class LoopGroup {
 }
 
 /// The arguments of a loop's thread, handed over once when the thread starts.
-private final class LoopStart: @unchecked Sendable {
+private struct LoopStart {
     let worker: WorkerIndex
     let fabric: MailFabric
     let options: LoopOptions
-    let poller: PollerAgreement
+    let poller: Poller
     let listeners: [BoundListener]
+    let carrier: Carrier?
     let makeHandler: @Sendable (EventLoop) -> any LoopHandler
 
-    init(
-        worker: WorkerIndex, fabric: MailFabric, options: LoopOptions, poller: PollerAgreement,
-        listeners: [BoundListener],
-        makeHandler: @escaping @Sendable (EventLoop) -> any LoopHandler
-    ) {
-        self.worker = worker
-        self.fabric = fabric
-        self.options = options
-        self.poller = poller
-        self.listeners = listeners
-        self.makeHandler = makeHandler
+    func run() {
+        let isWorker = Int(worker.rawValue) < options.workers
+        apus_name_thread(isWorker ? "\(options.threadName)-\(worker.rawValue)" : "cluster")
+        if options.pinsThreads, isWorker {
+            let position = Int(worker.rawValue) % LoopGroup.processorCount
+            _ = apus_pin_thread(apus_allowed_cpu(Int32(position)))
+        }
+        let loop = EventLoop(
+            worker: worker, fabric: fabric, options: options, opened: poller, listeners: listeners)
+        loop.attach(makeHandler(loop))
+        carrier?.enrol(loop)
+        loop.run()
     }
+}
+
+/// Passes its body to a new thread whose timers are punctual.
+private final class LoopThread {
+    private let body: () -> Void
+
+    private init(_ body: @escaping () -> Void) { self.body = body }
 
     /// Returns the thread's handle for joining.
-    func startThread() throws(LoopError) -> UInt64 {
+    static func start(_ body: @escaping () -> Void) throws(LoopError) -> UInt64 {
         var thread: UInt64 = 0
-        let argument = Unmanaged.passRetained(self)
+        let argument = Unmanaged.passRetained(LoopThread(body))
         let result = apus_start_thread(
             { argument in
-                let start = Unmanaged<LoopStart>.fromOpaque(argument.unsafelyUnwrapped)
-                start.takeRetainedValue().run()
+                apus_be_punctual()
+                let start = Unmanaged<LoopThread>.fromOpaque(argument.unsafelyUnwrapped)
+                start.takeRetainedValue().body()
                 return nil
             }, argument.toOpaque(), &thread)
         guard result == 0 else {
@@ -129,20 +147,5 @@ private final class LoopStart: @unchecked Sendable {
             throw .cannotStart(reason: "pthread_create: " + System.describe(-result))
         }
         return thread
-    }
-
-    private func run() {
-        let isWorker = Int(worker.rawValue) < options.workers
-        apus_name_thread(isWorker ? "\(options.threadName)-\(worker.rawValue)" : "cluster")
-        apus_be_punctual()
-        if options.pinsThreads, isWorker {
-            let position = Int(worker.rawValue) % LoopGroup.processorCount
-            _ = apus_pin_thread(apus_allowed_cpu(Int32(position)))
-        }
-        guard let opened = poller.open(for: worker) else { return }
-        let loop = EventLoop(
-            worker: worker, fabric: fabric, options: options, opened: opened, listeners: listeners)
-        loop.attach(makeHandler(loop))
-        loop.run()
     }
 }

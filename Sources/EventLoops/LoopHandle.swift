@@ -18,7 +18,7 @@ package final class LoopHandle: @unchecked Sendable {
         case notified
         /// Store `notified`, which the loop sees before it pauses.
         case running
-        /// Also signal `pauseDescriptor`.
+        /// Also wake the thread, which waits for this word to change.
         case pausing
     }
 
@@ -33,8 +33,11 @@ package final class LoopHandle: @unchecked Sendable {
     /// A `PauseState`, on the cache line of `sleeping`.
     private let pauseState: UnsafeMutablePointer<UInt32>
     private let descriptor: Int32
-    /// Negative until the loop opens it, which it does before it first stores `pausing`.
-    private var pauseDescriptor: Int32 = -1
+    /// Its word is on the cache line of `sleeping`.
+    let custody: Custody
+    let mailFlags: MailFlags
+    /// The first worker's handle, which wakes the carrier. Nil if this is that handle.
+    private let first: LoopHandle?
     package let worker: WorkerIndex
 
     /// The maximum number of bytes of mail from non-loop threads that may be queued for the loop.
@@ -51,12 +54,15 @@ package final class LoopHandle: @unchecked Sendable {
         static let connections = PendingSignals(rawValue: 64)
     }
 
-    init(worker: WorkerIndex) throws(LoopError) {
+    init(worker: WorkerIndex, first: LoopHandle?, mailFlags: MailFlags) throws(LoopError) {
         self.worker = worker
+        self.first = first
+        self.mailFlags = mailFlags
         pendingSignals = .allocate(capacity: 64)
         pendingSignals.initialize(repeating: 0, count: 64)
         sleeping = pendingSignals + 32
         pauseState = sleeping + 1
+        custody = Custody(sleeping + 2)
         descriptor = apus_eventfd()
         if descriptor < 0 {
             throw .cannotStart(reason: "eventfd: " + System.describe(-descriptor))
@@ -65,7 +71,6 @@ package final class LoopHandle: @unchecked Sendable {
 
     deinit {
         if descriptor >= 0 { System.close(descriptor) }
-        if pauseDescriptor >= 0 { System.close(pauseDescriptor) }
         pendingSignals.deallocate()
     }
 
@@ -91,9 +96,6 @@ package final class LoopHandle: @unchecked Sendable {
 
     func requestTurn() { signal(.turn) }
 
-    /// Whether the loop sleeps, would be woken by mail, and has not been woken yet.
-    var isAsleep: Bool { apus_atomic_load_u32(sleeping) == 1 }
-
     /// Asks the loop to stop accepting and to notify its handler.
     package func requestDrain() { signal(.drain) }
 
@@ -117,6 +119,12 @@ package final class LoopHandle: @unchecked Sendable {
     func wake(isUrgent: Bool) -> Bool {
         // The caller's earlier writes must be visible before the `sleeping` flag is read.
         apus_atomic_fence()
+        guard custody.isCarried else { return wakeThread(isUrgent: isUrgent) }
+        mailFlags.set(Int(worker.rawValue))
+        return (first ?? self).wakeThread(isUrgent: isUrgent)
+    }
+
+    private func wakeThread(isUrgent: Bool) -> Bool {
         guard apus_atomic_load_u32(sleeping) == 1, apus_atomic_exchange_u32(sleeping, 0) == 1
         else { return isUrgent && endPause() }
         System.signal(descriptor)
@@ -128,11 +136,11 @@ package final class LoopHandle: @unchecked Sendable {
         guard apus_atomic_load_u32(pauseState) != notified,
             apus_atomic_exchange_u32(pauseState, notified) == PauseState.pausing.rawValue
         else { return false }
-        System.signal(pauseDescriptor)
+        apus_futex_wake(pauseState)
         return true
     }
 
-    // MARK: The loop's thread
+    // MARK: The thread that runs the loop
 
     var wakeDescriptor: Int32 { descriptor }
 
@@ -146,23 +154,22 @@ package final class LoopHandle: @unchecked Sendable {
 
     func endSleep() { apus_atomic_store_u32(sleeping, 0) }
 
-    /// Returns nil if the process has no descriptor left.
-    func openPauseDescriptor() -> Int32? {
-        if pauseDescriptor < 0 { pauseDescriptor = apus_eventfd() }
-        return pauseDescriptor < 0 ? nil : pauseDescriptor
-    }
-
     /// Forgets earlier urgent mail. The loop must look at its mail rings next.
     func expectUrgentMail() {
         _ = apus_atomic_exchange_u32(pauseState, PauseState.running.rawValue)
         apus_atomic_fence()
     }
 
-    /// Lets urgent mail signal the pause descriptor. Returns whether some may have arrived already.
+    /// Lets urgent mail end the next `pause`. Returns whether some may have arrived already.
     func prepareToPause() -> Bool {
         let before = apus_atomic_exchange_u32(pauseState, PauseState.pausing.rawValue)
         apus_atomic_fence()
         return before == PauseState.notified.rawValue
+    }
+
+    /// May return early.
+    func pause(_ nanoseconds: Int64) {
+        apus_futex_wait(pauseState, PauseState.pausing.rawValue, nanoseconds)
     }
 
     var hasPendingSignals: Bool { apus_atomic_load_u32(pendingSignals) != 0 }

@@ -40,7 +40,7 @@ package enum CloseReason: Equatable, Sendable {
     case timeout
 }
 
-/// Receives a loop's events. All methods are called on the loop's thread.
+/// Receives a loop's events. All methods are called on the thread that runs the loop.
 package protocol LoopHandler: AnyObject {
     /// Called on the loop's thread before the first turn.
     func started(_ loop: EventLoop)
@@ -167,8 +167,6 @@ package struct LoopCounters: Equatable, Sendable {
     /// The number of times that a full ring held mail back at the sender at the end of a turn.
     package var mailDeferred: UInt64 = 0
     package var timersFired: UInt64 = 0
-    /// Times that io_uring had no receive buffer left.
-    package var bufferShortages: UInt64 = 0
     /// Turn durations in nanoseconds, from waking to the end of the turn: the longest, the last,
     /// and a moving average that gives each new turn a weight of one eighth.
     package var turnLongest: UInt64 = 0

@@ -23,12 +23,7 @@ extension EventLoop {
         memory.timers = state.pointee.timers.byteCount
         memory.blocksUsed = pool.bytesInUse - mailbox.sentBalance + state.pointee.segments.byteCount
         memory.blocksKept = pool.bytesKept
-        switch poller {
-        case .epoll: memory.receiveBuffers = options.readSize
-        case .uring:
-            memory.receiveBuffers =
-                options.uringBufferCount * (options.uringBufferSize + UringPoller.headroom)
-        }
+        memory.receiveBuffers = options.readSize + (poller.ring == nil ? 0 : SocketRing.bufferBytes)
         return memory
     }
 }

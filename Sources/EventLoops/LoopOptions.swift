@@ -3,6 +3,7 @@ import Base
 /// The kernel I/O interface that a loop uses.
 package enum PollerKind: String, CaseIterable, Sendable {
     case epoll
+    /// epoll finds the ready sockets, and io_uring reads and writes them in batches.
     case uring
     /// io_uring where it works, else epoll.
     case automatic
@@ -17,6 +18,10 @@ package struct LoopOptions: Sendable {
     /// Whether to start one extra loop, indexed after the workers. It has no listeners and is not
     /// pinned to a processor, so that time-critical work does not queue behind clients.
     package var hasClusterLoop = false
+    /// Whether one thread runs all workers while their load is light.
+    package var carrier = CarrierMode.never
+    /// Whether that thread also runs the cluster loop, which must then have no sockets.
+    package var carriesClusterLoop = false
     /// Whether listeners refuse connections until `LoopGroup.open`.
     package var opensLater = false
     /// Whether each worker loop is pinned to one processor.
@@ -29,8 +34,6 @@ package struct LoopOptions: Sendable {
     package var acceptsPerTurn = 64
     /// How long accepting pauses when the process is out of descriptors.
     package var acceptPause = Duration.milliseconds(100)
-    /// Whether a loop may sleep through one event to share a wake-up: see `WriteRing.shareWakeUp`.
-    package var sharesWakeUps = true
     /// The maximum number of events handled per turn.
     package var eventsPerTurn = 512
     /// The size of the loop's read buffer. Once this many bytes have been read from a connection,
@@ -68,19 +71,13 @@ package struct LoopOptions: Sendable {
     package var datagramBytesMax = 2048
     package var datagramsPerTurn = 256
     package var datagramBufferSize = 1024 * 1024
-    /// io_uring's provided buffers.
-    package var uringBufferCount = 256
-    package var uringBufferSize = 16 * 1024
-    package var uringEntries = 4096
+    /// The size of each `SocketRing` in the kernel.
+    package var uringEntries = SocketRing.slotCount
 
     package init(poller: PollerKind = .automatic, workers: Int = 1) {
         self.poller = poller
         self.workers = workers
     }
-
-    /// io_uring collects no further receives for a turn once this many hold a buffer: see
-    /// `has_room_for_batch`.
-    var collectedReadsMax: Int { uringBufferCount / 4 &* 3 }
 
     /// The total number of loops, including the cluster loop.
     package var loops: Int { workers + (hasClusterLoop ? 1 : 0) }
@@ -99,9 +96,6 @@ package struct LoopOptions: Sendable {
         // after it.
         invariant(readSize >= 4 * EventLoop.smallTailMax, "read size \(readSize) is too small")
         invariant(outputLow < outputHigh, "low watermark \(outputLow) >= high \(outputHigh)")
-        invariant(
-            uringBufferCount & (uringBufferCount - 1) == 0 && uringBufferCount <= 32768,
-            "io_uring buffer count \(uringBufferCount) must be a power of two up to 32768")
     }
 }
 

@@ -25,8 +25,6 @@ struct LoopState: ~Copyable {
     var drained = ConnectionList()
     var reads = ReadSchedule()
     var early = EarlyReads()
-    /// Connections that were paused in this turn. Only with io_uring.
-    var pausing = ConnectionList()
     /// The index of the connection whose input the handler is processing, or -1.
     var deliveringIndex: Int32 = -1
     /// Connections that are closing and have not been reported yet, with the reason.
@@ -39,8 +37,10 @@ struct LoopState: ~Copyable {
     /// See `EventLoop.requestTurn(by:)`.
     var turnDeadline = Instant.distantFuture
     var wakeUps = WakeUpLimit()
-    /// Nil until the loop has an interval. If it cannot be opened, nothing interrupts a pause.
-    var pausePoller: PausePoller?
+    /// Set from `WriteRing.start` until the write has completed.
+    var pendingWrite: WriteRing?
+    var carried = CarriedState()
+    var moves = ConnectionMoves()
     /// See `EventLoop.markMailUrgent`.
     var isMailUrgent = false
     var hasPolled = true

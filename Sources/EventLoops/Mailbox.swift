@@ -12,7 +12,6 @@ import CLinux
 package final class MailFabric: Sendable {
     package let workers: Int
     package let handles: [LoopHandle]
-    let loan = TurnLoan()
     private let rings: [SPSCRing]
     /// For each ring, the bytes that its consumer has handled so far. Only the consumer writes its
     /// counter, and each counter has two cache lines to itself.
@@ -22,8 +21,10 @@ package final class MailFabric: Sendable {
     package init(workers: Int, ringCapacity: Int) throws(LoopError) {
         self.workers = workers
         var handles: [LoopHandle] = []
-        for worker in 0..<workers {
-            handles.append(try LoopHandle(worker: WorkerIndex(UInt16(worker))))
+        let flags = MailFlags(count: workers)
+        for number in 0..<workers {
+            let worker = WorkerIndex(UInt16(number))
+            handles.append(try LoopHandle(worker: worker, first: handles.first, mailFlags: flags))
         }
         self.handles = handles
         rings = (0..<workers * workers).map { _ in SPSCRing.allocate(capacity: ringCapacity) }

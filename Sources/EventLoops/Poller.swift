@@ -3,166 +3,183 @@ import CLinux
 
 /// One event reported by the kernel.
 enum PollEvent {
-    /// epoll: the socket is readable or writable, or its peer has closed.
+    /// The socket is readable or writable, or its peer has closed.
     case ready(ConnectionID, read: Bool, write: Bool, ended: Bool)
-    /// epoll: a listener has pending connections.
+    /// A listener has pending connections.
     case acceptable(listener: Int)
-    /// io_uring: the poll request of a listener has completed or was cancelled.
-    case listenerPolled(Int)
-    /// io_uring: bytes were received into a provided buffer, which the loop must return.
-    case received(ConnectionID, count: Int, buffer: UInt32, isLast: Bool)
-    /// io_uring: the poll request that stands in for a receive has completed, so the socket can be
-    /// read directly.
-    case receivable(ConnectionID)
-    /// io_uring: the multishot receive terminated. `result` is 0 at EOF, otherwise a negated errno.
-    case receiveEnded(ConnectionID, result: Int32)
-    /// io_uring: `result` is the number of bytes sent or a negated errno.
-    case sent(ConnectionID, result: Int32)
-    /// io_uring: a connect has succeeded or failed.
-    case connecting(ConnectionID)
-    /// A socket has pending datagrams. `isLast` is true if io_uring's poll request has terminated.
-    case datagrams(socket: Int, isLast: Bool)
-    /// io_uring: a cancel request has completed.
-    case cancelEnded(ConnectionID)
-    /// io_uring: the write of a `WriteRing` has completed.
-    case written(result: Int32)
-    /// io_uring: the poll request for the ring of the `PausePoller` has completed.
-    case pausePollerReady
-    /// `woken`: another thread woke the loop. `nothing`: an event that needs no handling.
+    case datagrams(socket: Int)
+    /// The write of a `WriteRing` has completed.
+    case written
+    /// Another thread woke the loop.
     case woken
-    case nothing
 }
 
-/// The kernel's readiness (epoll) or completion (io_uring) interface. The differences between the
-/// two backends are handled here and in their two files. The rest of the loop is shared.
+/// A loop's epoll set, and with `PollerKind.uring` the ring that batches its reads and sends.
 ///
-/// ```
-///   submit   watch..., add, send...      (io_uring: prepared, submitted by the next wait)
-///   wait     sleeps until an event arrives or the timeout expires
-///   reap     next() until nil
-/// ```
-enum Poller {
-    case epoll(EpollPoller)
-    case uring(UringPoller)
+/// Connections are edge-triggered and registered once for reading and writing, so pausing,
+/// backpressure and closing need no system call. Listeners are level-triggered, because accepting
+/// is bounded per turn. The wake descriptor is edge-triggered and never read: every write to it
+/// produces an edge.
+///
+/// No socket request outlives a turn, so any thread can run the next one: see `Carrier`. The struct
+/// is a handle to manually managed memory. It is owned by one loop.
+struct Poller {
+    private struct State {
+        var descriptor: Int32
+        /// The events that `wait` has found, until `takeEvents`.
+        var count: Int32
+        var limit: Int32
+    }
 
     /// The kind of an event's target, stored in the token's top bits, above the connection index.
-    enum Subject: UInt64 {
-        case connection = 0
-        case listener = 1
-        case wake = 2
-        case send = 3
-        case cancel = 4
-        case ignored = 5
-        case connecting = 6
-        case datagrams = 7
-        case write = 8
-        case pausePoller = 9
+    private enum Subject: UInt64 {
+        case connection, listener, wake, datagrams, write
+
+        func token(_ payload: UInt64 = 0) -> UInt64 { rawValue << 60 | payload }
     }
 
-    static func token(_ subject: Subject, _ payload: UInt64) -> UInt64 {
-        subject.rawValue << 60 | payload
-    }
+    /// EPOLLET, which does not fit the signed constants of the header.
+    private static var edge: UInt32 { 1 << 31 }
 
-    static func subject(of token: UInt64) -> Subject {
-        guard let subject = Subject(rawValue: token >> 60) else { return .ignored }
-        return subject
-    }
+    let ring: SocketRing?
+    private let state: UnsafeMutablePointer<State>
+    private let events: UnsafeMutablePointer<apus_ready>
 
-    static func payload(of token: UInt64) -> UInt64 { token & (1 << 60 - 1) }
-
-    /// Returns the poller to use for the requested `kind`. If `automatic` falls back to epoll, also
-    /// returns the reason.
-    package static func resolve(
-        _ kind: PollerKind
-    ) throws(LoopError) -> (kind: PollerKind, reason: String?) {
-        switch kind {
-        case .epoll: return (.epoll, nil)
-        case .uring:
-            if let reason = UringPoller.probe() {
-                throw .pollerUnavailable(.uring, reason: reason)
-            }
-            return (.uring, nil)
-        case .automatic:
-            if let reason = UringPoller.probe() { return (.epoll, reason) }
-            return (.uring, nil)
+    /// Opens `count` pollers of one kind. If `automatic` falls back to epoll, also returns why.
+    static func open(
+        _ count: Int, _ options: LoopOptions
+    ) throws(LoopError) -> (pollers: [Poller], reason: String?) {
+        guard options.poller != .epoll else { return (try open(count, .epoll, options), nil) }
+        do throws(LoopError) {
+            if let reason = SocketRing.probe() { throw .pollerUnavailable(.uring, reason: reason) }
+            return (try open(count, .uring, options), nil)
+        } catch {
+            guard options.poller == .automatic, case .pollerUnavailable(_, let reason) = error
+            else { throw error }
+            return (try open(count, .epoll, options), reason)
         }
     }
 
-    /// Opens a poller for the calling thread.
+    private static func open(
+        _ count: Int, _ kind: PollerKind, _ options: LoopOptions
+    ) throws(LoopError) -> [Poller] {
+        var pollers: [Poller] = []
+        do {
+            for _ in 0..<count { pollers.append(try Poller(kind, options)) }
+        } catch {
+            for poller in pollers { poller.close() }
+            throw error
+        }
+        return pollers
+    }
+
     init(_ kind: PollerKind, _ options: LoopOptions) throws(LoopError) {
-        switch kind {
-        case .epoll, .automatic:
-            self = .epoll(try EpollPoller(eventsPerTurn: options.eventsPerTurn))
-        case .uring: self = .uring(try UringPoller(options: options))
+        ring = kind == .uring ? try SocketRing(entries: options.uringEntries) : nil
+        let descriptor = apus_epoll_create()
+        guard descriptor >= 0 else {
+            ring?.close()
+            throw .cannotStart(reason: "epoll: " + System.describe(-descriptor))
         }
+        let limit = min(options.eventsPerTurn, ring == nil ? 512 : SocketRing.eventsPerTurn)
+        state = .allocate(capacity: 1)
+        state.initialize(to: State(descriptor: descriptor, count: 0, limit: Int32(limit)))
+        events = .allocate(capacity: limit)
     }
 
-    var kind: PollerKind {
-        switch self {
-        case .epoll: .epoll
-        case .uring: .uring
-        }
+    var kind: PollerKind { ring == nil ? .epoll : .uring }
+    /// Readable while the set has events.
+    var descriptor: Int32 { state.pointee.descriptor }
+    /// The most events that one `wait` finds.
+    var eventsMax: Int { Int(state.pointee.limit) }
+
+    func close() {
+        ring?.close()
+        System.close(state.pointee.descriptor)
+        state.deallocate()
+        events.deallocate()
     }
+
+    // MARK: Watching
 
     func watchWake(_ descriptor: Int32) {
-        switch self {
-        case .epoll(let poller): poller.watchWake(descriptor)
-        case .uring(let poller): poller.watchWake(descriptor)
-        }
+        require(add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, Subject.wake.token()))
     }
 
-    /// Like `watchWake`, but returns false if the kernel lacks the resources.
-    func tryWatchWake(_ descriptor: Int32) -> Bool {
-        if case .epoll(let poller) = self { return poller.tryWatchWake(descriptor) }
-        watchWake(descriptor)
-        return true
+    func watchDatagrams(_ descriptor: Int32, number: Int) {
+        let token = Subject.datagrams.token(UInt64(number))
+        require(add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, token))
     }
 
     /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.
     func watchListener(_ descriptor: Int32, number: Int) -> Int32 {
-        switch self {
-        case .epoll(let poller): return poller.watchListener(descriptor, number: number)
-        case .uring(let poller):
-            poller.watchListener(descriptor, number: number)
-            return 0
-        }
+        add(descriptor, UInt32(APUS_EPOLL_READ), Subject.listener.token(UInt64(number)))
     }
 
-    func unwatchListener(_ descriptor: Int32, number: Int) {
-        switch self {
-        case .epoll(let poller): poller.unwatch(descriptor)
-        case .uring(let poller): poller.unwatchListener(number: number)
-        }
+    /// False if the kernel has no memory for another socket.
+    func watchConnection(_ descriptor: Int32, _ id: ConnectionID) -> Bool {
+        let interest = UInt32(APUS_EPOLL_READ | APUS_EPOLL_WRITE | APUS_EPOLL_READ_HANGUP)
+        return add(descriptor, interest | Self.edge, Subject.connection.token(id.rawValue)) == 0
     }
 
-    /// Reports an event whenever datagrams arrive on the socket, until the poller is closed.
-    func watchDatagrams(_ descriptor: Int32, number: Int) {
-        switch self {
-        case .epoll(let poller): poller.watchDatagrams(descriptor, number: number)
-        case .uring(let poller): poller.watchDatagrams(descriptor, number: number)
-        }
+    /// Reports `written` while the ring holds a completion. False if the kernel has no memory.
+    func watchWrites(ring descriptor: Int32) -> Bool {
+        add(descriptor, UInt32(APUS_EPOLL_READ), Subject.write.token()) == 0
     }
+
+    func unwatch(_ descriptor: Int32) {
+        let result = apus_epoll_remove(state.pointee.descriptor, descriptor)
+        if result < 0 { System.check(-result, "epoll_ctl") }
+    }
+
+    private func add(_ descriptor: Int32, _ interest: UInt32, _ token: UInt64) -> Int32 {
+        let result = apus_epoll_add(state.pointee.descriptor, descriptor, interest, token)
+        if result < 0 { System.check(-result, "epoll_ctl") }
+        return result
+    }
+
+    private func require(_ result: Int32) {
+        invariant(result == 0, "epoll_ctl: \(System.describe(-result))")
+    }
+
+    // MARK: Waiting
 
     /// Sleeps for at most `nanoseconds`. A negative value waits indefinitely, and zero only polls.
     func wait(_ nanoseconds: Int64) {
-        switch self {
-        case .epoll(let poller): poller.wait(nanoseconds)
-        case .uring(let poller): poller.wait(nanoseconds)
-        }
+        // Events that were not taken come first, because an edge is reported only once.
+        guard state.pointee.count == 0 else { return }
+        let count = apus_epoll_wait(
+            state.pointee.descriptor, events, state.pointee.limit, nanoseconds)
+        if count < 0, -count != System.interrupted { System.check(-count, "epoll_wait") }
+        state.pointee.count = max(count, 0)
     }
 
-    /// The next event that `wait` found, or nil.
-    func next() -> PollEvent? {
-        switch self {
-        case .epoll(let poller): poller.next()
-        case .uring(let poller): poller.next()
+    /// Returns the number of events that `wait` has found. The caller must handle them all.
+    func takeEvents() -> Int { Int(exchange(&state.pointee.count, with: 0)) }
+
+    /// Whether `wait` has found anything but `woken`. That event alone is discarded.
+    func keepsEvents() -> Bool {
+        if state.pointee.count == 1, events[0].token == Subject.wake.token() {
+            state.pointee.count = 0
         }
+        return state.pointee.count > 0
     }
 
-    func close() {
-        switch self {
-        case .epoll(let poller): poller.close()
-        case .uring(let poller): poller.close()
+    @inline(__always)
+    func event(at position: Int) -> PollEvent {
+        let event = events[position]
+        let payload = event.token & (1 << 60 - 1)
+        switch Subject(rawValue: event.token >> 60) {
+        case .connection:
+            let ended = UInt32(APUS_EPOLL_ERROR | APUS_EPOLL_HANGUP | APUS_EPOLL_READ_HANGUP)
+            let readable = ended | UInt32(APUS_EPOLL_READ)
+            return .ready(
+                ConnectionID(rawValue: payload), read: event.events & readable != 0,
+                write: event.events & UInt32(APUS_EPOLL_WRITE) != 0,
+                ended: event.events & ended != 0)
+        case .listener: return .acceptable(listener: Int(payload))
+        case .datagrams: return .datagrams(socket: Int(payload))
+        case .write: return .written
+        case .wake, nil: return .woken
         }
     }
 }

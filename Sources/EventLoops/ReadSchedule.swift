@@ -7,8 +7,7 @@
 /// ```
 /// Owned by one loop. A flag in each record keeps a connection from being in a list twice.
 ///
-/// A larger pool of io_uring buffers would not replace the rotation: it would only take more
-/// flooding sockets to exhaust it. Connections take turns, because a loop knows no tenants.
+/// Connections take turns, and not tenants, because a loop knows no tenants.
 struct ReadSchedule: ~Copyable {
     /// The smallest read. Smaller ones would cost more in system calls than they save in latency.
     static var shareMin: Int { 4 * EventLoop.smallTailMax }

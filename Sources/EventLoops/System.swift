@@ -7,8 +7,6 @@ import CLinux
 enum System {
     static let again = EAGAIN
     static let interrupted = EINTR
-    static let cancelled = ECANCELED
-    static let noBuffers = ENOBUFS
     static let notConnected = ENOTCONN
     static let inUse = EADDRINUSE
     static let refused = ECONNREFUSED

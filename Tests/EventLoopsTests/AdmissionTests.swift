@@ -41,9 +41,7 @@ struct AdmissionTests {
         }
         let clients = (0..<20).map { _ in LoopbackClient(port: rig.port) }
         #expect(rig.run { rig.handler.open.count == clients.count })
-        // io_uring may have accepted several connections before the pause reached the kernel.
-        #expect(rig.handler.pauses.count > 0)
-        #expect(poller == .uring || rig.handler.pauses.count >= clients.count - 1)
+        #expect(rig.handler.pauses.count >= clients.count - 1)
         #expect(rig.handler.pauses.allSatisfy { $0 == .asked })
         #expect(rig.run { rig.handler.resumes == rig.handler.pauses.count })
         let late = rig.connect()

@@ -205,7 +205,7 @@ struct ConnectionTests {
     func randomPausing(poller: PollerKind) throws {
         for seed in UInt64(1)...10 {
             var random = SeededRandom(seed: seed)
-            let rig = try LoopRig(poller) { $0.uringBufferCount = 4 }
+            let rig = try LoopRig(poller)
             let (client, id) = rig.connect()
             var consumed: [UInt8] = []
             rig.handler.onReceived = { _, bytes in

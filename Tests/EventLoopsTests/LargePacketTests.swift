@@ -93,14 +93,17 @@ struct LargePacketTests {
         #expect(receiver.rig.loop.counters.reads == before + 1)
     }
 
-    @Test("io_uring returns to its own buffers when the packets become small again")
+    @Test("io_uring batches a connection's reads again when its packets become small")
     func smallAgain() throws {
         let receiver = try Receiver(.uring)
+        let others = (0..<3).map { _ in receiver.rig.connect().client }
         receiver.pass(Self.packet(40_000))
         receiver.pass(Self.packet(10))
         let before = receiver.rig.loop.counters.reads
+        for other in others { other.send([1]) }
         receiver.pass(Self.packet(20_000))
-        #expect(receiver.rig.loop.counters.reads == before + 2)
+        // The packet does not fit into the buffer of a batched read.
+        #expect(receiver.rig.loop.counters.reads == before + UInt64(others.count) + 2)
     }
 
     @Test("a header alone reserves no memory for its packet", arguments: PollerKind.backends)

@@ -61,7 +61,7 @@ struct LoopTests {
 
     @Test("one turn reads far more than 20 ready connections", arguments: PollerKind.backends)
     func manyReady(poller: PollerKind) throws {
-        let rig = try LoopRig(poller) { $0.uringBufferCount = 256 }
+        let rig = try LoopRig(poller)
         let clients = (0..<150).map { _ in rig.connect().client }
         rig.turn(3)
         for client in clients { #expect(client.send([1]) == 1) }

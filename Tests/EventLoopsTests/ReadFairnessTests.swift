@@ -12,7 +12,6 @@ struct ReadFairnessTests {
         arguments: PollerKind.backends)
     func flood(poller: PollerKind) throws {
         let rig = try LoopRig(poller) {
-            $0.uringBufferCount = 4
             $0.readSize = 64 << 10
             $0.busyBytesPerTurn = 64 << 10
         }

@@ -134,19 +134,6 @@ struct CommitPathTests {
         #expect(group.committed == 103)
     }
 
-    @Test("a leader shares a wake-up only while both its write and a response are pending")
-    func sharedWakeUp() throws {
-        let group = try InstantGroup(nodes: 3)
-        for _ in 0..<60 { group.propose() }
-        #expect(!group.leader.machine.awaitsWriteAndResponse)
-        for member in group.members { member.log.isHanging = true }
-        group.propose()
-        #expect(group.members.map(\.machine.awaitsWriteAndResponse) == [true, false, false])
-        group.members[1].log.isHanging = false
-        group.settle()
-        #expect(!group.leader.machine.awaitsWriteAndResponse)
-    }
-
     @Test("a buffer is taken once, and a full exchange refuses further ones")
     func exchange() {
         let buffers = BufferExchange(bytesMin: 2)

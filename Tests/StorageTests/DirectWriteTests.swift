@@ -55,11 +55,9 @@ struct DirectWriteTests {
     }
 
     private static func loop() throws -> EventLoop {
-        var options = LoopOptions()
-        (options.uringEntries, options.uringBufferCount) = (8, 2)
-        return try EventLoop(
+        try EventLoop(
             worker: WorkerIndex(0), fabric: try MailFabric(workers: 1, ringCapacity: 2),
-            options: options, poller: .uring, listeners: [])
+            options: LoopOptions(), poller: .uring, listeners: [])
     }
 
     private static let needsDirectWrites = ConditionTrait.enabled(

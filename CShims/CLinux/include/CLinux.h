@@ -53,6 +53,11 @@ static inline uint32_t apus_atomic_load_u32(const uint32_t *target) {
     return atomic_load_explicit((const _Atomic uint32_t *)target, memory_order_seq_cst);
 }
 
+// Stores `desired` if the value is `expected`. Returns whether it did.
+static inline bool apus_atomic_replace_u32(uint32_t *target, uint32_t expected, uint32_t desired) {
+    return atomic_compare_exchange_strong((_Atomic uint32_t *)target, &expected, desired);
+}
+
 static inline uint32_t apus_atomic_or_u32(uint32_t *target, uint32_t value) {
     return atomic_fetch_or_explicit((_Atomic uint32_t *)target, value, memory_order_seq_cst);
 }

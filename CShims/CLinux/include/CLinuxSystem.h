@@ -39,6 +39,16 @@ int apus_epoll_remove(int epoll, int descriptor);
 // Waits at most `nanoseconds`, or indefinitely if it is negative.
 int apus_epoll_wait(int epoll, struct apus_ready *ready, int limit, int64_t nanoseconds);
 
+// One descriptor of apus_await_readable. A negative one is ignored.
+struct apus_watch {
+    int descriptor;
+    short wanted;
+    // Not zero if the descriptor is readable.
+    short found;
+};
+// Waits as apus_epoll_wait does. Returns the number of readable descriptors, or a negated errno.
+int apus_await_readable(struct apus_watch *watches, int count, int64_t nanoseconds);
+
 int apus_eventfd(void);
 int apus_eventfd_signal(int descriptor);
 int apus_close(int descriptor);
@@ -57,7 +67,6 @@ int apus_set_option(int descriptor, int level, int name, int value);
 // The bytes in a socket's send queue.
 int apus_unacknowledged_bytes(int descriptor);
 int apus_socket_error(int descriptor);
-int apus_shutdown_read(int descriptor);
 int apus_shutdown_write(int descriptor);
 int apus_duplicate(int descriptor);
 
@@ -78,10 +87,13 @@ const char *apus_resolve_error(int result);
 // Gets at most `limit` IP addresses of the interfaces that are up. Returns their number.
 int apus_interface_addresses(struct sockaddr_storage *addresses, int limit);
 
-// Clocks, all in nanoseconds: the boot clock, the time since 1970, and this thread's CPU time.
+// Clocks, all in nanoseconds: the boot clock, and the time since 1970.
 uint64_t apus_boot_clock(void);
 uint64_t apus_wall_clock(void);
-uint64_t apus_thread_cpu_clock(void);
+// Any thread may read the CPU time of the thread that called apus_own_cpu_clock. It is 0 once that
+// thread has exited.
+int apus_own_cpu_clock(void);
+uint64_t apus_cpu_time(int clock);
 // 1 if a time service keeps the wall clock synchronized. 0 if not, or if the call is forbidden.
 int apus_clock_is_synchronized(void);
 
@@ -119,6 +131,10 @@ void apus_be_punctual(void);
 void apus_eventfd_wait(int descriptor, int other, int milliseconds);
 // Sleeps for the given time, or until a signal arrives.
 void apus_pause(int64_t nanoseconds);
+// Sleeps while `*word` is `value`, for at most `nanoseconds`, or indefinitely if that is negative.
+// It may return early. Whoever changes the word must call apus_futex_wake.
+void apus_futex_wait(uint32_t *word, uint32_t value, int64_t nanoseconds);
+void apus_futex_wake(uint32_t *word);
 uint64_t apus_thread_number(void);
 
 // Returns freed memory to the kernel on a separate thread. Does nothing if a trim is already

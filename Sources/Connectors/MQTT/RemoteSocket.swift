@@ -61,7 +61,7 @@ final class RemoteSocket: LoopHandler {
         }
     }
 
-    var descriptor: Int32? { loop.pollerDescriptor }
+    var descriptor: Int32 { loop.pollerDescriptor }
 
     /// Queues packets for the next turn.
     func write(_ encode: (inout ByteWriter) -> Void) {

@@ -263,7 +263,7 @@ extension EventLoop {
     private func markDirtyUnlessSending(
         _ record: UnsafeMutablePointer<ConnectionRecord>, _ id: ConnectionID
     ) {
-        if record.pointee.flags.isDisjoint(with: [.writeBlocked, .sendInFlight]) {
+        if !record.pointee.flags.contains(.writeBlocked) {
             markDirty(record, id)
         }
     }

@@ -204,6 +204,8 @@ package final class Node {
         options.eventPublisher = EventTopicPublisher(
             options.platformEvents, adminGateway, notice: options.notice)
         options.loops.hasClusterLoop = options.store != nil
+        // Heartbeats and votes must not wait for a worker's turn.
+        options.loops.carriesClusterLoop = options.cluster == nil && options.gossipPart == nil
         options.consensus.workers = options.loops.workers
         options.loops.opensLater = options.store != nil
         let readiness = Readiness(workers: options.loops.workers)

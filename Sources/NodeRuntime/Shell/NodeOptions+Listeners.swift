@@ -33,7 +33,7 @@ extension NodeOptions {
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
         wakeUps = WakeUpOptions(configuration.gatherEvents)
-        loops.sharesWakeUps = configuration.gatherEvents != .never
+        loops.carrier = CarrierMode(configuration.carryLoops)
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime
         let nodeLimits = NodeLimits(
             configuration, memory: ProcessMemory.available, descriptorLimit: DescriptorLimit.current
@@ -155,6 +155,16 @@ extension PollerKind {
         case .auto: self = .automatic
         case .epoll: self = .epoll
         case .uring: self = .uring
+        }
+    }
+}
+
+extension CarrierMode {
+    init(_ carrying: Configuration.LoopCarrying) {
+        switch carrying {
+        case .auto: self = .automatic
+        case .never: self = .never
+        case .alternate: self = .alternating
         }
     }
 }

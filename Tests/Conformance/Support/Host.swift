@@ -21,6 +21,9 @@ struct Host: Sendable, CustomStringConvertible {
         case faulty
         /// Uses epoll. All state is stored on disk and fsynced before it is acknowledged.
         case disk
+        /// Like `disk`, but the loops change their thread every few milliseconds. It uses io_uring
+        /// if the kernel has it.
+        case carried
         /// A cluster of three nodes with disk storage. Each connection goes to a random node.
         case cluster
     }
@@ -62,15 +65,7 @@ struct Host: Sendable, CustomStringConvertible {
 
     /// False if the kernel lacks or forbids io_uring. Other errors, such as a lack of memory, do
     /// not count: the host then fails to start.
-    static let hasUring: Bool = {
-        var uring = apus_uring()
-        var result = apus_uring_open(&uring, 4, 8, 2, 4096, 0)
-        if result == 0 {
-            result = apus_uring_wait(&uring, 0)
-            apus_uring_close(&uring)
-        }
-        return ![ENOSYS, EINVAL, EPERM, EACCES].contains(-result)
-    }()
+    static let hasUring = ![ENOSYS, EINVAL, EPERM, EACCES].contains(-apus_uring_probe())
 
     /// Keeps the nodes running until the process exits.
     nonisolated(unsafe) private static var nodes: [Node] = []
@@ -97,7 +92,7 @@ struct Host: Sendable, CustomStringConvertible {
 
     private static func start(_ options: NodeOptions, _ kind: Kind) throws -> Node {
         var options = options
-        if kind == .disk {
+        if kind == .disk || kind == .carried {
             let directory = try TemporaryDirectory("conformance")
             directories.append(directory)
             var configuration = Configuration()
@@ -202,6 +197,10 @@ struct Host: Sendable, CustomStringConvertible {
         var options = NodeOptions()
         options.loops = LoopOptions(poller: kind == .uring ? .uring : .epoll, workers: 2)
         options.loops.pinsThreads = false
+        if kind == .carried {
+            options.loops.poller = .automatic
+            options.loops.carrier = .alternating
+        }
         let loopback = ListenerAddress.ip(PeerAddress(IPAddress(v4: 0x7F00_0001), port: 0))
         options.listeners = [
             NodeOptions.Listener(name: "tcp", socket: ListenerOptions(address: loopback)),

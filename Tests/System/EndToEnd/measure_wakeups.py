@@ -61,7 +61,7 @@ class Threads:
                 descriptor = stack.enter_context(open(path / "status", "rb")).fileno()
                 self.all.append(descriptor)
                 # How often a thread that writes the log sleeps depends on the file system and the disk.
-                if name.startswith(("loop-", "cluster")):
+                if name.startswith(("loop-", "cluster", "carrier")):
                     self.loops.append(descriptor)
 
     @staticmethod

@@ -325,10 +325,6 @@ package final class ConsensusMachine {
     /// When `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant { agenda.nextDeadline }
 
-    /// Whether the write in flight has no effect until a follower responds, and the reverse. One
-    /// wake-up can then serve both. `nextDeadline` is at most `GroupAgenda.spareDelay` away.
-    package var awaitsWriteAndResponse: Bool { agenda.isWatching && logBatcher.awaitsFollowers }
-
     func markDirty(_ group: RangeGroup) { agenda.markDirty(group) }
 
     // MARK: Proposals

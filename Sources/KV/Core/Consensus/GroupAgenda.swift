@@ -31,8 +31,6 @@ struct GroupAgenda {
     private var position = 0
     private var watches: [Watch] = []
 
-    var isWatching: Bool { !watches.isEmpty }
-
     /// When `reviewWatches` must next be called.
     var nextDeadline: Instant { watches.reduce(.distantFuture) { min($0, $1.deadline) } }
 

@@ -160,14 +160,6 @@ struct LogBatcher: ~Copyable {
         spare.append(batch)
     }
 
-    /// Whether the only batch in flight holds only entries that also await their followers.
-    var awaitsFollowers: Bool {
-        guard batchesInFlight == 1, let writes = waiting[lastToken], !writes.isEmpty else {
-            return false
-        }
-        return writes.allSatisfy { $0.group.awaitsFollowers(at: $0.message.entries.first?.index) }
-    }
-
     /// The ticks for which the disk has made no progress, or 0 if no batch is in flight.
     func stallTicks(at tick: Int) -> Int { batchesInFlight > 0 ? tick - lastDiskProgressTick : 0 }
 

@@ -81,12 +81,6 @@ final class RangeGroup {
         return node.proposeDeferringNotice(entry, skipsSpares: skipsSpares)
     }
 
-    /// Whether the entry at `index` is this leader's next to commit, and no replica has it yet.
-    func awaitsFollowers(at index: UInt64?) -> Bool {
-        guard agenda.isWatched, let index, node.committedIndex + 1 == index else { return false }
-        return node.table.members.allSatisfy { $0.match < index }
-    }
-
     /// Applies committed commands without waiting for this node's disk. Splits and changes of
     /// members wait, because a restart must find them in the log.
     func applyUnwritten() {

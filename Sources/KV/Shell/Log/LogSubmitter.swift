@@ -48,11 +48,6 @@ final class LogSubmitter: LogPort {
         if batchesInFlight > 0 { log.startWrite(on: ring) }
     }
 
-    /// Whether the writer's thread has batches that it has not reported yet.
-    var awaitsThread: Bool { batchesInFlight > 0 && !log.isRingWriting }
-
-    func shareWakeUp(_ shares: Bool) { ring?.shareWakeUp(shares) }
-
     private func submitWaiting() {
         var count = 0
         while count < waiting.count, log.enqueue(waiting[count]) { count += 1 }

@@ -184,8 +184,6 @@ package final class LogWriter: @unchecked Sendable {
         ring.start(staged)
     }
 
-    var isRingWriting: Bool { ringWrite != nil }
-
     /// The batches that the ring has made durable since the last call. They follow all batches that
     /// were passed to `onComplete` before the last `startWrite`.
     package func takeWritten() -> [LogBatch] {

@@ -55,10 +55,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             on: loop, owner: self, framing: LinkMailFraming(kind: MessageKind.linked.rawValue))
         if let gossipPart { beginGossip(gossipPart) }
         sendBuffer.buffers = store.buffers
-        if cluster == nil, gossipPart == nil {
-            // A worker must not copy large entries, or contend with the log's thread for its queue.
-            loop.lendTurns { [store, logPort] in store.buffers.isEmpty && !logPort.awaitsThread }
-        }
         scheduleTick()
     }
 
@@ -167,7 +163,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     private func publishMetrics() {
         nextMetrics = loop.now + .seconds(1)
-        meter.update()
+        meter.update(loop)
         store.memory.review(machine.health.copies.witness, isClustered: cluster != nil)
         store.record(machine.health.copies)
         store.updateMetrics(
@@ -185,7 +181,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         machine.endTurn(now: loop.now)
         loop.requestTurn(by: machine.nextDeadline)
         logPort.endTurn()
-        logPort.shareWakeUp(machine.awaitsWriteAndResponse)
         // No client waits for a follower to apply its entries, so its worker may go on pausing.
         let commitsBefore = exchange(&leaderCommits, with: machine.metrics.leaderCommits)
         if links == nil || leaderCommits != commitsBefore { loop.markMailUrgent() }

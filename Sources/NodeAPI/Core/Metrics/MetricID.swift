@@ -62,6 +62,8 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case zones, zonesNeeded
     // Fitness.
     case nodeUnfit
+    // The carrier.
+    case loopsCarried, carrierChanges
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -353,6 +355,12 @@ package enum MetricTable {
     private static let loopRows = [
         MetricDescriptor(.loops, "loops", .common, "Worker loops."),
         MetricDescriptor(
+            .loopsCarried, "loops_carried", .gauge,
+            "Worker loops that share one thread, because the load is light (carryLoops)."),
+        MetricDescriptor(
+            .carrierChanges, "carrier_changes", .counter,
+            "Times that the loops began or ceased to share one thread."),
+        MetricDescriptor(
             .memoryUsed, "memory_used_bytes", .common,
             "Memory that counts towards limits.memory, including the kernel's for connections."),
         MetricDescriptor(
@@ -413,7 +421,7 @@ package enum MetricTable {
             "Connections refused because a loop was full."),
         MetricDescriptor(
             .bufferShortages, "receive_buffer_shortages", .counter,
-            "Times that io_uring had no receive buffer left."),
+            "Always 0, because every read has a buffer."),
         MetricDescriptor(
             .poolBytesInUse, "pool_bytes_in_use", .gauge, "Bytes of pooled blocks in use."),
         MetricDescriptor(

@@ -203,7 +203,7 @@ extension WorkerShell {
         snapshot[.tlsResumptions] = UInt64(loop.tlsCounters.resumed)
         snapshot[.tlsCompactConnections] = UInt64(loop.tlsCounters.compact)
         snapshot[.tlsHandshakesWaiting] = UInt64(loop.waitingHandshakeCount)
-        snapshot[.bufferShortages] = counters.bufferShortages
+        snapshot[.loopsCarried] = loop.isCarried ? 1 : 0
         snapshot[.poolBytesInUse] = UInt64(clamping: counters.poolInUse)
         snapshot[.poolBytesKept] = UInt64(clamping: counters.poolKept)
         fillMemory(&snapshot)
@@ -212,6 +212,7 @@ extension WorkerShell {
 
     /// These counters belong to the node, so only one loop reports them.
     private func fillNodeCounters(_ snapshot: inout MetricsSnapshot) {
+        snapshot[.carrierChanges] = loop.carrierChanges
         let counters = options.platformEvents.counters
         snapshot[.topicEventsPublished] = counters[.topicPublished]
         snapshot[.topicEventsDiscarded] = counters[.topicDiscarded]

@@ -11,6 +11,13 @@ package struct Configuration: Equatable, Sendable {
         case uring = "io_uring"
     }
 
+    /// When one thread runs all event loops.
+    package enum LoopCarrying: String, CaseIterable, Sendable {
+        case auto
+        case never
+        case alternate
+    }
+
     /// A way to authenticate a client.
     package enum AuthenticationMethod: String, CaseIterable, Sendable {
         case password
@@ -70,6 +77,7 @@ package struct Configuration: Equatable, Sendable {
     /// The number of event loops. 0 means one per processor available to the process.
     package var loops = 0
     package var pinsLoops = true
+    package var carryLoops = LoopCarrying.auto
     package var gatherEvents = EventGathering.auto
     package var poller = Poller.auto
     package var fsync = Fsync()

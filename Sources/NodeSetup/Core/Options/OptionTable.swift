@@ -26,12 +26,17 @@ package enum OptionTable {
             "Pin each loop to a CPU if there are as many loops as CPUs. Disable this if other "
                 + "programs share the CPUs."
         ),
+        .choice(
+            "carryLoops", \.carryLoops, .restart,
+            "With `auto`, one thread runs all loops while the load is light, which saves CPU. "
+                + "With `never`, each loop stays on its own thread. `alternate` changes between "
+                + "the two every few milliseconds, and is only for tests."),
         .gathering(
             "gatherEvents", \.gatherEvents, .restart,
             "Let a loop with many active clients read at most once in this time, which saves CPU "
-                + "and disk syncs, and adds latency. `auto` uses 2 ms on a busy node, unless a "
-                + "publish goes to a clean session or the interval limits a client's rate. `true` "
-                + "is like `auto`, but uses 250 us in those cases and in a cluster."),
+                + "and disk syncs, and adds latency. `auto` uses 1 to 2 ms on a busy node, unless "
+                + "a publish goes to a clean session or the interval limits a client's rate. "
+                + "`true` is like `auto`, but uses 250 us in those cases and in a cluster."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),

@@ -10,17 +10,16 @@ extension EventLoop {
     package func moveToClusterLoop(_ connection: ConnectionID) {
         invariant(options.hasClusterLoop, "there is no cluster loop to move a connection to")
         pauseReading(connection)
-        shared.pointee.leaving.append(connection)
-        shared.pointee.isDue = true
+        state.pointee.moves.leaving.append(connection)
     }
 
     func sendLeavingConnections() {
-        for id in exchange(&shared.pointee.leaving, with: []) {
+        for id in exchange(&state.pointee.moves.leaving, with: []) {
             guard let record = table.find(id), !record.pointee.flags.contains(.closing) else {
                 continue
             }
-            guard record.pointee.operations == 0, record.pointee.outputCount == 0 else {
-                shared.pointee.leaving.append(id)
+            guard record.pointee.outputCount == 0 else {
+                state.pointee.moves.leaving.append(id)
                 continue
             }
             fabric.handles[options.workers].post(detach(record))
@@ -37,7 +36,7 @@ extension EventLoop {
             descriptor: record.pointee.descriptor, input: Array(input),
             listener: listeners[Int(record.pointee.listener)])
         if record.pointee.stage == .sealed { moving.session = tls.detach(record.pointee.stageSlot) }
-        if case .epoll(let poller) = poller { poller.unwatch(record.pointee.descriptor) }
+        poller.unwatch(record.pointee.descriptor)
         record.pointee.stage = .open
         record.pointee.stageSlot = -1
         record.pointee.descriptor = -1
@@ -50,7 +49,8 @@ extension EventLoop {
         guard let descriptor = moving.descriptor, apus_peer_address(descriptor, &peer, &size) >= 0
         else { return }
         moving.descriptor = nil
-        let number = shared.pointee.adoptingListener ?? addAdoptingListener(like: moving.listener)
+        let number =
+            state.pointee.moves.adoptingListener ?? addAdoptingListener(like: moving.listener)
         guard let index = register(descriptor, listener: number) else { return }
         let record = table[index]
         record.pointee.stage = moving.session == nil ? .open : .sealed
@@ -66,7 +66,7 @@ extension EventLoop {
         var listener = original
         listener.descriptor = -1
         listeners.append(listener)
-        shared.pointee.adoptingListener = listeners.count - 1
+        state.pointee.moves.adoptingListener = listeners.count - 1
         return listeners.count - 1
     }
 }

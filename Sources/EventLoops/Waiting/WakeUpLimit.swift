@@ -1,6 +1,6 @@
 import Base
 
-/// Lets an idle loop poll its sockets at most once per `interval`.
+/// Lets an idle thread poll its sockets at most once per `interval`.
 ///
 /// Waking a thread costs more than handling a small message, and so does a disk sync. With an
 /// interval, all input in it shares one of each. Timers and other workers' requests wait too.
@@ -12,24 +12,25 @@ import Base
 ///   |<------------------------ interval ------------------------>|
 ///   read, start a write, pause . . written: send, pause . . . . . read, start a write
 /// ```
-/// Owned by one loop. The handler chooses the interval: see `EventLoop.limitWakeUps`.
+/// Owned by one loop or `Carrier`. The handler chooses the interval: see
+/// `EventLoop.limitWakeUps`.
 ///
 /// The cluster loop needs no interval, because only workers give it work.
 package struct WakeUpLimit {
     /// A shorter pause, in nanoseconds, is not worth its system call.
     private static var pauseMin: UInt64 { 20_000 }
-    /// After a turn with this many reads, more input may be waiting for a free receive buffer. A
-    /// pause would then limit the throughput, and save little.
+    /// After a turn with this many reads, more input may be waiting. A pause would then limit the
+    /// throughput, and save little.
     package static var fullTurnReads: UInt64 { 128 }
     /// How often mail may interrupt the pauses of one interval. Without a limit, each loop would
     /// wake for the commits of all others. A write is exempt, because the whole log waits for it.
     package static var mailTurnsMax: Int { 2 }
 
     package var interval = Duration.zero {
-        didSet { isActive = interval > .zero }
+        didSet { intervalNanoseconds = interval.nanoseconds }
     }
-    /// Whether there is an interval. Comparing durations would be a library call in every turn.
-    private(set) var isActive = false
+    /// Comparing durations would be a library call in every turn.
+    private(set) var intervalNanoseconds: Int64 = 0
     /// The pauses that mail has interrupted since `wokeAt`.
     private var mailTurns = 0
     /// The start of the first turn after the last sleep or complete pause.
@@ -38,6 +39,8 @@ package struct WakeUpLimit {
     private var readsBefore: UInt64 = 0
 
     package init() {}
+
+    var isActive: Bool { intervalNanoseconds > 0 }
 
     /// `reads` is the loop's count of reads so far.
     package mutating func beginTurn(at now: Instant, hasWaited: Bool, reads: UInt64) {
