@@ -8,6 +8,7 @@ struct WakeUpPolicyTests {
         var policy: WakeUpPolicy
         let load: NodeLoad
         var peers = WakeUpPolicy.Peers.none
+        var isCarried = false
         private(set) var notices: [GatheringNotice] = []
         private(set) var now = Instant(nanoseconds: 1_000_000_000)
         private var next: Int32 = 0
@@ -35,7 +36,7 @@ struct WakeUpPolicyTests {
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
                 if policy.isReviewDue(at: now),
-                    let notice = policy.review(at: now, load, peers: peers)
+                    let notice = policy.review(at: now, load, peers: peers, isCarried: isCarried)
                 {
                     notices.append(notice)
                 }
@@ -61,11 +62,38 @@ struct WakeUpPolicyTests {
     }
 
     @Test(
+        "the automatic interval gathers six publishes within 1 to 2 ms, or twelve in a cluster",
+        arguments: [(3_000, 2_000), (4_000, 1_500), (6_000, 1_000), (20_000, 1_000)])
+    func length(rate: Int, microseconds: Int) {
+        var single = Fleet()
+        #expect(single.run(perSecond: rate) == .microseconds(microseconds))
+        var clustered = Fleet()
+        clustered.peers = .informed
+        #expect(clustered.run(perSecond: 2 * rate) == .microseconds(microseconds))
+    }
+
+    @Test("carried workers count the publishes of the whole node", arguments: [false, true])
+    func carried(isCarried: Bool) {
+        let load = NodeLoad()
+        var other = WakeUpPolicy(.init(isAutomatic: true))
+        var fleet = Fleet(load: load)
+        fleet.isCarried = isCarried
+        let interval = fleet.run { _, millisecond, now in
+            for device in 0..<5 {
+                let index = Int32(millisecond * 5 + device)
+                other.recordPublishes(1, from: index, isDirect: false, at: now)
+            }
+            if other.isReviewDue(at: now) { other.review(at: now, load) }
+        }
+        #expect(interval == (isCarried ? WakeUpPolicy.automaticIntervalMin : automatic))
+    }
+
+    @Test(
         "a client that awaits its PUBACKs within a fleet ends the automatic interval",
         arguments: [1, 5, 20], [3_000, 15_000])
     func limitedPublisher(window: Int, rate: Int) {
         var fleet = Fleet()
-        #expect(fleet.run(perSecond: rate) == automatic)
+        #expect(fleet.run(perSecond: rate) > .zero)
         let interval = fleet.run(perSecond: rate) { policy, millisecond, now in
             guard millisecond % 2 == 0 else { return }
             for _ in 1...window {

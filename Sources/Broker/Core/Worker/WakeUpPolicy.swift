@@ -37,8 +37,14 @@ package struct WakeUpPolicy {
         case uninformed
     }
 
-    /// A message waits half of this on average, and then for its write.
+    /// A message waits half of the interval on average, and then for its write.
     package static var automaticInterval: Duration { .milliseconds(2) }
+    /// The interval shrinks towards this while it still gathers `gatheredMessages`.
+    package static var automaticIntervalMin: Duration { .milliseconds(1) }
+    /// More publishes for each wake-up and sync save little CPU.
+    private static var gatheredMessages: UInt64 { 6 }
+    /// The interval is rounded up to this many nanoseconds, so that it rarely changes.
+    private static var intervalStep: UInt64 { 250_000 }
     /// At a lower rate, too few publishes share an interval.
     private static var publishGapMax: Duration { .milliseconds(1) }
     /// A replicated message costs more than twice as much, so fewer are worth gathering.
@@ -132,10 +138,11 @@ package struct WakeUpPolicy {
     package var interval: Duration { current }
 
     /// Ends the window, and chooses the interval for the next one. Returns what to tell the peers.
+    /// `isCarried` says whether this worker shares its wake-ups with all others.
     @discardableResult
-    package mutating func review(at now: Instant, _ load: NodeLoad, peers: Peers = .none)
-        -> GatheringNotice?
-    {
+    package mutating func review(
+        at now: Instant, _ load: NodeLoad, peers: Peers = .none, isCarried: Bool = false
+    ) -> GatheringNotice? {
         let shared = load.gathering
         let isAnyGathering =
             shared.holds(.gathering, at: now) || shared.holds(.peerGathering, at: now)
@@ -159,8 +166,9 @@ package struct WakeUpPolicy {
         isGathering = mayGather && shared.holds(.gathering, at: now)
         isDelayed = isGathering || mayGather && shared.holds(.peerGathering, at: now)
         let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && wasActive
-        current = max(
-            isCrowd ? options.interval : .zero, isGathering ? Self.automaticInterval : .zero)
+        let automatic = Self.interval(
+            for: isCarried ? input.arrivals : UInt64(arrivals), in: passed, peers: peers)
+        current = max(isCrowd ? options.interval : .zero, isGathering ? automatic : .zero)
         let notice = peers == .informed ? takeNotice(at: now, shared) : nil
         windowStart = now
         windowEnd = now + Self.window
@@ -168,6 +176,16 @@ package struct WakeUpPolicy {
         arrivals = 0
         hasUrgentClient = false
         return notice
+    }
+
+    /// The time in which one thread gets enough publishes. Replicated ones cost twice as much.
+    private static func interval(for arrivals: UInt64, in span: Duration, peers: Peers) -> Duration
+    {
+        let wanted = peers == .none ? gatheredMessages : gatheredMessages * 2
+        guard arrivals > 0 else { return automaticInterval }
+        let steps =
+            (UInt64(span.nanoseconds) &* wanted / arrivals + intervalStep - 1) / intervalStep
+        return min(max(.nanoseconds(steps * intervalStep), automaticIntervalMin), automaticInterval)
     }
 
     /// Adds this window to the node's input, and returns what all workers have added during it.

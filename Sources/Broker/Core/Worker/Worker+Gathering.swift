@@ -10,7 +10,7 @@ extension Worker {
     }
 
     /// Returns the least time between two wake-ups of the loop. It may add to `sendBuffer`.
-    package func reviewWakeUps() -> Duration {
+    package func reviewWakeUps(isCarried: Bool) -> Duration {
         let hasPeers = host.isClustered && input.wakeUps.isAutomatic
         let others = hasPeers ? host.nodeRegistry.alive.filter { $0 != address.node } : []
         let peers: WakeUpPolicy.Peers =
@@ -19,7 +19,8 @@ extension Worker {
             } else {
                 sendBuffer.versions.active.sharesGathering ? .informed : .uninformed
             }
-        if let notice = input.wakeUps.review(at: now, nodeLoad, peers: peers) {
+        if let notice = input.wakeUps.review(at: now, nodeLoad, peers: peers, isCarried: isCarried)
+        {
             for node in others { send(notice, to: node) }
         }
         return input.wakeUps.interval

@@ -423,7 +423,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     }
 
     private func reviewWakeUps(_ worker: Worker) {
-        loop.limitWakeUps(to: worker.reviewWakeUps())
+        loop.limitWakeUps(to: worker.reviewWakeUps(isCarried: loop.isCarried))
         if worker.sendBuffer.mayHaveMail { loop.requestTurn() }
     }
 
