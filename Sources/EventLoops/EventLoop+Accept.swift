@@ -6,7 +6,9 @@ import CLinux
 extension EventLoop {
     /// Accepts up to `acceptsPerTurn` pending connections from a readable listener.
     func acceptAll(_ number: Int) {
-        guard number < listeners.count, listeners[number].descriptor >= 0 else { return }
+        guard number < listeners.count, listeners[number].descriptor >= 0,
+            !listeners[number].isPaused
+        else { return }
         var peer = sockaddr_storage()
         var size: UInt32 = 0
         for _ in 0..<options.acceptsPerTurn {

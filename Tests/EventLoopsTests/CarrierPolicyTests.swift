@@ -70,6 +70,12 @@ struct CarrierPolicyTests {
         #expect(thread.timeToRelease(idle: 1_900, busy: 100) == nil)
     }
 
+    @Test("a call that blocks the carrier for long releases the loops")
+    func blocked() {
+        var thread = Thread()
+        #expect(thread.round(idle: 20_000, busy: 0, preempted: 100_000) == .seconds(20))
+    }
+
     @Test("a carrier that never sleeps releases the loops although it gets little CPU")
     func starved() {
         var thread = Thread()

@@ -50,6 +50,15 @@ struct WakeUpLimitTests {
         #expect(limit.allowsMailTurn)
     }
 
+    @Test("loops that share a pause pool their mail turns", arguments: [(2, 4), (64, 8)])
+    func pooledMailTurns(loops: Int, turns: Int) {
+        var limit = WakeUpLimit(loops: loops)
+        for _ in 1..<turns { limit.recordMailTurn() }
+        #expect(limit.allowsMailTurn)
+        limit.recordMailTurn()
+        #expect(!limit.allowsMailTurn)
+    }
+
     @Test(
         "mail from another thread interrupts a pause, and that turn reads no input",
         arguments: PollerKind.backends)

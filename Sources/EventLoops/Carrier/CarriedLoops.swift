@@ -32,7 +32,7 @@ final class CarriedLoops: WorkSource {
 
     private struct State {
         var policy: CarrierPolicy
-        var wakeUps = WakeUpLimit()
+        var wakeUps: WakeUpLimit
         var polls: UInt64 = 0
         /// Whether this round has begun with a poll.
         var hasPolled = false
@@ -47,6 +47,9 @@ final class CarriedLoops: WorkSource {
     /// How often the workers run before the cluster loop does, and how often that is repeated,
     /// before the sockets are polled again.
     private static var passesMax: Int { 3 }
+    /// A loop's interval delays all others, so the loop has a turn in which to review it at least
+    /// this often. In nanoseconds.
+    private static var intervalLifetime: UInt64 { 250_000_000 }
 
     private let first: EventLoop
     private let count: Int
@@ -76,7 +79,7 @@ final class CarriedLoops: WorkSource {
         let unused = apus_watch(descriptor: -1, wanted: 0, found: 0)
         watches.initialize(repeating: unused, count: workers + 1)
         state = .allocate(capacity: 1)
-        state.initialize(to: State(policy: policy))
+        state.initialize(to: State(policy: policy, wakeUps: WakeUpLimit(loops: count)))
     }
 
     deinit {
@@ -180,6 +183,10 @@ final class CarriedLoops: WorkSource {
         members[index].isMailBlocked = loop.isMailBlocked
         let interval = loop.state.pointee.wakeUps.intervalNanoseconds
         if exchange(&members[index].interval, with: interval) != interval { follow(interval) }
+        if interval > 0 {
+            let review = Instant(nanoseconds: loop.now.nanoseconds &+ Self.intervalLifetime)
+            members[index].deadline = min(members[index].deadline, review)
+        }
         // A loop shuts down on its own thread.
         if loop.isStopping { state.pointee.isReleasing = true }
         recordWork(until: Instant(nanoseconds: loop.now.nanoseconds &+ loop.turnLast))

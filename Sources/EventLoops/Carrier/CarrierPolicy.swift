@@ -17,6 +17,8 @@ package struct CarrierPolicy {
     /// The longest time for which some loops may keep the others waiting, in nanoseconds.
     package static var burstMax: UInt64 { 5_000_000 }
     private static var backlogMax: UInt64 { burstMax * (10 - busyTenthsMax) }
+    /// A round of this many nanoseconds counts without its CPU time: a call may have blocked.
+    private static var blockedMin: UInt64 { 100_000_000 }
     /// How often the carrier reads its CPU clock, which takes a system call, in nanoseconds.
     private static var readingGap: UInt64 { 10_000_000 }
     /// The least time between two attempts to carry.
@@ -75,10 +77,11 @@ package struct CarrierPolicy {
         let busy = now.nanoseconds(since: exchange(&countedUntil, with: now))
         backlog = min(backlog &+ busy &* (10 - Self.busyTenthsMax), Self.backlogMax)
         guard backlog == Self.backlogMax else { return nil }
+        let round = now.nanoseconds(since: roundStart)
         // A carrier that has only waited for a core is not overloaded.
-        let used = cpu() &- reading.cpu
+        let used = round < Self.blockedMin ? cpu() &- reading.cpu : round
         guard used >= Self.burstMax else { return nil }
-        let stall = min(now.nanoseconds(since: roundStart), used)
+        let stall = min(round, used)
         return min(max(.nanoseconds(stall &* Self.holdFactor), Self.reviewTime), Self.holdMax)
     }
 }

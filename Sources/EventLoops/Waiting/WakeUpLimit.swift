@@ -25,6 +25,8 @@ package struct WakeUpLimit {
     /// How often mail may interrupt the pauses of one interval. Without a limit, each loop would
     /// wake for the commits of all others. A write is exempt, because the whole log waits for it.
     package static var mailTurnsMax: Int { 2 }
+    /// Loops that share a pause pool their mail turns, up to those of this many.
+    private static var loopsMax: Int { 4 }
 
     package var interval = Duration.zero {
         didSet { intervalNanoseconds = interval.nanoseconds }
@@ -38,7 +40,10 @@ package struct WakeUpLimit {
     /// `LoopCounters.reads` at the start of the last turn.
     private var readsBefore: UInt64 = 0
 
-    package init() {}
+    /// The loops that share the pause.
+    private let loops: Int
+
+    package init(loops: Int = 1) { self.loops = min(loops, Self.loopsMax) }
 
     var isActive: Bool { intervalNanoseconds > 0 }
 
@@ -51,7 +56,7 @@ package struct WakeUpLimit {
         readsBefore = reads
     }
 
-    package var allowsMailTurn: Bool { mailTurns < Self.mailTurnsMax }
+    package var allowsMailTurn: Bool { mailTurns < Self.mailTurnsMax &* loops }
 
     package mutating func recordMailTurn() { mailTurns += 1 }
 
