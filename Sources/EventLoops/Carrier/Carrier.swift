@@ -62,7 +62,7 @@ final class Carrier: @unchecked Sendable {
         var hold = policy.holdMin
         while true {
             let before = (time: System.now, cpu: loopNanoseconds)
-            guard sleep(until: before.time + hold) else { return }
+            guard wait(until: before.time + hold) else { return }
             let cpu = loopNanoseconds &- before.cpu
             let isLight = policy.isLight(cpu: cpu, in: System.now - before.time)
             hold = (isLight ? carry(policy) : nil) ?? policy.holdMin
@@ -78,7 +78,7 @@ final class Carrier: @unchecked Sendable {
     }
 
     /// Returns false if the thread must exit.
-    private func sleep(until end: Instant) -> Bool {
+    private func wait(until end: Instant) -> Bool {
         while apus_atomic_load_u32(ending) == 0 {
             let time = end.nanoseconds(since: System.now)
             if time == 0 { return true }
