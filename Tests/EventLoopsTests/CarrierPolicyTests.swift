@@ -9,6 +9,7 @@ struct CarrierPolicyTests {
         var now = Instant(nanoseconds: 1_000_000_000)
         var cpu: UInt64 = 0
         var cpuReadings = 0
+        var isGathering = true
 
         init(_ mode: CarrierMode = .automatic) {
             policy = CarrierPolicy(mode)
@@ -19,7 +20,7 @@ struct CarrierPolicyTests {
         mutating func round(idle: Int, busy: Int, preempted: Int = 0) -> Duration? {
             var readings = 0
             now = now + .microseconds(idle)
-            policy.beginRound(at: now) { [cpu] in
+            policy.beginRound(at: now, isGathering: isGathering) { [cpu] in
                 readings += 1
                 return cpu
             }
@@ -34,6 +35,15 @@ struct CarrierPolicyTests {
             let start = now
             while now < start + .seconds(60) {
                 if round(idle: idle, busy: busy, preempted: preempted) != nil { return now - start }
+            }
+            return nil
+        }
+
+        /// `load` is that of the released loops, in thousandths of a core.
+        mutating func reviewsUntilAttempt(load: UInt64) -> Int? {
+            for count in 1...1_000 where policy.review(cpu: load * 250_000, in: policy.holdMin) {
+                policy.beginCarrying(at: now, cpu: cpu)
+                return count
             }
             return nil
         }
@@ -55,11 +65,19 @@ struct CarrierPolicyTests {
         #expect(try #require(time) <= .milliseconds(milliseconds))
     }
 
-    @Test("after a long round, the loops stay released for 200 times as long, within limits")
+    @Test("a carrier that does not gather must be idle for longer")
+    func notGathering() {
+        var thread = Thread()
+        thread.isGathering = false
+        #expect(thread.timeToRelease(idle: 450, busy: 550) == nil)
+        #expect(thread.timeToRelease(idle: 350, busy: 650) != nil)
+    }
+
+    @Test("the longer a round has stalled the loops, the longer they stay released")
     func longRound() {
-        for (busy, hold) in [(5_000, 1), (50_000, 10), (9_000_000, 30)] {
+        for (busy, hold) in [(5_000, 250), (55_000, 10_250), (9_000_000, 30_000)] {
             var thread = Thread()
-            #expect(thread.round(idle: 500_000, busy: busy) == .seconds(hold))
+            #expect(thread.round(idle: 500_000, busy: busy) == .milliseconds(hold))
         }
     }
 
@@ -73,7 +91,7 @@ struct CarrierPolicyTests {
     @Test("a call that blocks the carrier for long releases the loops")
     func blocked() {
         var thread = Thread()
-        #expect(thread.round(idle: 20_000, busy: 0, preempted: 100_000) == .seconds(20))
+        #expect(thread.round(idle: 20_000, busy: 0, preempted: 100_000) == .milliseconds(19_250))
     }
 
     @Test("a carrier that never sleeps releases the loops although it gets little CPU")
@@ -82,17 +100,35 @@ struct CarrierPolicyTests {
         #expect(thread.timeToRelease(idle: 0, busy: 100, preempted: 900) == .milliseconds(50))
     }
 
-    @Test("released loops are carried again below 0.7 cores")
-    func lightAgain() {
-        let policy = CarrierPolicy(.automatic)
-        #expect(policy.isLight(cpu: 690_000_000, in: .seconds(1)))
-        #expect(!policy.isLight(cpu: 710_000_000, in: .seconds(1)))
+    @Test("the carrier never tries a load of several cores")
+    func heavy() {
+        var thread = Thread()
+        #expect(thread.reviewsUntilAttempt(load: 1_500) == nil)
+        #expect(thread.reviewsUntilAttempt(load: 1_400) == 1)
+    }
+
+    @Test("after a failed attempt, the same load waits for seconds, and a lower one does not")
+    func failedAttempt() {
+        var thread = Thread()
+        #expect(thread.reviewsUntilAttempt(load: 1_000) == 1)
+        #expect(thread.timeToRelease(idle: 0, busy: 100) != nil)
+        #expect(thread.reviewsUntilAttempt(load: 1_000) == 21)
+        #expect(thread.timeToRelease(idle: 0, busy: 100) != nil)
+        #expect(thread.reviewsUntilAttempt(load: 800) == 1)
+    }
+
+    @Test("a burst after a long time on the carrier does not delay the next attempt")
+    func burst() {
+        var thread = Thread()
+        #expect(thread.reviewsUntilAttempt(load: 100) == 1)
+        #expect(thread.round(idle: 2_000_000, busy: 5_000) != nil)
+        #expect(thread.reviewsUntilAttempt(load: 1_000) == 1)
     }
 
     @Test("the alternating mode changes every few milliseconds, whatever the load")
     func alternating() {
         var thread = Thread(.alternating)
         #expect(thread.timeToRelease(idle: 990, busy: 10) == .milliseconds(3))
-        #expect(thread.policy.isLight(cpu: .max, in: thread.policy.holdMin))
+        #expect(thread.reviewsUntilAttempt(load: 64_000) == 1)
     }
 }

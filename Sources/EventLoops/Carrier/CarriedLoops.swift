@@ -90,6 +90,8 @@ final class CarriedLoops: WorkSource {
         state.deallocate()
     }
 
+    var policy: CarrierPolicy { state.pointee.policy }
+
     /// Returns when the loops must go back to their threads, with the time for which they stay.
     func run() -> Duration? {
         state.pointee.policy.beginCarrying(at: System.now, cpu: apus_cpu_time(clock))
@@ -100,7 +102,10 @@ final class CarriedLoops: WorkSource {
             let now = System.now
             state.pointee.wakeUps.beginTurn(
                 at: now, hasWaited: wait == .complete, reads: state.pointee.reads)
-            state.pointee.policy.beginRound(at: now) { apus_cpu_time(clock) }
+            let isGathering = state.pointee.wakeUps.isActive
+            state.pointee.policy.beginRound(at: now, isGathering: isGathering) {
+                apus_cpu_time(clock)
+            }
             recordWork(until: now)
             state.pointee.hasPolled = wait != .interrupted
             markDue(at: now)

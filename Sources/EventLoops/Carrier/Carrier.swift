@@ -58,14 +58,14 @@ final class Carrier: @unchecked Sendable {
 
     /// The body of the carrier's thread.
     func run() {
-        let policy = CarrierPolicy(options.carrier)
+        var policy = CarrierPolicy(options.carrier)
         var hold = policy.holdMin
         while true {
             let before = (time: System.now, cpu: loopNanoseconds)
             guard wait(until: before.time + hold) else { return }
             let cpu = loopNanoseconds &- before.cpu
-            let isLight = policy.isLight(cpu: cpu, in: System.now - before.time)
-            hold = (isLight ? carry(policy) : nil) ?? policy.holdMin
+            let isLight = policy.review(cpu: cpu, in: System.now - before.time)
+            hold = (isLight ? carry(&policy) : nil) ?? policy.holdMin
         }
     }
 
@@ -88,7 +88,7 @@ final class Carrier: @unchecked Sendable {
     }
 
     /// Carries the loops until they must be released. Returns for how long, if that matters.
-    private func carry(_ policy: CarrierPolicy) -> Duration? {
+    private func carry(_ policy: inout CarrierPolicy) -> Duration? {
         let handles = fabric.handles.prefix(count)
         defer { for handle in handles { handle.custody.release() } }
         // The carrier sleeps in place of the first worker's thread, so it needs that loop first.
@@ -98,6 +98,7 @@ final class Carrier: @unchecked Sendable {
         guard let first = carriedLoop(0) else { return nil }
         handles.dropFirst().forEach(call)
         let carried = CarriedLoops(first, count: count, policy, find: carriedLoop)
+        defer { policy = carried.policy }
         return carried.run()
     }
 

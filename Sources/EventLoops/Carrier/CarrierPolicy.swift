@@ -2,36 +2,49 @@ import Base
 
 /// Decides when a `Carrier` takes the loops, and when it gives them back.
 ///
-/// The carrier may be busy for 70 % of the time, and for 5 ms in a row. It keeps a backlog, which
-/// grows while it works and shrinks while it waits:
+/// The carrier keeps a backlog, which grows while it works and shrinks while it waits:
 /// ```
 ///   backlog:  ___/\___/\/\____/\  /\/ <- limit: release
 ///   carrier:     #    # #     # ## ##       #: busy
 /// ```
-/// One rule thus covers a burst, a storm of handshakes and one long turn. The loops return after a
-/// second in which their threads together have used less than 70 % of a core.
+/// It may thus be busy for 5 ms in a row, and for a share of the time. One rule covers a burst, a
+/// storm of handshakes and one long turn.
 ///
-/// Owned by the carrier's thread. Times and CPU clocks are arguments.
+/// Released loops need up to twice the CPU, so their load does not show whether they would fit. The
+/// carrier tries whenever that load is below a ceiling. A failed attempt lowers the ceiling, and it
+/// then rises slowly.
+///
+/// Owned by the carrier's thread. Times and CPU clocks are arguments. Loads are in thousandths of a
+/// core.
 package struct CarrierPolicy {
-    private static var busyTenthsMax: UInt64 { 7 }
+    /// What a nanosecond of work adds to the backlog.
+    private static var workWeight: UInt64 { 3 }
+    /// What a nanosecond of waiting takes off it while the loops gather, which allows 70 % of work.
+    private static var gatheringWeight: UInt64 { 7 }
+    /// Otherwise clients may be waiting for each round, so 57 % must do.
+    private static var idleWeight: UInt64 { 4 }
     /// The longest time for which some loops may keep the others waiting, in nanoseconds.
-    package static var burstMax: UInt64 { 5_000_000 }
-    private static var backlogMax: UInt64 { burstMax * (10 - busyTenthsMax) }
+    private static var burstMax: UInt64 { 5_000_000 }
+    private static var backlogMax: UInt64 { burstMax * workWeight }
     /// A round of this many nanoseconds counts without its CPU time: a call may have blocked.
     private static var blockedMin: UInt64 { 100_000_000 }
     /// How often the carrier reads its CPU clock, which takes a system call, in nanoseconds.
     private static var readingGap: UInt64 { 10_000_000 }
-    /// The least time between two attempts to carry.
-    package static var reviewTime: Duration { .seconds(1) }
-    /// The loops stay released for this many times the length of a long round. Rounds that stall
-    /// them then take too little of the time to show in a 99th percentile.
+    private static var reviewTime: Duration { .milliseconds(250) }
+    /// The loops stay released for this many times the excess of a round over `burstMax`. Rounds
+    /// that stall them then take too little of the time to show in a 99th percentile.
     private static var holdFactor: UInt64 { 200 }
-    package static var holdMax: Duration { .seconds(30) }
+    private static var holdMax: Duration { .seconds(30) }
+    private static var ceilings: ClosedRange<UInt64> { 400...1_500 }
+    /// The rise of the ceiling at each review. A steady load is tried every few seconds.
+    private static var ceilingStep: UInt64 { 5 }
+    /// An attempt that ends sooner has failed.
+    private static var attemptTime: Duration { .seconds(1) }
     /// The length of each phase of `CarrierMode.alternating`.
     private static var alternation: Duration { .milliseconds(3) }
 
     private let isAlternating: Bool
-    /// In tenths of a nanosecond, at most `backlogMax`.
+    /// At most `backlogMax`.
     private var backlog: UInt64 = 0
     /// The time up to which `backlog` is current.
     private var countedUntil = Instant.zero
@@ -39,6 +52,9 @@ package struct CarrierPolicy {
     private var roundStart = Instant.zero
     /// The carrier's CPU clock shortly before the backlog began to grow.
     private var reading = (cpu: UInt64(0), at: Instant.zero)
+    private var ceiling = ceilings.upperBound
+    /// The load of the released loops at the last review.
+    private var load: UInt64 = 0
 
     package init(_ mode: CarrierMode) { isAlternating = mode == .alternating }
 
@@ -48,9 +64,11 @@ package struct CarrierPolicy {
     /// The longest time for which the carrier may sleep.
     package var sleepMax: Duration? { isAlternating ? Self.alternation : nil }
 
-    /// Whether to carry loops whose threads have used `cpu` nanoseconds in the last `span`.
-    package func isLight(cpu: UInt64, in span: Duration) -> Bool {
-        isAlternating || cpu < UInt64(span.nanoseconds) / 10 * Self.busyTenthsMax
+    /// Returns whether to carry loops whose threads have used `cpu` nanoseconds in the last `span`.
+    package mutating func review(cpu: UInt64, in span: Duration) -> Bool {
+        load = cpu / UInt64(max(span.nanoseconds / 1_000, 1))
+        ceiling = min(ceiling + Self.ceilingStep, Self.ceilings.upperBound)
+        return isAlternating || load < ceiling
     }
 
     package mutating func beginCarrying(at now: Instant, cpu: UInt64) {
@@ -61,8 +79,9 @@ package struct CarrierPolicy {
     }
 
     /// Records that the carrier has waited since its last turn.
-    package mutating func beginRound(at now: Instant, cpu: () -> UInt64) {
-        backlog -= min(backlog, now.nanoseconds(since: countedUntil) &* Self.busyTenthsMax)
+    package mutating func beginRound(at now: Instant, isGathering: Bool, cpu: () -> UInt64) {
+        let weight = isGathering ? Self.gatheringWeight : Self.idleWeight
+        backlog -= min(backlog, now.nanoseconds(since: countedUntil) &* weight)
         countedUntil = now
         roundStart = now
         if backlog == 0, now.nanoseconds(since: reading.at) >= Self.readingGap {
@@ -75,13 +94,16 @@ package struct CarrierPolicy {
     package mutating func recordWork(until now: Instant, cpu: () -> UInt64) -> Duration? {
         if isAlternating { return now < carriedSince + Self.alternation ? nil : Self.alternation }
         let busy = now.nanoseconds(since: exchange(&countedUntil, with: now))
-        backlog = min(backlog &+ busy &* (10 - Self.busyTenthsMax), Self.backlogMax)
+        backlog = min(backlog &+ busy &* Self.workWeight, Self.backlogMax)
         guard backlog == Self.backlogMax else { return nil }
         let round = now.nanoseconds(since: roundStart)
         // A carrier that has only waited for a core is not overloaded.
         let used = round < Self.blockedMin ? cpu() &- reading.cpu : round
         guard used >= Self.burstMax else { return nil }
-        let stall = min(round, used)
-        return min(max(.nanoseconds(stall &* Self.holdFactor), Self.reviewTime), Self.holdMax)
+        let hasFailed = now < carriedSince + Self.attemptTime
+        ceiling =
+            hasFailed ? max(load / 10 * 9, Self.ceilings.lowerBound) : Self.ceilings.upperBound
+        let excess = max(min(round, used), Self.burstMax) - Self.burstMax
+        return min(Self.reviewTime + .nanoseconds(excess &* Self.holdFactor), Self.holdMax)
     }
 }
