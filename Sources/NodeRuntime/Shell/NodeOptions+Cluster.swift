@@ -265,11 +265,15 @@ extension NodeOptions {
         _ notice: @escaping @Sendable (String) -> Void
     ) throws(StoreError) -> SeedShell.Response? {
         repeat {
-            if let response = try ask(seeds, plan, directory, notice) { return response }
+            if let response = try ask(seeds, plan, directory, notice, for: .firstAdmitting) {
+                return response
+            }
             try checkCancellation(directory)
             // Ask once more: attempts back off, so a seed may have bootstrapped a cluster since the
             // last one.
-            if let response = try ask(seeds, plan, directory, notice, within: .seconds(2)) {
+            if let response = try ask(
+                seeds, plan, directory, notice, for: .firstAdmitting, within: .seconds(2))
+            {
                 return response
             }
         } while adminGateway?.takeInit() != true
@@ -313,7 +317,8 @@ extension NodeOptions {
     /// requested.
     func ask(
         _ seeds: [SeedAddress], _ plan: ClusterLinks, _ directory: DataDirectory,
-        _ notice: @escaping @Sendable (String) -> Void, within limit: Duration? = nil
+        _ notice: @escaping @Sendable (String) -> Void, for wanted: SeedShell.Wanted = .first,
+        within limit: Duration? = nil
     ) throws(StoreError) -> SeedShell.Response? {
         let isCancelled: @Sendable () -> Bool = { [adminGateway] in
             adminGateway?.isStartCancelled == true
@@ -323,7 +328,7 @@ extension NodeOptions {
             let (addresses, hasNames) = Self.lookUp(seeds, besides: plan.options.address, notice)
             do {
                 let response = try SeedShell.ask(
-                    addresses, plan, kind: MessageKind.linked.rawValue, for: .first,
+                    addresses, plan, kind: MessageKind.linked.rawValue, for: wanted,
                     within: limit ?? (hasNames ? Self.lookupInterval : nil),
                     isCancelled: isCancelled, notice: notice
                 ).first

@@ -30,10 +30,9 @@ class ReinstalledNodeTests(unittest.TestCase):
             joiner.launch()
             wait_until(lambda joiner=joiner: f"join of {joiner.links} refused" in self.first.log)
         self.assertFalse(self.first.is_ready())
-        # Most seeds name the real cluster, although the empty node may respond first.
-        seeds = ",".join(node.links for node in (self.first, second, third))
-        joiner = self.cluster.add_node({"cluster.join": seeds})
-        joiner.options["listeners.links"] = joiner.links
+        # The joiner has not bound itself to the empty node, and passes it over among its seeds.
+        joiner.kill()
+        joiner.options["cluster.join"] = f"{self.first.links},{second.links}"
         joiner.start()
         self.assertEqual(joiner.api("GET", "/retained/door").status, 200)
         second.restart()

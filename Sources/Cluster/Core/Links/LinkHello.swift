@@ -15,7 +15,7 @@ package enum LinkVerdict: UInt8, Sendable, CaseIterable {
     /// The initiator uses the acceptor's own node ID, or the ID of a node that is running
     /// elsewhere.
     case duplicateID = 6
-    /// There are too many links, or the loop index is out of range.
+    /// There are too many links, the loop index is out of range, or the node admits no joiner.
     case limit = 7
     /// The initiating node was removed from the cluster or has left it.
     case removed = 8

@@ -218,7 +218,10 @@ extension LinkMachine {
     private func validate(_ hello: LinkHello) -> LinkVerdict {
         let sender = hello.identity.address
         guard options.versions.overlaps(hello.versions) else { return .version }
-        guard hello.identity.cluster == identity.cluster else { return .foreignCluster }
+        guard hello.identity.cluster == identity.cluster else {
+            let isJoiner = hello.identity.cluster == .none && hello.front == nil
+            return isJoiner && !port.admitsJoiners() ? .limit : .foreignCluster
+        }
         guard hello.target == identity.address.node else { return .wrongNode }
         guard sender.node != identity.address.node else { return .duplicateID }
         guard !access.isBanned(sender.node, hello.identity.incarnation) else { return .removed }

@@ -46,9 +46,13 @@ package protocol LinkPort: AnyObject {
     /// Delivers a block addressed to this loop.
     func deliver(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
     func report(_ event: LinkEvent)
+    /// Whether a node without a cluster should join this one.
+    func admitsJoiners() -> Bool
 }
 
 extension LinkPort {
     /// By default, blocks for the cluster loop are forwarded by mail.
     package func moveToClusterLoop(_ connection: LinkKey) -> Bool { false }
+
+    package func admitsJoiners() -> Bool { true }
 }

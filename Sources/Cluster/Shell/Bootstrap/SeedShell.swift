@@ -20,9 +20,11 @@ package final class SeedShell: LoopHandler, LinkOwner {
 
     /// Which responses to wait for.
     package enum Wanted: Sendable {
-        /// The first from the cluster that most seeds name. For a front node, the first that admits
-        /// it.
+        /// For a front node, the first that admits it.
         case first
+        /// The first from a node that admits joiners. Joining is for good, and a node that has lost
+        /// its disk may have bootstrapped a cluster of its own.
+        case firstAdmitting
         /// All responses that arrive before the timeout.
         case all
     }
@@ -40,8 +42,6 @@ package final class SeedShell: LoopHandler, LinkOwner {
     private static let noticeTime = Duration.seconds(5)
     private static let cancelToken: UInt64 = 3
     private static let cancelTime = Duration.milliseconds(100)
-    /// How long the first response waits for silent seeds, which could outvote it.
-    private static let silenceTime = Duration.seconds(1)
 
     private unowned(unsafe) let loop: EventLoop
     private let plan: ClusterLinks
@@ -135,32 +135,13 @@ package final class SeedShell: LoopHandler, LinkOwner {
     private func finish() {
         guard !isOver else { return }
         isOver = true
-        if wanted == .first, let chosen = result.responses.max(by: { votes($0) < votes($1) }) {
-            result.responses = [chosen]
-        }
         result.gate.open()
-    }
-
-    private func votes(_ response: Response) -> Int {
-        result.responses.count { $0.cluster == response.cluster }
-    }
-
-    /// A seed that has lost its disk may have bootstrapped a cluster of its own, and joining is for
-    /// good. One response therefore decides only if the other seeds cannot outvote it.
-    private func finishIfDecided() {
-        guard wanted == .first, let most = result.responses.map(votes).max() else { return }
-        let silent = seeds.indices.count { position in
-            problems[NodeID(UInt64(position) + 1)] == nil
-                && !result.responses.contains { $0.address == seeds[position] }
-        }
-        if silent == 0 || most * 2 >= result.responses.count + silent || plan.options.front != nil {
-            return finish()
-        }
-        _ = loop.schedule(at: loop.now + Self.silenceTime, token: Self.endToken)
     }
 
     package func linkEvent(_ event: LinkEvent) {
         switch event {
+        case .refusedBy(let node, .limit, _) where wanted == .firstAdmitting:
+            problems[node] = "it admits no node while another cluster calls it"
         case .refusedBy(let node, _, let identity):
             // Ignore a seed that has no cluster yet either.
             guard identity.cluster != .none, !isOver else { return }
@@ -168,10 +149,9 @@ package final class SeedShell: LoopHandler, LinkOwner {
             result.responses.removeAll { $0.address == address }
             result.responses.append(
                 Response(cluster: identity.cluster, node: identity.address.node, address: address))
-            finishIfDecided()
-        case .unreachable(let node, let failure):
-            problems[node] = failure.description
-            finishIfDecided()
+            if wanted != .all { finish() }
+        case .unreachable(_, .refused(.limit)): break
+        case .unreachable(let node, let failure): problems[node] = failure.description
         case .admissionResponded(let node, let welcome): receive(welcome, from: node)
         case .reachable, .ended, .isHandshakeDone, .turnedAway, .misaddressed, .admissionRequested:
             break

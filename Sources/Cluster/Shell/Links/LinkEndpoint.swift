@@ -7,6 +7,12 @@ package protocol LinkOwner: AnyObject {
     func linkReceived(_ block: UnsafeRawBufferPointer, from address: WorkerAddress)
     /// Reports a link event. Both callbacks may call any method of the `LinkEndpoint`.
     func linkEvent(_ event: LinkEvent)
+    /// See `LinkPort.admitsJoiners`. It must not call the `LinkEndpoint`.
+    func admitsJoiners() -> Bool
+}
+
+extension LinkOwner {
+    package func admitsJoiners() -> Bool { true }
 }
 
 /// The framing of mail between loops, which lets the links' own mail be interleaved with the

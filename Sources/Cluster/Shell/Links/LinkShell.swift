@@ -150,4 +150,5 @@ final class LinkShell: LinkPort {
     }
 
     func report(_ event: LinkEvent) { owner.linkEvent(event) }
+    func admitsJoiners() -> Bool { owner.admitsJoiners() }
 }

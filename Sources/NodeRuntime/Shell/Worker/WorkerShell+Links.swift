@@ -40,7 +40,9 @@ extension WorkerShell: LinkOwner {
                 return
             }
             let peer = hello?.address?.description ?? "an unknown peer"
-            if verdict == .version, let hello, let own = links?.versions {
+            if verdict == .limit, let obstacle = worker.joinObstacle {
+                options.notice("join of \(peer) refused: waiting for \(obstacle)")
+            } else if verdict == .version, let hello, let own = links?.versions {
                 options.notice("link from \(peer) refused: \(own.conflict(with: hello.versions))")
             } else if verdict == .wrongNode, let hello, hello.identity.cluster != ClusterID.none {
                 options.notice(
@@ -66,6 +68,11 @@ extension WorkerShell: LinkOwner {
             worker.describeLinkFailure(to: node, "\(failure)").map(options.notice)
         case .misaddressed, .admissionResponded: break
         }
+    }
+
+    func admitsJoiners() -> Bool {
+        worker.beginTurn(now: loop.now, wallTime: loop.wallTime)
+        return worker.joinObstacle == nil
     }
 
     private func admit(_ joiner: Joiner, from address: ListenAddress) {

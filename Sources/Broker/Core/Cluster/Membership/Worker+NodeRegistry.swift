@@ -150,9 +150,14 @@ extension Worker {
     /// joiner would make it ready, and both would serve the wrong cluster.
     @discardableResult
     package func nodeRequestedJoin(_ joiner: Joiner, from address: ListenAddress) -> String? {
-        let obstacle = nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now)
+        let obstacle = joinObstacle
         if obstacle == nil, host.nodeRegistry.votersMax > 0 { admit(joiner, from: address) }
         return obstacle
+    }
+
+    /// What this node waits for before it admits another, if anything.
+    package var joinObstacle: String? {
+        nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now)
     }
 
     private func admit(_ joiner: Joiner, from address: ListenAddress) {
