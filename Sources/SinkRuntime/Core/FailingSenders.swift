@@ -33,6 +33,7 @@ struct FailingSenders {
 
     var isEmpty: Bool { senders.isEmpty }
     var count: Int { senders.count(where: \.isFailing) }
+    var countAtFault: Int { senders.count { $0.isFailing && $0.isAtFault } }
     /// Whether only known bad devices fail.
     var areAllAtFault: Bool { senders.allSatisfy { $0.isAtFault || !$0.isFailing } }
 

@@ -12,7 +12,7 @@ import Sinks
 /// it. A publisher that appears during the pause is probed at once. Owned by a `RefusalRun`, and
 /// bounded by the waiting messages. Invariant: no probe passes a message of its publisher or topic.
 struct PublisherProbes {
-    /// One failing publisher among this many accepted ones is no outage.
+    /// One failing publisher among this many is no outage.
     static let acceptancesPerFailure = 20
 
     /// The messages before this sequence number have been probed or passed in this round.
@@ -21,6 +21,10 @@ struct PublisherProbes {
     private var probes = 0
     private var failures = 0
     private var acceptances = 0
+    /// The probes of a whole round. They are counted only once more than a few have failed.
+    private var candidates: Int?
+    /// The failing publishers that an earlier round has found to be bad devices.
+    var knownFailures = 0
     /// Those that need no further probe, and those of the messages that were passed.
     private var publishers: Set<[UInt8]> = []
     private var topics: Set<[UInt8]> = []
@@ -35,7 +39,10 @@ struct PublisherProbes {
     private(set) var hasPaused = false
 
     /// The most failing publishers that count as bad devices. A large fleet has more than a few.
-    var failuresMax: Int { max(SenderSurvey.fewSenders, acceptances / Self.acceptancesPerFailure) }
+    var failuresMax: Int {
+        let fleet = max(acceptances, candidates ?? 0)
+        return max(SenderSurvey.fewSenders, knownFailures, fleet / Self.acceptancesPerFailure)
+    }
 
     /// Whether the round has ended before every publisher had its probe.
     var isCutShort: Bool { mustPause || failures > failuresMax }
@@ -61,7 +68,18 @@ struct PublisherProbes {
 
     /// The offset of the next probe.
     mutating func next(in waiting: WaitingMessages) -> Int? {
-        guard !isCutShort, probes < SenderSurvey.probesMax else { return nil }
+        // The messages of bad devices collect at the head, so their probes fail before any other is
+        // accepted.
+        if failures > failuresMax, candidates == nil {
+            var rest = self
+            while rest.advance(in: waiting) != nil {}
+            candidates = rest.probes
+        }
+        return isCutShort ? nil : advance(in: waiting)
+    }
+
+    private mutating func advance(in waiting: WaitingMessages) -> Int? {
+        guard probes < SenderSurvey.probesMax else { return nil }
         for offset in waiting.count(before: cursor)..<waiting.count {
             let (topic, publisher) = (waiting[offset].topic, waiting[offset].clientID)
             cursor = waiting.sequence(at: offset)

@@ -126,6 +126,7 @@ struct RefusalRun {
             return probes?.next(in: waiting, isDue: isDue, now: now)
         }
         if isDue, publisherProbes?.endPause() == true { failing.forgetOld(now: now) }
+        publisherProbes?.knownFailures = failing.countAtFault
         // A known bad device would slow all others if each of its messages needed a whole round.
         let isKnown = publisherProbes?.accepted != nil && failing.areAllAtFault
         if !isKnown, let offset = publisherProbes?.next(in: waiting) {

@@ -195,6 +195,20 @@ struct FailurePolicyTests {
         #expect(sink.letters == bad && sink.queued.isEmpty)
     }
 
+    @Test("four devices that always fail do not stop a fleet of 200", arguments: [1, 7, 50])
+    func badDevicesInFleet(distance: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        var bad: Set<UInt64> = []
+        for second in 0..<120 {
+            for device in (second * 10..<second * 10 + 10).map({ $0 % 200 }) {
+                let sequence = sink.publish("t/\(device)", by: "\(device)")
+                if device % distance == 0, device / distance < 4 { bad.insert(sequence) }
+            }
+            sink.run(for: .seconds(1), Self.handler(failing: bad.contains))
+        }
+        #expect(sink.queued.count < 300 && sink.letters.isSubset(of: bad))
+    }
+
     @Test("devices that share a topic cannot be probed, and cost at most three letters a minute")
     func partialOutageOfSharedTopic() throws {
         var sink = try ModelSink(destination: Self.http)
