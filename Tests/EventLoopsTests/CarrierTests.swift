@@ -11,6 +11,7 @@ struct CarrierTests {
         var changes: UInt64 = 0
         var isCarried = false
         var timers = 0
+        var acceptors: Set<WorkerIndex> = []
     }
 
     /// Echoes its clients' bytes after they have passed every loop of the group as mail.
@@ -69,7 +70,10 @@ struct CarrierTests {
         func started(_ loop: EventLoop) {}
         func accepted(
             _ connection: ConnectionID, listener: Int, peer: PeerAddress, local: PeerAddress
-        ) {}
+        ) {
+            let worker = loop.worker
+            report.withLock { _ = $0.acceptors.insert(worker) }
+        }
         func closed(_ connection: ConnectionID, reason: CloseReason) {}
         func outputDrained(_ connection: ConnectionID) {}
         func draining() {}
@@ -140,5 +144,31 @@ struct CarrierTests {
             return group.report.withLock { $0.changes >= 2 }
         }
         #expect(isReleased && group.echoes([4, 5, 6]))
+    }
+
+    @Test("carried workers divide the connections of a Unix socket")
+    func sharedListener() throws {
+        let directory = try TemporaryDirectory("carrier")
+        let address = ListenerAddress.unix(path: directory.file("socket"))
+        var options = LoopOptions(poller: .epoll, workers: 3)
+        options.pinsThreads = false
+        options.carrier = .automatic
+        let report = Guarded(Report())
+        let group = try LoopGroup(options: options, listeners: [ListenerOptions(address: address)])
+        {
+            RelayHandler($0, report)
+        }
+        defer {
+            group.stop()
+            group.join()
+        }
+        #expect(Patience.waits { report.withLock { $0.isCarried } })
+        let client = try LoopRig(.epoll, listeners: [])
+        for _ in 0..<200 where report.withLock({ $0.acceptors.count < 3 }) {
+            _ = client.loop.connect(to: address, ConnectOptions())
+            client.loop.turn(waitingAtMost: .milliseconds(1))
+            client.run(turns: 3) { false }
+        }
+        #expect(Patience.waits { report.withLock { $0.acceptors.count == 3 } })
     }
 }

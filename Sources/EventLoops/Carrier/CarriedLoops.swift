@@ -42,6 +42,10 @@ final class CarriedLoops: WorkSource {
         var isClusterLoopMailed = false
         var isReleasing = false
         var hold: Duration?
+        /// The worker that runs first in this round, and so gets the new connections of a listener
+        /// that all share. It is random, because a rotation could fall into step with the clients.
+        var firstWorker = 0
+        var random = SeededRandom(seed: 1)
     }
 
     /// How often the workers run before the cluster loop does, and how often that is repeated,
@@ -137,6 +141,7 @@ final class CarriedLoops: WorkSource {
 
     private func runRound() {
         state.pointee.isBehind = false
+        state.pointee.firstWorker = state.pointee.random.below(workers)
         // The results of a finished write let the workers run once instead of twice.
         if count > workers, members[workers].isDue, pendingWrite != nil { _ = runTurn(workers) }
         for _ in 0..<Self.passesMax {
@@ -150,7 +155,9 @@ final class CarriedLoops: WorkSource {
     /// Returns whether any worker had a turn.
     private func runWorkers() -> Bool {
         var hasRun = false
-        for index in 0..<workers where runTurn(index) { hasRun = true }
+        let first = state.pointee.firstWorker
+        for index in first..<workers where runTurn(index) { hasRun = true }
+        for index in 0..<first where runTurn(index) { hasRun = true }
         return hasRun
     }
 
