@@ -133,8 +133,8 @@ struct UnfitNodeTests {
         let replaced = cluster.publish()
         cluster.pass(seconds: 1)
         #expect(cluster.publisher.codes[refused] == .quotaExceeded)
-        // A small value that replaces another needs no space.
-        #expect(cluster.publisher.codes[replaced]?.isFailure == false)
+        // Its subscribers' queues could not take the message, so even a replacement is refused.
+        #expect(cluster.publisher.codes[replaced] == .quotaExceeded)
     }
 
     @Test("a node with a full disk takes no entries, restarts, and catches up when it has room")
