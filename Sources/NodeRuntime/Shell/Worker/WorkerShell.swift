@@ -599,9 +599,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
             freeBytes: free, reserveBytes: options.limits.current.diskReserve,
             isFull: options.load.isOwnDiskFull)
         guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
-        // Do this rarely: the store must compact each checkpoint, and compaction needs disk space
-        // too.
-        nextDiskReclaim = loop.now + .seconds(30)
+        // Ask each worker rarely: the store must compact each checkpoint, and compaction needs disk
+        // space too. One checkpoint should also be written before the next is measured.
+        nextDiskReclaim = loop.now + max(.seconds(30) / options.loops.workers, .seconds(5))
         store.makeRoom(free: free)
     }
 
