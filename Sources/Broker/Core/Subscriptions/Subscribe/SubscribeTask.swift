@@ -78,6 +78,7 @@ final class SubscribeTask {
     var charge = WindowCharge.none
     /// The number of retained-message replays for which the connection's input is paused.
     var replaying: Int32 = 0
+    var hasCompletedIntents = false
     var incarnation: UInt64 = 0
     /// The ticket of the admin request that this task serves, if any. No SUBACK or UNSUBACK is sent
     /// in that case.

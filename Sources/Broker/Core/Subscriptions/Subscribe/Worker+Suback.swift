@@ -54,10 +54,10 @@ extension Worker {
 
     /// Has no effect if it is called again.
     func completeIntents(_ task: SubscribeTask) {
-        guard task.name != nil, task.admin == nil else { return }
+        guard task.admin == nil, !task.hasCompletedIntents else { return }
+        task.hasCompletedIntents = true
         let done = task.entries.indices.filter { task.entries[$0].intent != 0 }
         guard !done.isEmpty, let message = task.intents(done) else { return }
-        for position in done { task.entries[position].intent = 0 }
         if replays.hasChange(of: task.session) { keepChangedReplays() }
         complete(IntentTask(message, isOwn: true))
     }
