@@ -136,6 +136,22 @@ struct HandOverTests {
         #expect(waiting.messages.count == 1 && handOver(host) == ["second"])
     }
 
+    @Test("a later session does not make an earlier one's QoS 2 count as sent")
+    mutating func unsentOfEarlierSession() throws {
+        for text in ["sent", "unsent"] {
+            host.insert(text, to: [member.receiver(qos: 2, ids: [mark])])
+        }
+        member.disconnect(host, sentThrough: 1)
+        host.apply(.terminate(TerminateCommand(session: member.session, publishesWill: false)))
+        #expect(handOver(host, steps: 0).isEmpty)
+        let limits = QueueLimits(messagesMax: 10_000, bytesMax: 0, policy: .dropNewest)
+        try member.connect(host, expiry: 60, limits: limits)
+        host.insert("later", to: [member.receiver(qos: 2, ids: [mark])])
+        host.apply(.terminate(TerminateCommand(session: member.session, publishesWill: false)))
+        // A new leader reads all entries again.
+        #expect(handOver(host.rebuilt(isLeader: true)) == ["unsent"])
+    }
+
     @Test("a member that has unsubscribed still hands over, also after a restart")
     func unsubscribed() {
         host.insert("left", to: [member.receiver(ids: [mark])])

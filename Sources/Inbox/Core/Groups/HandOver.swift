@@ -19,12 +19,40 @@ struct HandOver: Equatable, WireRecord {
     var backlog = HandOverBacklog()
     /// The incarnation of the session, until its first step is done. Otherwise 0.
     var leavingIncarnation: UInt64 = 0
+    /// The entries up to `sentThrough` that an earlier session of this client has not received.
+    private var unsent: [Range<UInt64>] = []
+
+    /// The sessions that may end during one hand-over, each with unsent entries. The shortest run
+    /// of any further one counts as sent.
+    private static var unsentMax: Int { 256 }
+
+    init(sequences: Range<UInt64>, sentThrough: UInt64, groups: [[UInt8]]) {
+        self.sequences = sequences
+        self.sentThrough = sentThrough
+        self.groups = groups
+    }
+
+    /// Keeps what an unfinished hand-over knows about its entries, which precede this session's.
+    mutating func follow(_ earlier: HandOver) {
+        let (first, end) = (earlier.sequences.lowerBound, earlier.sequences.upperBound)
+        backlog = earlier.backlog
+        sentThrough = max(sentThrough, earlier.sentThrough)
+        unsent = earlier.unsent.filter { $0.upperBound > first }
+        if earlier.sentThrough < end - 1 { unsent.append(earlier.sentThrough + 1..<end) }
+        guard unsent.count > Self.unsentMax else { return }
+        let shortest = unsent.min { $0.count < $1.count }
+        unsent.removeAll { $0 == shortest }
+    }
+
+    private func isUnsent(_ sequence: UInt64) -> Bool {
+        sequence > sentThrough || unsent.contains { $0.contains(sequence) }
+    }
 
     /// The position in `groups` of the group that gets the entry, or nil if the entry is dropped.
     func group(of entry: StoredEntry, at sequence: UInt64) -> Int? {
         let qos = entry.flags & 3
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
-        guard qos == 1 || qos == 2 && sequence > sentThrough, entry.body == nil,
+        guard qos == 1 || qos == 2 && isUnsent(sequence), entry.body == nil,
             entry.idBytes.count >= 4
         else { return nil }
         let mark = entry.idBytes.suffix(4).reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
@@ -40,8 +68,16 @@ struct HandOver: Equatable, WireRecord {
         sequences = first..<max(first, end)
         wire.field(&sentThrough)
         wire.list(&groups, .u16, blank: []) { $0.bytes16(&$1) }
-        guard wire.continues(if: !backlog.isEmpty || leavingIncarnation != 0) else { return }
+        guard wire.continues(if: !backlog.isEmpty || leavingIncarnation != 0 || !unsent.isEmpty)
+        else { return }
         wire.field(&backlog)
         wire.field(&leavingIncarnation)
+        guard wire.continues(if: !unsent.isEmpty) else { return }
+        wire.list(&unsent, .u16, blank: 0..<0) { wire, run in
+            var (first, end) = (run.lowerBound, run.upperBound)
+            wire.field(&first)
+            wire.field(&end)
+            run = first..<max(first, end)
+        }
     }
 }

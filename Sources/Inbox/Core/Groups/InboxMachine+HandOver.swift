@@ -59,7 +59,7 @@ extension InboxMachine {
             sequences: (earlier?.sequences.lowerBound ?? oldest)..<end, sentThrough: sentThrough,
             groups: groups)
         if version.countsHandOvers {
-            handOver.backlog = earlier?.backlog ?? HandOverBacklog()
+            if let earlier { handOver.follow(earlier) }
             handOver.backlog.add(messages: queued.messages, bytes: queued.bytes)
             handOver.leavingIncarnation = session.pointee.incarnation
         }
