@@ -149,7 +149,10 @@ struct HandOverTests {
         host.insert("later", to: [member.receiver(qos: 2, ids: [mark])])
         host.apply(.terminate(TerminateCommand(session: member.session, publishesWill: false)))
         // A new leader reads all entries again.
-        #expect(handOver(host.rebuilt(isLeader: true)) == ["unsent"])
+        let other = host.rebuilt()
+        other.lead()
+        other.pass(seconds: 1)
+        #expect(handOver(other) == ["unsent"])
     }
 
     @Test("a member that has unsubscribed still hands over, also after a restart")
