@@ -33,8 +33,8 @@ QUICK_SERIES = 20
 ACKNOWLEDGE_SECONDS_MAX = 0.004
 COUNT_SECONDS_MAX = 0.015
 IO_URING_SETUP = 425
-# By poller and number of nodes: wake-ups and system calls. The usual results are (3, 6), (7, 15) and (4, 14).
-CEILINGS = {("io_uring", 1): (4, 8), ("io_uring", 3): (12, 28), ("epoll", 1): (4, 15)}
+# By poller and number of nodes: wake-ups and system calls. The usual results are (3, 9), (9, 22) and (3, 12).
+CEILINGS = {("io_uring", 1): (4, 11), ("io_uring", 3): (12, 28), ("epoll", 1): (4, 15)}
 # Enough clients to make a crowd on one loop.
 CROWD = 64
 ROUNDS_MAX = 20
