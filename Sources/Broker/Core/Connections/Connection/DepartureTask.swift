@@ -83,10 +83,10 @@ final class DepartureTask {
 
     func assumeStoredQoS0() { if hasPublishedQoS0 { hasUntrackedInserts = true } }
 
-    func record(_ outcome: PublishOutcome, count: Int) {
+    func recordOutcomes(_ count: Int, hasFailed: Bool) {
         openPublishes -= count
         // Another failure may hide an insert with an unknown outcome.
-        if outcome.isRepeatedByClient { hasUntrackedInserts = true }
+        if hasFailed { hasUntrackedInserts = true }
     }
 }
 

@@ -20,8 +20,8 @@ struct Departures {
     }
 
     private var tasks: [SessionRef: DepartureTask] = [:]
-    /// The connections with a failed publish, whose waiting publishes are cancelled.
-    private var failed: Set<SessionRef> = []
+    /// The connections with a failed publish. Their waiting publishes are dropped for this reason.
+    private var failed: [SessionRef: DropReason] = [:]
     /// By publisher hash.
     private var routing: [UInt64: [DepartureTask]] = [:]
     private var abandoned: [DepartureTask] = []
@@ -43,6 +43,8 @@ struct Departures {
 
     func contains(_ connection: SessionRef) -> Bool { tasks[connection] != nil }
 
+    func tenant(of connection: SessionRef) -> TenantSlot? { tasks[connection]?.tenant }
+
     mutating func add(_ task: DepartureTask) {
         tasks[SessionRef(token: task.owner.connectionToken)] = task
     }
@@ -50,23 +52,24 @@ struct Departures {
     mutating func remove(_ task: DepartureTask) {
         let connection = SessionRef(token: task.owner.connectionToken)
         tasks[connection] = nil
-        if !failed.isEmpty { failed.remove(connection) }
+        if !failed.isEmpty { failed[connection] = nil }
     }
 
     // MARK: Outcomes
 
-    /// Records the outcome of publishes whose connection has closed.
-    mutating func record(_ outcome: PublishOutcome, count: UInt32 = 1, of connection: SessionRef) {
+    /// Records the outcome of publishes whose connection has closed. `failure` is nil unless their
+    /// client must repeat them.
+    mutating func record(_ count: UInt32, failure: DropReason?, of connection: SessionRef) {
         guard let task = tasks[connection] else { return }
-        task.record(outcome, count: Int(count))
-        if outcome.isRepeatedByClient { failed.insert(connection) }
+        task.recordOutcomes(Int(count), hasFailed: failure != nil)
+        if failed[connection] == nil { failed[connection] = failure }
         if task.step == .inserts, !task.mayHaveInserts { hasFinishedInserts = true }
     }
 
-    /// Whether a waiting publish would overtake the repetition of one that has failed.
+    /// Nil unless a waiting publish would overtake the repetition of one that has failed.
     @inline(__always)
-    func isCancelled(_ origin: PublishOrigin) -> Bool {
-        !failed.isEmpty && origin.connection.map(failed.contains) == true
+    func failure(before origin: PublishOrigin) -> DropReason? {
+        failed.isEmpty ? nil : origin.connection.flatMap { failed[$0] }
     }
 
     // MARK: Waiting

@@ -113,11 +113,27 @@ extension Worker {
             finish(origin, .refused(.implementationSpecificError))
             return true
         }
-        guard departures.isCancelled(origin) || failedBatches.contains(origin) else {
-            return false
-        }
+        let failure = departures.failure(before: origin) ?? failedBatches.failure(before: origin)
+        guard let reason = failure else { return false }
         CoverageMark.waitingPublishCancelled.reach()
-        refuseUnrouted(message, origin, .storeError)
+        refuseUnrouted(message, origin, reason)
         return true
+    }
+
+    /// The reason for dropping the publishes that wait behind one with this outcome. Nil if they
+    /// may go on.
+    func failure(of outcome: PublishOutcome, _ tenant: TenantSlot? = nil) -> DropReason? {
+        guard outcome.isRepeatedByClient else { return nil }
+        guard outcome.reasonCode == .quotaExceeded else { return .storeError }
+        if nodeLoad.isDiskFull { return .diskFull }
+        let stopped = tenant.map { tenants[$0].pointee.account.stopped }
+        return stopped?.contains(.broadcasts) == true ? .memoryPressure : .overflow
+    }
+
+    /// Records the outcome of publishes whose connection has closed.
+    @inline(never)
+    func finishClosed(_ connection: SessionRef, count: UInt32 = 1, _ outcome: PublishOutcome) {
+        guard let tenant = departures.tenant(of: connection) else { return }
+        departures.record(count, failure: failure(of: outcome, tenant), of: connection)
     }
 }

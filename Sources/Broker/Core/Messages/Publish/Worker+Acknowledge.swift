@@ -127,7 +127,7 @@ extension Worker {
         } else {
             return completePublish(serial, count: count, outcome.reasonCode, session)
         }
-        departures.record(outcome, count: count, of: session.ref)
+        finishClosed(session.ref, count: count, outcome)
     }
 
     /// Whether the publisher is denied a successful acknowledgement when a full queue rejects its

@@ -389,12 +389,10 @@ extension Worker {
         switch origin {
         case .none: break
         case .session(let ref, let serial):
-            guard let session = find(ref) else { return departures.record(outcome, of: ref) }
+            guard let session = find(ref) else { return finishClosed(ref, outcome) }
             finishPublish(serial, outcome, session)
         case .batch(let ref, let serial, let count):
-            guard let session = find(ref) else {
-                return departures.record(outcome, count: count, of: ref)
-            }
+            guard let session = find(ref) else { return finishClosed(ref, count: count, outcome) }
             finishPublish(serial, count: count, outcome, session)
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)

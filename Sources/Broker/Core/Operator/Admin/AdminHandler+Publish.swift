@@ -23,7 +23,7 @@ extension AdminHandler {
     func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
         func refuse(_ failure: AdminFailure) -> TenantSlot? {
             if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
-                worker.failedBatches.insert(ticket)
+                worker.failedBatches.insert(ticket, failure == .busy ? .memoryPressure : .storeError)
             }
             respond(ticket, .refused(failure))
             return nil
@@ -97,7 +97,7 @@ extension AdminHandler {
     }
 
     func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
-        if outcome.isRepeatedByClient { worker.failedBatches.insert(ticket) }
+        if let reason = worker.failure(of: outcome) { worker.failedBatches.insert(ticket, reason) }
         switch outcome {
         case .success: respond(ticket, .published(.delivered))
         case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))

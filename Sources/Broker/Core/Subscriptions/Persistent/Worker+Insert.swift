@@ -182,7 +182,7 @@ extension Worker {
         guard let tracker = task.tracker else { return }
         // The connection must stop publishing now, and not only when the other legs have ended.
         let origin = trackers[tracker].pointee.origin
-        if case .admin(let ticket) = origin { failedBatches.insert(ticket) }
+        if case .admin(let ticket) = origin { failedBatches.insert(ticket, .storeError) }
         if trackers[tracker].pointee.remaining > 1, origin.connection != nil {
             finish(origin, .unknown)
         }
