@@ -40,12 +40,12 @@ struct CarrierPolicyTests {
         }
 
         /// `load` is that of the released loops, in thousandths of a core.
-        mutating func reviewsUntilAttempt(load: UInt64) -> Int? {
-            for count in 1...1_000 where policy.review(cpu: load * 250_000, in: policy.holdMin) {
-                policy.beginCarrying(at: now, cpu: cpu)
-                return count
-            }
-            return nil
+        func tries(load: UInt64) -> Bool { policy.isLight(cpu: load * 250_000, in: policy.holdMin) }
+
+        /// Carries the loops until a burst comes. Returns for how long they are released.
+        mutating func attempt(lasting milliseconds: Int) -> Duration? {
+            policy.beginCarrying(at: now, cpu: cpu)
+            return round(idle: milliseconds * 1_000, busy: 5_000)
         }
     }
 
@@ -77,7 +77,7 @@ struct CarrierPolicyTests {
     func longRound() {
         for (busy, hold) in [(5_000, 250), (55_000, 10_250), (9_000_000, 30_000)] {
             var thread = Thread()
-            #expect(thread.round(idle: 500_000, busy: busy) == .milliseconds(hold))
+            #expect(thread.round(idle: 1_000_000, busy: busy) == .milliseconds(hold))
         }
     }
 
@@ -91,7 +91,7 @@ struct CarrierPolicyTests {
     @Test("a call that blocks the carrier for long releases the loops")
     func blocked() {
         var thread = Thread()
-        #expect(thread.round(idle: 20_000, busy: 0, preempted: 100_000) == .milliseconds(19_250))
+        #expect(thread.round(idle: 20_000, busy: 0, preempted: 100_000) == .milliseconds(19_500))
     }
 
     @Test("a carrier that never sleeps releases the loops although it gets little CPU")
@@ -102,33 +102,29 @@ struct CarrierPolicyTests {
 
     @Test("the carrier never tries a load of several cores")
     func heavy() {
-        var thread = Thread()
-        #expect(thread.reviewsUntilAttempt(load: 1_500) == nil)
-        #expect(thread.reviewsUntilAttempt(load: 1_400) == 1)
+        #expect(!Thread().tries(load: 1_500))
+        #expect(Thread().tries(load: 1_400))
     }
 
-    @Test("after a failed attempt, the same load waits for seconds, and a lower one does not")
-    func failedAttempt() {
+    @Test("each failed attempt doubles the wait for the next one, up to eight seconds")
+    func failedAttempts() {
         var thread = Thread()
-        #expect(thread.reviewsUntilAttempt(load: 1_000) == 1)
-        #expect(thread.timeToRelease(idle: 0, busy: 100) != nil)
-        #expect(thread.reviewsUntilAttempt(load: 1_000) == 21)
-        #expect(thread.timeToRelease(idle: 0, busy: 100) != nil)
-        #expect(thread.reviewsUntilAttempt(load: 800) == 1)
+        for hold in [500, 1_000, 2_000, 4_000, 8_000, 8_000] {
+            #expect(thread.attempt(lasting: 900) == .milliseconds(hold))
+        }
     }
 
     @Test("a burst after a long time on the carrier does not delay the next attempt")
     func burst() {
         var thread = Thread()
-        #expect(thread.reviewsUntilAttempt(load: 100) == 1)
-        #expect(thread.round(idle: 2_000_000, busy: 5_000) != nil)
-        #expect(thread.reviewsUntilAttempt(load: 1_000) == 1)
+        for _ in 0..<5 { _ = thread.attempt(lasting: 0) }
+        #expect(thread.attempt(lasting: 2_000) == .milliseconds(250))
     }
 
     @Test("the alternating mode changes every few milliseconds, whatever the load")
     func alternating() {
         var thread = Thread(.alternating)
         #expect(thread.timeToRelease(idle: 990, busy: 10) == .milliseconds(3))
-        #expect(thread.reviewsUntilAttempt(load: 64_000) == 1)
+        #expect(thread.tries(load: 64_000))
     }
 }

@@ -64,7 +64,7 @@ final class Carrier: @unchecked Sendable {
             let before = (time: System.now, cpu: loopNanoseconds)
             guard wait(until: before.time + hold) else { return }
             let cpu = loopNanoseconds &- before.cpu
-            let isLight = policy.review(cpu: cpu, in: System.now - before.time)
+            let isLight = policy.isLight(cpu: cpu, in: System.now - before.time)
             hold = (isLight ? carry(&policy) : nil) ?? policy.holdMin
         }
     }

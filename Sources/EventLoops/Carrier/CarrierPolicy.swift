@@ -10,9 +10,9 @@ import Base
 /// It may thus be busy for 5 ms in a row, and for a share of the time. One rule covers a burst, a
 /// storm of handshakes and one long turn.
 ///
-/// Released loops need up to twice the CPU, so their load does not show whether they would fit. The
-/// carrier tries whenever that load is below a ceiling. A failed attempt lowers the ceiling, and it
-/// then rises slowly.
+/// Released loops need more CPU, so their load does not show whether they would fit. The carrier
+/// tries whenever that load is below `loadMax`. Each failed attempt doubles the wait for the next
+/// one, so frequent bursts rarely find the loops carried.
 ///
 /// Owned by the carrier's thread. Times and CPU clocks are arguments. Loads are in thousandths of a
 /// core.
@@ -35,9 +35,9 @@ package struct CarrierPolicy {
     /// that stall them then take too little of the time to show in a 99th percentile.
     private static var holdFactor: UInt64 { 200 }
     private static var holdMax: Duration { .seconds(30) }
-    private static var ceilings: ClosedRange<UInt64> { 400...1_500 }
-    /// The rise of the ceiling at each review. A steady load is tried every few seconds.
-    private static var ceilingStep: UInt64 { 5 }
+    private static var loadMax: UInt64 { 1_500 }
+    /// A load that does not fit is then tried for a few milliseconds in this time.
+    private static var backoffMax: Duration { .seconds(8) }
     /// An attempt that ends sooner has failed.
     private static var attemptTime: Duration { .seconds(1) }
     /// The length of each phase of `CarrierMode.alternating`.
@@ -52,9 +52,8 @@ package struct CarrierPolicy {
     private var roundStart = Instant.zero
     /// The carrier's CPU clock shortly before the backlog began to grow.
     private var reading = (cpu: UInt64(0), at: Instant.zero)
-    private var ceiling = ceilings.upperBound
-    /// The load of the released loops at the last review.
-    private var load: UInt64 = 0
+    /// How long the loops stay released after the last attempt, at least.
+    private var backoff = reviewTime
 
     package init(_ mode: CarrierMode) { isAlternating = mode == .alternating }
 
@@ -65,10 +64,8 @@ package struct CarrierPolicy {
     package var sleepMax: Duration? { isAlternating ? Self.alternation : nil }
 
     /// Returns whether to carry loops whose threads have used `cpu` nanoseconds in the last `span`.
-    package mutating func review(cpu: UInt64, in span: Duration) -> Bool {
-        load = cpu / UInt64(max(span.nanoseconds / 1_000, 1))
-        ceiling = min(ceiling + Self.ceilingStep, Self.ceilings.upperBound)
-        return isAlternating || load < ceiling
+    package func isLight(cpu: UInt64, in span: Duration) -> Bool {
+        isAlternating || cpu / UInt64(max(span.nanoseconds / 1_000, 1)) < Self.loadMax
     }
 
     package mutating func beginCarrying(at now: Instant, cpu: UInt64) {
@@ -101,9 +98,8 @@ package struct CarrierPolicy {
         let used = round < Self.blockedMin ? cpu() &- reading.cpu : round
         guard used >= Self.burstMax else { return nil }
         let hasFailed = now < carriedSince + Self.attemptTime
-        ceiling =
-            hasFailed ? max(load / 10 * 9, Self.ceilings.lowerBound) : Self.ceilings.upperBound
+        backoff = hasFailed ? min(backoff * 2, Self.backoffMax) : Self.reviewTime
         let excess = max(min(round, used), Self.burstMax) - Self.burstMax
-        return min(Self.reviewTime + .nanoseconds(excess &* Self.holdFactor), Self.holdMax)
+        return min(backoff + .nanoseconds(excess &* Self.holdFactor), Self.holdMax)
     }
 }
