@@ -1,6 +1,7 @@
 import Base
 import Cluster
 import KV
+import NodeAPI
 
 /// Dispatches mail from other loops and nodes by its kind.
 extension Worker {
@@ -119,5 +120,9 @@ extension Worker {
     func isCrowded(_ other: WorkerAddress) -> Bool {
         port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
             > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
+    }
+
+    func respondToAdmin(_ ticket: UInt64, _ response: AdminResponse) {
+        admin.respond(ticket, response)
     }
 }

@@ -77,7 +77,7 @@ extension Worker {
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
         case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
-        case .sourceSurvey: survey.timerFired()
+        case .sourceSurvey: survey.timerFired(&seenSources)
         case .memoryReview: reviewMemory()
         case .idleMemory: idleMemoryTimerFired()
         case .streams: streams?.tick()

@@ -74,6 +74,9 @@ package final class Worker {
     var connecting = ConnectQueue()
     let flapping = FlapDetector()
     let rebalancer = Rebalancer()
+    var redirector = ConnectRedirector()
+    /// The number of Server References so far.
+    var referenceTurn: UInt64 = 0
     var uploads: Uploads
     var largePackets = LargePacketGate()
     var packetOrder = PacketOrder()
@@ -142,7 +145,7 @@ package final class Worker {
     var failedBatches = FailedBatches()
 
     // Streams.
-    private(set) var streams: StreamReaders?
+    var streams: StreamReaders?
 
     // Shared groups.
     var groupOrder: GroupOrder
@@ -152,6 +155,12 @@ package final class Worker {
 
     // Retained messages.
     var replays = ReplayTable()
+    /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
+    var localPages = TenantRotation<ReplayTask>()
+    /// The pages that other workers are searching for, and the replays that wait to ask.
+    var pageQueries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
+    var pageSizes = PageSizes()
+    var sharedReplays = SharedReplays()
     var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)
 
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
@@ -221,12 +230,6 @@ package final class Worker {
         shell.use(body)
     }
 
-    func streamReaders() -> StreamReaders {
-        let readers = streams ?? StreamReaders(self)
-        streams = readers
-        return readers
-    }
-
     // MARK: Turn
 
     /// Sets the time that the worker uses until the next call, and brings its routes up to date.
@@ -274,7 +277,7 @@ package final class Worker {
         drainCompletions()
         reviewInputGates()
         if storageReads.hasWaiters { resumeStorageReads() }
-        let isReplaying = replays.hasWaitingForTurn && advanceReplays()
+        let isReplaying = (!localPages.isEmpty || pageQueries.hasWaiters) && advanceReplays()
         if replays.hasChanges { keepChangedReplays() }
         streams?.advance()
         flushAcknowledgements()
@@ -284,7 +287,7 @@ package final class Worker {
         if cleanBackpressure.hasOverflowed { endSlowConsumers() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if cleanBackpressure.hasDue { sendDueAcknowledgements() }
-        if seenSources.wantsSurvey { survey.addSeenSources() }
+        if seenSources.wantsSurvey { survey.add(&seenSources) }
         if routing.hasNewTopics { queryNewTopics() }
         if client.unlogged.nextDeadline <= now { reviewUnlogged() }
         if !departures.isEmpty { advanceDepartures() }
@@ -305,11 +308,10 @@ package final class Worker {
             timers.nextDeadline, client.nextDeadline, draining.nextDeadline, evictions.nextDeadline,
             min(largePackets.nextReview, uploads.nextReview), input.mail.nextReview,
             min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)),
-            replays.queries.nextDeadline(now: now),
+            pageQueries.nextDeadline(now: now),
             min(
                 fanOuts.stored.windows.nextDeadline(now: now),
                 connecting.nextDeadline(now: now)),
             min(departures.nextDeadline, host.nextDeadline(now: now, steadyTime: clock.steadyTime)))
     }
-
 }

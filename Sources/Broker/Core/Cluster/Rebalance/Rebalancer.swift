@@ -17,11 +17,8 @@ final class Rebalancer {
     private var member = RebalanceMember()
     private var divider = ShedDivider()
     private var shedder = ClientShedder()
-    private var redirector = ConnectRedirector()
     private var isTickArmed = false
     private var isSliceArmed = false
-    /// The number of Server References so far.
-    private var turn: UInt64 = 0
 
     /// Whether load balancers must send no clients to this node. Only the first worker knows.
     var isShedding: Bool { member.isShedding(worker.address.node, now: worker.now) }
@@ -172,7 +169,7 @@ final class Rebalancer {
 
     private func move(_ session: SessionHandle) {
         worker.sessions.wills[session]?.pointee.recordMove()
-        let turn = nextTurn()
+        let turn = worker.nextReferenceTurn()
         let reference =
             session.pointee.windows.version == .v5
             ? shedder.order.targets.reference(turn: turn) : nil
@@ -181,35 +178,5 @@ final class Rebalancer {
             session, .useAnotherServer,
             .disconnect(.serverRedirected(isPermanent: false, serverReference: reference ?? "")),
             reason: cause.text, serverReference: reference.map { Array($0.utf8) }, because: cause)
-    }
-
-    /// Workers start at different turns, or all would send their first client to the same node.
-    private func nextTurn() -> UInt64 {
-        turn &+= 1
-        return turn &+ worker.options.seed
-    }
-
-    /// Sends an authenticated MQTT 5 client to an emptier node. Returns false if it may stay.
-    func redirects(_ packet: ConnectPacket, _ session: SessionHandle) -> Bool {
-        guard packet.version == .v5, worker.host.isClustered else { return false }
-        let turn = nextTurn()
-        let reference = redirector.reference(
-            worker.options, worker.host, percent: worker.limits.redirectAbovePercent, turn: turn,
-            now: worker.now)
-        let client =
-            packet.clientID.isEmpty
-            ? BucketHash.hash(Array((session.pointee.peerAddress?.description ?? "").utf8))
-            : session.pointee.publisherHash
-        guard let reference, worker.nodeLoad.redirected.add(client, now: worker.now) else {
-            return false
-        }
-        let cause = EventCause("other nodes have fewer clients", "cluster.redirectAbovePercent")
-        worker.writeConnack(
-            session, .v5, .useAnotherServer, reason: cause.text,
-            serverReference: Array(reference.utf8))
-        worker.closeConnection(
-            session, .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)),
-            because: cause)
-        return true
     }
 }

@@ -158,7 +158,7 @@ extension Worker {
             authorizeDelivery(of: $0, qos, session)
         }
         guard mayReadStream else {
-            streams?.recordLoss(of: origin, session.ref)
+            recordStreamLoss(of: message, session)
             return false
         }
         return origin.inner.withUnsafeBytes {

@@ -121,7 +121,7 @@ extension Worker {
     /// Continues a CONNECT after the access rules have allowed the client to connect.
     func checkConnectionQuotas(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
-        if overload.limits.redirectAbovePercent > 0, rebalancer.redirects(packet, session) {
+        if overload.limits.redirectAbovePercent > 0, redirects(packet, session) {
             return
         }
         let isCompact = !port.staysWithOpenSSL(session.pointee.connection)

@@ -29,8 +29,8 @@ final class SourceSurvey {
         beginIfIdle()
     }
 
-    func addSeenSources() {
-        worker.seenSources.beginSurvey()
+    func add(_ seenSources: inout SeenSources) {
+        seenSources.beginSurvey()
         waiting.hasSeenSources = true
         beginIfIdle()
     }
@@ -66,13 +66,13 @@ final class SourceSurvey {
         advance(to: endBucket == 0 ? nil : endBucket)
     }
 
-    func timerFired() {
+    func timerFired(_ seenSources: inout SeenSources) {
         guard nextBucket == nil else { return advance(to: nextBucket) }
         if let request = served?.queues.popLast() {
             worker.propose(request.message(with: pending))
             return wake(after: WorkerLimits.sliceInterval)
         }
-        if served.take()?.hasSeenSources == true { worker.seenSources.endSurvey(pending) }
+        if served.take()?.hasSeenSources == true { seenSources.endSurvey(pending) }
         beginIfIdle()
     }
 

@@ -434,7 +434,7 @@ extension Worker {
     func dropOversize(_ message: borrowing Message, _ session: SessionHandle) {
         // A replay has queued it for an earlier connection, which accepted larger packets.
         if session.pointee.windows.isStored, QueueRole(message.publisher).publishesReplays {
-            streams?.recordLoss(of: ReplayFilter.origin(of: message), session.ref)
+            recordStreamLoss(of: message, session)
         }
         countOversize(message, session)
     }

@@ -2,6 +2,7 @@ import Base
 import Inbox
 import KV
 import MQTT
+import NodeAPI
 import Policy
 import Retain
 
@@ -396,7 +397,23 @@ extension Worker {
             finishPublish(serial, count: count, outcome, session)
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)
-        case .admin(let ticket): admin.publishFinished(ticket, outcome)
+        case .admin(let ticket): finishAdmin(ticket, outcome)
+        }
+    }
+
+    private func finishAdmin(_ ticket: UInt64, _ outcome: PublishOutcome) {
+        if let reason = failure(of: outcome) { failedBatches.insert(ticket, reason) }
+        switch outcome {
+        case .success: respondToAdmin(ticket, .published(.delivered))
+        case .noMatchingSubscribers: respondToAdmin(ticket, .published(.noMatchingSubscribers))
+        case .refused(.quotaExceeded) where nodeLoad.isDiskFull:
+            respondToAdmin(ticket, .refused(.storageFull))
+        case .queueFull where ConnectorTicket.matches(ticket):
+            // A source that retried for an ordinary subscriber would repeat it for all others.
+            respondToAdmin(ticket, .published(.delivered))
+        case .refused, .queueFull:
+            respondToAdmin(ticket, .published(.refused(outcome.reasonCode)))
+        case .unknown: respondToAdmin(ticket, .refused(.unknown))
         }
     }
 }

@@ -23,7 +23,8 @@ extension AdminHandler {
     func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
         func refuse(_ failure: AdminFailure) -> TenantSlot? {
             if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
-                worker.failedBatches.insert(ticket, failure == .busy ? .memoryPressure : .storeError)
+                worker.failedBatches.insert(
+                    ticket, failure == .busy ? .memoryPressure : .storeError)
             }
             respond(ticket, .refused(failure))
             return nil
@@ -93,22 +94,6 @@ extension AdminHandler {
                     }
                 }
             }
-        }
-    }
-
-    func publishFinished(_ ticket: UInt64, _ outcome: PublishOutcome) {
-        if let reason = worker.failure(of: outcome) { worker.failedBatches.insert(ticket, reason) }
-        switch outcome {
-        case .success: respond(ticket, .published(.delivered))
-        case .noMatchingSubscribers: respond(ticket, .published(.noMatchingSubscribers))
-        case .refused(.quotaExceeded) where worker.nodeLoad.isDiskFull:
-            respond(ticket, .refused(.storageFull))
-        case .queueFull where ConnectorTicket.matches(ticket):
-            // A source that retried for an ordinary subscriber would repeat it for all others.
-            respond(ticket, .published(.delivered))
-        case .refused, .queueFull:
-            respond(ticket, .published(.refused(outcome.reasonCode)))
-        case .unknown: respond(ticket, .refused(.unknown))
         }
     }
 }

@@ -289,26 +289,4 @@ extension AdminHandler {
             (try? TopicFilter.parse($0, ByteRange(whole: $0), .protocolLimits)) != nil
         }
     }
-
-    /// Responds to an administrator's subscription change after its routes were updated or
-    /// rejected.
-    func respond(_ ticket: UInt64, _ task: SubscribeTask) {
-        guard let entry = task.entries.first else { return }
-        if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
-            let qos = entry.grantedQoS
-            respond(
-                ticket,
-                task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
-        } else if entry.code == .quotaExceeded {
-            let isFull = worker.find(task.session).map {
-                $0.pointee.filters.count
-                    >= worker.tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
-            }
-            respond(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
-        } else if entry.code == .noSubscriptionExisted {
-            respond(ticket, .refused(.notFound))
-        } else {
-            respond(ticket, .refused(.unavailable))
-        }
-    }
 }

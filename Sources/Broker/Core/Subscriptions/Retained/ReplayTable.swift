@@ -40,15 +40,9 @@ struct ReplayTable {
 
     /// By session generation.
     private var entries: [UInt32: Entry] = [:]
-    /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
-    private var local = TenantRotation<ReplayTask>()
-    /// The pages that other workers are searching for, and the replays that wait to ask.
-    var queries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
     /// The sessions whose `UnfinishedReplay`s must be written at the end of the turn.
     private var changed: [SessionRef] = []
     private var changedSet: Set<SessionRef> = []
-    var sizes = PageSizes()
-    var shared = SharedReplays()
 
     // MARK: Start and end
 
@@ -168,19 +162,6 @@ struct ReplayTable {
         defer { entries[session.pointee.generation]?.waitingForClient = [] }
         return entries[session.pointee.generation]?.waitingForClient ?? []
     }
-
-    // MARK: Pages from local ranges
-
-    var localPageCount: Int { local.count }
-
-    /// Whether a replay waits for its turn, to read a local page or to query a range.
-    var hasWaitingForTurn: Bool { !local.isEmpty || queries.hasWaiters }
-
-    mutating func scheduleLocalPage(_ task: ReplayTask, _ session: SessionHandle) {
-        local.append(task, for: session.pointee.tenant)
-    }
-
-    mutating func nextLocalPage() -> ReplayTask? { local.next()?.element }
 
     // MARK: Live copies
 

@@ -22,7 +22,7 @@ extension Worker {
                 than: message.retainVersion, replayKey(message, session)),
             message.publishedAt < start.time,
             // A stream's history is old too, and looks like live messages.
-            streams?.subscriptions(of: session.ref).isEmpty != false
+            !readsStreams(session)
         else { return nil }
         return start
     }

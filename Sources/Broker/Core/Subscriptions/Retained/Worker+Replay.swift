@@ -151,7 +151,7 @@ extension Worker {
             replays.waitForPages(task)
         } else if host.hasHome(of: .retain, at: task.position.key) {
             // Read page by page, so that other clients do not wait for the whole replay.
-            replays.scheduleLocalPage(task, session)
+            localPages.append(task, for: session.pointee.tenant)
         } else {
             queryPage(task, free, session)
         }
@@ -162,7 +162,7 @@ extension Worker {
     private func waitsForMemory(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
         return output.memory.isFull(tenant)
-            && replays.sizes.expected(task.sizeKey(tenant, hash), tenant, now: now)
+            && pageSizes.expected(task.sizeKey(tenant, hash), tenant, now: now)
                 >= StorageReads.bytesMin
             && waitsForMemory(session)
     }
@@ -179,10 +179,10 @@ extension Worker {
 
     private func queryPage(_ task: ReplayTask, _ room: Int, _ session: SessionHandle) {
         let slot = session.pointee.tenant
-        guard replays.queries.hasRoom(slot) else {
+        guard pageQueries.hasRoom(slot) else {
             // Further SUBSCRIBE packets wait too, which bounds this backlog.
             task.charge = subscribing.charge(1, to: slot)
-            return replays.queries.wait(task, of: slot, now: now)
+            return pageQueries.wait(task, of: slot, now: now)
         }
         let tenant = tenants.name(of: session.pointee.tenant)
         // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
@@ -201,16 +201,16 @@ extension Worker {
             return
         }
         replays.beginPage(of: task, messagesMax: messagesMax)
-        let share = replays.sizes.begin(task.sizeKey(slot, hash), slot, now: now)
-        task.charge = replays.queries.charge(share, to: slot)
+        let share = pageSizes.begin(task.sizeKey(slot, hash), slot, now: now)
+        task.charge = pageQueries.charge(share, to: slot)
     }
 
     /// Continues the replays that wait for their turn, by tenant in rotation. Pages from local
     /// ranges share `WorkerLimits.replayVisitsPerTurn`. Returns true if such pages remain.
     func advanceReplays() -> Bool {
         var visitsLeft = WorkerLimits.replayVisitsPerTurn
-        for _ in 0..<replays.localPageCount {
-            guard visitsLeft > 0, let task = replays.nextLocalPage() else { break }
+        for _ in 0..<localPages.count {
+            guard visitsLeft > 0, let task = localPages.next()?.element else { break }
             visitsLeft -= WorkerLimits.replayPageVisits
             guard !task.isCancelled, let session = find(task.session),
                 session.pointee.phase == .live
@@ -218,14 +218,14 @@ extension Worker {
             walkPage(task, session, &visitsLeft)
         }
         for _ in 0..<WorkerLimits.replayQueriesMax {
-            guard let task = replays.queries.next(now: now) else { break }
+            guard let task = pageQueries.next(now: now) else { break }
             subscribing.release(&task.charge)
             guard !task.isCancelled, let session = find(task.session),
                 session.pointee.phase == .live
             else { continue }
             requestNextPage(task, session)
         }
-        return replays.localPageCount > 0
+        return localPages.count > 0
     }
 
     /// Sends messages directly from the local store to the client's output, for as long as the
@@ -266,7 +266,7 @@ extension Worker {
         if page.bytes >= StorageReads.bytesMin {
             visitsLeft -=
                 page.bytes * WorkerLimits.replayVisitsPerTurn / WorkerLimits.storageReadBytesMax
-            replays.sizes.record(
+            pageSizes.record(
                 page.bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant,
                 now: now)
         }
@@ -329,14 +329,14 @@ extension Worker {
     }
 
     /// Resumes waiting replays after the client has consumed some messages.
-    func resumeReplays(_ session: SessionHandle) {
-        streams?.resume(session)
+    @inline(__always)
+    func resumeRetainedReplays(_ session: SessionHandle) {
         guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
         for task in replays.takeWaitingForClient(session) { requestNextPage(task, session) }
     }
 
     func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
-        replays.queries.release(&task.charge)
+        pageQueries.release(&task.charge)
         guard !task.isCancelled, let session = find(task.session),
             session.pointee.phase == .live
         else { return }
@@ -381,7 +381,7 @@ extension Worker {
             guard session.pointee.phase == .live else { return }
         }
         let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
-        replays.sizes.record(
+        pageSizes.record(
             bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant, now: now)
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
@@ -526,7 +526,7 @@ extension Worker {
             guard let shared, shared.isKnown || block.count > LargePacketGate.smallBytesMax else {
                 return storeReplayed(block, for: [copy])
             }
-            replays.shared.add(copy, of: block, isPopular: shared.isKnown, now: now)
+            sharedReplays.add(copy, of: block, isPopular: shared.isKnown, now: now)
             storeSharedReplays()
         } else {
             var delivery = delivery
@@ -598,13 +598,13 @@ extension Worker {
     /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large
     /// message goes to one at a time, and only as fast as large publishes would.
     func storeSharedReplays() {
-        defer { replays.shared.armTimer(&timers, now: now) }
-        while let message = replays.shared.next(now: now) {
+        defer { sharedReplays.armTimer(&timers, now: now) }
+        while let message = sharedReplays.next(now: now) {
             let size = message.record.block.count
             let isLarge = size > LargePacketGate.smallBytesMax
             if isLarge, !mayStartLarge(size, behind: client.largeBatchBytes(at: now)) { return }
             let range = inboxRange(of: message.copies[0])
-            let copies = replays.shared.take { !isLarge || inboxRange(of: $0) == range }
+            let copies = sharedReplays.take { !isLarge || inboxRange(of: $0) == range }
             withExtendedLifetime(message.record) { storeReplayed($0.block, for: copies) }
         }
     }

@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 
 /// Completes a SUBSCRIBE or UNSUBSCRIBE: sends SUBACK or UNSUBACK once every response has arrived.
@@ -15,7 +16,7 @@ extension Worker {
             if task.isSubscribe {
                 withSession(task.session) { session in grantJoined(task, session) }
             }
-            return admin.respond(ticket, task)
+            return finishAdmin(ticket, task)
         }
         let refused = task.refusedByGroup
         // The connection is gone, so no SUBACK can report the rejection, so the session joins the
@@ -141,6 +142,28 @@ extension Worker {
             report(.unsubAcked, session) {
                 .packet(.unsubAcked(packetID: Int(task.packetID), filters: filters()))
             }
+        }
+    }
+
+    /// Responds to an administrator's subscription change after its routes were updated or
+    /// rejected.
+    private func finishAdmin(_ ticket: UInt64, _ task: SubscribeTask) {
+        guard let entry = task.entries.first else { return }
+        if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
+            let qos = entry.grantedQoS
+            respondToAdmin(
+                ticket,
+                task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
+        } else if entry.code == .quotaExceeded {
+            let isFull = find(task.session).map {
+                $0.pointee.filters.count
+                    >= tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+            }
+            respondToAdmin(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+        } else if entry.code == .noSubscriptionExisted {
+            respondToAdmin(ticket, .refused(.notFound))
+        } else {
+            respondToAdmin(ticket, .refused(.unavailable))
         }
     }
 }
