@@ -11,7 +11,7 @@ extension Worker {
         checkPauses(&findings)
         lines.checkInvariants(&findings)
         fanOuts.checkInvariants(&findings)
-        largePackets.checkInvariants(&findings)
+        services.largePackets.checkInvariants(&findings)
         var sentences = findings.sentences
         host.forEachMachine { range, machine in
             guard let inbox = machine as AnyObject as? InboxMachine else { return }
@@ -24,50 +24,51 @@ extension Worker {
     /// become empty once all MQTT clients have left, and the cluster is healthy and quiet.
     package func leftovers() -> [String] {
         var findings = Findings()
-        findings.expectNone(sessions.count, "connections")
+        findings.expectNone(services.sessions.count, "connections")
         findings.expectNone(trackers.count, "tracked publishes")
         findings.expectNone(fanOuts.count, "fan-out queues")
         findings.expectNone(downloads.count, "downloads")
         for owner in pauseOwners {
             findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
         }
-        subscribing.findLeftovers(of: "subscription changes", &findings)
+        services.subscribing.findLeftovers(of: "subscription changes", &findings)
         connecting.findLeftovers(&findings)
         departures.findLeftovers(&findings)
         uploads.findLeftovers(&findings)
-        largePackets.findLeftovers(&findings)
+        services.largePackets.findLeftovers(&findings)
         lines.findLeftovers(&findings)
         readProgress.findLeftovers(&findings)
         fanOuts.stored.findLeftovers(&findings)
         awaited.findLeftovers(&findings)
         deferred.findLeftovers(&findings)
         pausedPublishers.findLeftovers(&findings)
-        storageReads.findLeftovers(&findings)
-        output.memory.findLeftovers(&findings)
-        tenants.findLeftovers(&findings)
+        services.storageReads.findLeftovers(&findings)
+        services.output.memory.findLeftovers(&findings)
+        services.tenants.findLeftovers(&findings)
         return findings.sentences
     }
 
     private func checkSessions(_ findings: inout Findings) {
-        sessions.checkInvariants(&findings)
-        let live = sessions.all.filter { $0.pointee.phase == .live }
+        services.sessions.checkInvariants(&findings)
+        let live = services.sessions.all.filter { $0.pointee.phase == .live }
         findings.expectCount(
             Int(truncatingIfNeeded: metrics.sessionsLive), is: live.count, "live sessions")
         findings.expectCount(
             Int(truncatingIfNeeded: metrics.storedLive),
             is: live.count { $0.pointee.windows.isStored }, "live persistent sessions")
-        findings.expect(input.reading == nil, "A connection is being read between turns.")
+        findings.expect(services.input.reading == nil, "A connection is being read between turns.")
     }
 
     // MARK: Pauses
 
     private func checkPauses(_ findings: inout Findings) {
-        let paused = sessions.all.filter {
+        let paused = services.sessions.all.filter {
             $0.pointee.phase != .closing && $0.pointee.pause.isPaused
         }
         guard !paused.isEmpty else { return }
         for owner in pauseOwners {
-            let resuming = owner.reason.isSubset(of: .endsWithTurn) ? input.pausedForTurn : []
+            let resuming =
+                owner.reason.isSubset(of: .endsWithTurn) ? services.input.pausedForTurn : []
             for session in paused where session.pointee.pause.isFor(owner.reason) {
                 let client = session.pointee.eventID
                 findings.expect(
@@ -85,16 +86,18 @@ extension Worker {
     /// The pause reasons whose owners keep a list, each with the connections in that list.
     private var pauseOwners: [(reason: PauseReasons, resource: String, waiting: [SessionRef])] {
         var changing = packetOrder.pausedConnections
-        for case .packet(let session) in subscribing.allWaiters { changing.append(session) }
-        let uploading = uploads.pausedConnections + largePackets.pausedConnections
+        for case .packet(let session) in services.subscribing.allWaiters {
+            changing.append(session)
+        }
+        let uploading = uploads.pausedConnections + services.largePackets.pausedConnections
         return [
-            (.memoryPressure, "memory", overload.slowed.all),
+            (.memoryPressure, "memory", services.overload.slowed.all),
             (.publishLine, "a publish line", lines.pausedConnections),
             (.fanOutQueue, "a fan-out queue", fanOuts.pausedConnections),
-            (.turnShare, "the next turn", input.pausedForTurn),
-            (.routeLookups, "route lookups", input.pausedForRoutes),
+            (.turnShare, "the next turn", services.input.pausedForTurn),
+            (.routeLookups, "route lookups", services.input.pausedForRoutes),
             (.congestedRange, "a congested range", pausedPublishers.pausedForRanges),
-            (.mailBacklog, "a backlog of mail", input.mail.pausedConnections),
+            (.mailBacklog, "a backlog of mail", services.input.mail.pausedConnections),
             (.storedFanOut, "a stored fan-out", fanOuts.stored.pausedConnections),
             (.subscriptionChange, "a subscription change", changing),
             (.largePacket, "a large packet", uploading),

@@ -40,11 +40,11 @@ extension Worker {
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
-            client.receive(kind, body, from: sender, now: now, completions: completions)
+            client.receive(kind, body, from: sender, now: now, completions: services.completions)
             if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
         case .rangeMap:
             host.receive(kind, body, from: sender, now: now)
-            client.receive(kind, body, from: sender, now: now, completions: completions)
+            client.receive(kind, body, from: sender, now: now, completions: services.completions)
             hasRangeUpdates = true
             routeLease.requestReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
@@ -60,10 +60,10 @@ extension Worker {
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .clusterView:
             host.receive(kind, body, from: sender, now: now)
-            if host.hasUnreachablePeers || cluster.hasEpochsSetAside { applyNodeEpochs() }
-            updateDrainState()
+            if host.hasUnreachablePeers || services.cluster.hasEpochsSetAside { applyNodeEpochs() }
+            services.updateDrainState()
         case .nodeMoved: receiveMove(body)
-        case .ticketSecrets: port.ticketSecretsReceived(body)
+        case .ticketSecrets: services.port.ticketSecretsReceived(body)
         case .homeMove: receiveHomeMove(body, from: sender)
         case .verification: receiveVerification(body, from: sender)
         case .recovery: receiveRecovery(body, from: sender)
@@ -92,7 +92,7 @@ extension Worker {
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
         case .flapping: flapping.receiveFlapReport(body)
-        case .gathering: receiveGatheringNotice(body, from: sender)
+        case .gathering: services.receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
             .nodeAlive, .nodeHealth, .routePatchApplied,
@@ -100,26 +100,6 @@ extension Worker {
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break
         }
-    }
-
-    /// Pauses the connection that is being read if its message of `size` bytes went to a worker
-    /// that is behind. See `MailBackpressure`.
-    @inline(never)
-    func pauseIfMailBehind(_ block: SendBuffer.Block, size: Int) {
-        let inTransit = port.mailInTransit(to: block.address) &+ block.bytes.count
-        let isBehind = input.mail.isBehind(block.address, inTransit: inTransit)
-        block.uncheckedBytesLeft = isBehind ? 0 : WorkerLimits.mailCheckBytes
-        guard isBehind, let reading = input.reading else { return }
-        let session = sessions[reading]
-        if input.mail.add(size, by: session, to: block.address, inTransit: inTransit, now: now) {
-            pauseInput(session, for: .mailBacklog)
-        }
-    }
-
-    /// Whether the mail backlog to a worker is so large that QoS 0 messages for it are dropped.
-    func isCrowded(_ other: WorkerAddress) -> Bool {
-        port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
-            > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
     }
 
     func respondToAdmin(_ ticket: UInt64, _ response: AdminResponse) {

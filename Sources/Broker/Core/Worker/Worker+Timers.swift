@@ -3,9 +3,8 @@ import Policy
 
 /// Timers: the connect timeout, keep alive, and the worker's other delayed work.
 extension Worker {
-
     func armConnectTimer(_ session: SessionHandle, at deadline: Instant) {
-        session.pointee.timer = timers.schedule(
+        session.pointee.timer = services.timers.schedule(
             at: deadline,
             token: session.token, kind: TimerKind.connect.rawValue)
     }
@@ -13,10 +12,10 @@ extension Worker {
     /// Sets the connection's single timer for keep alive. Activity only updates a timestamp; the
     /// timer is rescheduled when it fires.
     func armKeepAlive(_ session: SessionHandle) {
-        timers.cancel(session.pointee.timer)
+        services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
         guard session.pointee.keepAlive > 0 else { return }
-        session.pointee.timer = timers.schedule(
+        session.pointee.timer = services.timers.schedule(
             at: session.pointee.lastReceived + session.pointee.keepAliveSpan,
             token: session.token, kind: TimerKind.keepAlive.rawValue)
     }
@@ -24,17 +23,17 @@ extension Worker {
     func fireTimers() {
         // The worker was stalled, so packets that clients sent meanwhile are still unread in their
         // sockets.
-        let deadline = timers.nextDeadline
+        let deadline = services.timers.nextDeadline
         if deadline < now, now - deadline >= WorkerLimits.stallThreshold {
-            timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
+            services.timeoutsDeferredUntil = now + WorkerLimits.stallGracePeriod
         }
-        timers.advance(to: now)
+        services.timers.advance(to: now)
         guard deadline <= now else { return }
         var left = WorkerLimits.timersPerTurn
-        while left > 0, let due = timers.popDue() {
+        while left > 0, let due = services.timers.popDue() {
             left -= 1
             if handleTimer(due) { continue }
-            withSession(SessionRef(token: due.token)) { session in
+            services.withSession(SessionRef(token: due.token)) { session in
                 session.pointee.timer = .none
                 if due.kind == TimerKind.connect.rawValue {
                     connectTimedOut(session)
@@ -47,7 +46,7 @@ extension Worker {
     }
 
     /// The number of scheduled timers, of sessions and of the worker itself.
-    package var timerCount: Int { timers.count }
+    package var timerCount: Int { services.timers.count }
 
     /// Handles a timer other than a session's connect or keep alive timer. Returns false for those
     /// two kinds.
@@ -56,43 +55,43 @@ extension Worker {
         case .outbox: retryOutboxes()
         case .access: authorizationTimedOut(due.token)
         case .loginExpiry:
-            withSession(SessionRef(token: due.token)) { loginExpiryTimerFired($0) }
-        case .overload: overloadTimerFired()
+            services.withSession(SessionRef(token: due.token)) { loginExpiryTimerFired($0) }
+        case .overload: services.overloadTimerFired()
         case .retry: retryAll()
         case .rebalance: rebalancer.rebalanceTimerFired()
         case .shed: rebalancer.shedTimerFired()
         case .heldAcknowledgements: heldAcknowledgementsTimerFired()
         case .groupCredit:
-            if groupMembers.timerFired(timers) { regrantGroups(isTimer: true) }
+            if groupMembers.timerFired(services.timers) { regrantGroups(isTimer: true) }
         case .groupCreditSlice:
             regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
         case .groupDeadline:
-            withSession(SessionRef(token: due.token)) { groupDeadlineTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { groupDeadlineTimerFired($0) }
         case .slowedPublishers:
-            for publisher in overload.slowed.takeDue(&timers, now: now) {
-                withSession(publisher) { resumeInput($0, from: .memoryPressure) }
+            for publisher in services.overload.slowed.takeDue(&services.timers, now: now) {
+                services.withSession(publisher) { services.resumeInput($0, from: .memoryPressure) }
             }
         case .routeLease: refuseUnleased()
-        case .cleanDelays: withSession(SessionRef(token: due.token)) { checkDelays($0) }
+        case .cleanDelays: services.withSession(SessionRef(token: due.token)) { checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
         case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
         case .sourceSurvey: survey.timerFired(&seenSources)
         case .memoryReview: reviewMemory()
-        case .idleMemory: idleMemoryTimerFired()
+        case .idleMemory: services.idleMemoryTimerFired()
         case .streams: streams?.tick()
         case .sharedReplays: storeSharedReplays()
         case .readAhead: resumeBlockedSubscribers()
         case .outboxOutcome:
-            withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }
         case .earlierWill:
-            withSession(SessionRef(token: due.token)) { queryEarlierWill($0) }
+            services.withSession(SessionRef(token: due.token)) { queryEarlierWill($0) }
         case .input:
-            withSession(SessionRef(token: due.token)) { inputTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { services.inputTimerFired($0) }
         case .output:
-            withSession(SessionRef(token: due.token)) { outputTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { outputTimerFired($0) }
         case .claim:
-            withSession(SessionRef(token: due.token)) { claim($0) }
+            services.withSession(SessionRef(token: due.token)) { claim($0) }
         case .connect, .keepAlive, nil: return false
         }
         return true
@@ -110,11 +109,11 @@ extension Worker {
                 closeConnection(session, .channel(.connectTimeout))
                 return
             }
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverUnavailable,
                 .channel(.authError(reason: "the authenticator timed out")))
         case .claiming, .attaching, .subscribing:
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverUnavailable,
                 .disconnect(.inboxTransientError(reason: "timed out")))
         }
@@ -135,27 +134,29 @@ extension Worker {
         let lastSample = session.pointee.lastReceived + .seconds(2 * Int(session.pointee.keepAlive))
         if now - session.pointee.lastReceived < session.pointee.keepAliveSpan {
             armKeepAlive(session)
-        } else if now < timeoutsDeferredUntil {
-            session.pointee.timer = timers.schedule(
-                at: timeoutsDeferredUntil, token: session.token,
+        } else if now < services.timeoutsDeferredUntil {
+            session.pointee.timer = services.timers.schedule(
+                at: services.timeoutsDeferredUntil, token: session.token,
                 kind: TimerKind.keepAlive.rawValue)
-        } else if !isOutputBacklogged, port.hasUnreadInput(session.pointee.connection) {
+        } else if !isOutputBacklogged, services.port.hasUnreadInput(session.pointee.connection) {
             // The client is not silent: the loop has not read it yet.
-            session.pointee.timer = timers.schedule(
+            session.pointee.timer = services.timers.schedule(
                 at: now + WorkerLimits.stallGracePeriod, token: session.token,
                 kind: TimerKind.keepAlive.rawValue)
         } else if now < lastSample, readProgress.isUndecided(session.ref) {
             // With many connections, `checkWrites` may not have visited this one yet.
-            session.pointee.timer = timers.schedule(
+            session.pointee.timer = services.timers.schedule(
                 at: lastSample, token: session.token, kind: TimerKind.keepAlive.rawValue)
         } else {
             let seconds = Int(session.pointee.keepAlive)
             let event = Event.disconnect(.idle(keepAlive: seconds))
             var cause = event.standardCause
-            if seconds == tenants[session.pointee.tenant].pointee.settings.keepAliveSecondsMax {
+            if seconds
+                == services.tenants[session.pointee.tenant].pointee.settings.keepAliveSecondsMax
+            {
                 cause?.options = ["MaxKeepAliveSeconds"]
             }
-            disconnect(session, .keepAliveTimeout, event, because: cause)
+            services.disconnect(session, .keepAliveTimeout, event, because: cause)
         }
     }
 }

@@ -22,10 +22,10 @@ package struct WorkerLoad: Equatable, Sendable {
 extension Worker {
     package var load: WorkerLoad {
         var load = WorkerLoad()
-        load.sessions = sessions.count
+        load.sessions = services.sessions.count
         load.trackers = trackers.count
         load.fanOuts = fanOuts.count
-        load.operations = operations.count
+        load.operations = services.operations.count
         load.queries = routing.openQueryCount
         load.parkedBytes = lines.byteCount
         load.subscriptions = Int(metrics.subscriptions)

@@ -6,7 +6,7 @@ import Policy
 /// Connects the host's balancer to the worker's turn lengths and events.
 extension Worker {
     func startBalancer() {
-        guard let balancer = options.balancer else { return }
+        guard let balancer = services.options.balancer else { return }
         // The worker owns the host. A weak reference would slow down all its reference counting.
         host.startBalancer(
             balancer, at: now,
@@ -28,7 +28,7 @@ extension Worker {
                 target: decision.target.map { Self.place($0, decision.action) } ?? "",
                 load: decision.load, bytes: decision.bytes, keys: decision.keys,
                 sourceAmount: decision.sourceAmount, targetAmount: decision.targetAmount)
-            report(.balancerDecision(event))
+            services.report(.balancerDecision(event))
         }
     }
 

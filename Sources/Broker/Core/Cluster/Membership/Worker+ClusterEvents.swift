@@ -6,53 +6,57 @@ import Policy
 extension Worker {
     /// Called when a node was turned away because this node knows a later epoch of it.
     package func recordOldEpoch(of node: NodeID) {
-        cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
+        services.cluster.fronts.recordOldEpoch(of: node, host.nodeRegistry)
     }
 
-    package func recordCallFromOtherCluster(now: Instant) { nodeLoad.otherCluster.record(at: now) }
+    package func recordCallFromOtherCluster(now: Instant) {
+        services.nodeLoad.otherCluster.record(at: now)
+    }
 
     package func recordUnlinkedSeed(_ node: NodeID, now: Instant) {
-        if !host.nodeRegistry.isFront(node) { cluster.fronts.recordUnlinkedStore(at: now) }
+        if !host.nodeRegistry.isFront(node) { services.cluster.fronts.recordUnlinkedStore(at: now) }
     }
 
     /// See `FrontMembership.isAheadOfStores`.
     package func isAheadOfStores(outdated: Set<NodeID>) -> Bool {
-        cluster.fronts.isAheadOfStores(host.nodeRegistry, host.clusterView, outdated: outdated)
+        services.cluster.fronts.isAheadOfStores(
+            host.nodeRegistry, host.clusterView, outdated: outdated)
     }
 
     /// Whether to believe what `peer` says about the cluster's members. A front node may remember a
     /// state that the stores have lost, and must not end their epochs or their membership with it.
     package func heeds(_ peer: NodeID) -> Bool {
-        options.role == .front || !host.nodeRegistry.isFront(peer)
+        services.options.role == .front || !host.nodeRegistry.isFront(peer)
     }
 
     /// Whether this front node must join its cluster again.
     package func shouldRejoin(_ registry: NodeRegistry, _ view: ClusterView, now: Instant) -> Bool {
-        cluster.fronts.shouldRejoin(registry, view, now: now)
+        services.cluster.fronts.shouldRejoin(registry, view, now: now)
     }
 
     /// Before this node's epoch has begun, the registry may be an old one that the log replays.
     private var reportsClusterEvents: Bool {
-        address.worker == WorkerIndex(0) && options.isClustered && !options.name.isEmpty
+        address.worker == WorkerIndex(0) && services.options.isClustered
+            && !services.options.name.isEmpty
             && host.isKnown
     }
 
     /// Called when the node registry changes, and by `reviewCluster`.
     func reviewMembership() {
         guard reportsClusterEvents else { return }
-        let directory = options.peerDirectory
-        let changes = cluster.membership.review(host.nodeRegistry.nodes) {
+        let directory = services.options.peerDirectory
+        let changes = services.cluster.membership.review(host.nodeRegistry.nodes) {
             directory[$0]?.announcedStop
         }
         let ownAddress = host.nodeRegistry[address.node]?.address?.description
         for change in changes {
             // A restarted front node has a new ID, and has missed its predecessor's announcement.
-            if case .down(let member, .absent) = change, options.role == .front,
+            if case .down(let member, .absent) = change, services.options.role == .front,
                 member.address == ownAddress
             {
                 continue
             }
-            report(.cluster(change))
+            services.report(.cluster(change))
         }
         registerOwnName()
     }
@@ -60,8 +64,8 @@ extension Worker {
     /// Call about once a second. `hasLink` tells whether the link to a node is open.
     package func reviewCluster(hasLink: (NodeID) -> Bool) {
         registerOwnVersions()
-        let changes = cluster.brokenLinks.review(host.clusterView, host.nodeRegistry)
-        for change in changes { report(.cluster(change)) }
+        let changes = services.cluster.brokenLinks.review(host.clusterView, host.nodeRegistry)
+        for change in changes { services.report(.cluster(change)) }
         guard reportsClusterEvents else { return }
         reviewMembership()
         // Losing the quorum is no error when all nodes are stopped together. A hung disk looks like
@@ -74,7 +78,8 @@ extension Worker {
         let unreachable = registry.nodes.filter { node, entry in
             node != address.node && entry.standing != .gone && !voting.contains(node)
                 && entry.role.storesData
-                && (entry.isOver || !hasLink(node) || options.peerDirectory[node]?.isAlive == false)
+                && (entry.isOver || !hasLink(node)
+                    || services.options.peerDirectory[node]?.isAlive == false)
         }
         func isPresent(_ node: NodeID) -> Bool {
             unreachable[node] == nil && registry[node]?.standing != .gone
@@ -85,7 +90,7 @@ extension Worker {
         let hasDeadMajority = ranges.contains { range in
             !range.hasMajority { registry[$0]?.isDeclaredDead != true || voting.contains($0) }
         }
-        switch cluster.quorum.review(
+        switch services.cluster.quorum.review(
             reachesMajority: reachesMajority, hasDeadMajority: hasDeadMajority, now: now)
         {
         case nil: break
@@ -94,27 +99,29 @@ extension Worker {
             let members = unreachable.sorted { $0.key < $1.key }.map {
                 ClusterEvent.Member($0.key, $0.value)
             }
-            report(.cluster(.quorumLost(ranges: count, total: ranges.count, unreachable: members)))
+            services.report(
+                .cluster(.quorumLost(ranges: count, total: ranges.count, unreachable: members)))
         case .regained(let span):
-            report(.cluster(.quorumRegained(seconds: Int(span.components.seconds))))
+            services.report(.cluster(.quorumRegained(seconds: Int(span.components.seconds))))
         }
     }
 
     /// Ensures that the node registry holds this node's name. A failure is retried at the next
     /// review.
     private func registerOwnName() {
-        guard host.nodeRegistry[address.node]?.name != options.name, !cluster.isRegisteringName,
+        guard host.nodeRegistry[address.node]?.name != services.options.name,
+            !services.cluster.isRegisteringName,
             !isDraining
         else { return }
-        let isProposed = change(.setName(address.node, options.name), .name)
-        cluster.isRegisteringName = isProposed
+        let isProposed = change(.setName(address.node, services.options.name), .name)
+        services.cluster.isRegisteringName = isProposed
     }
 
     /// Call about once a second. Returns a line for the log about each node that UDP cannot reach.
     package func describeBlockedGossip(hasLink: (NodeID) -> Bool) -> [String] {
         let linked = host.nodeRegistry.alive.filter { $0 != address.node && hasLink($0) }
-        let blocked = cluster.blockedGossip.review(linked) {
-            options.peerDirectory[$0]?.isAlive == false
+        let blocked = services.cluster.blockedGossip.review(linked) {
+            services.options.peerDirectory[$0]?.isAlive == false
         }
         return blocked.map {
             "node \($0.rawValue) answers over TCP, but not to gossip over UDP, and so is shown as "
@@ -129,7 +136,8 @@ extension Worker {
         guard let entry = host.nodeRegistry[node], !entry.name.isEmpty else {
             return "no link to node \(node.rawValue): \(reason)"
         }
-        guard options.peerDirectory[node]?.announcedStop != entry.epoch || entry.isOver else {
+        guard services.options.peerDirectory[node]?.announcedStop != entry.epoch || entry.isOver
+        else {
             return nil
         }
         return "no link to node \(node.rawValue) (\(entry.name.escapedForLog)): \(reason)"

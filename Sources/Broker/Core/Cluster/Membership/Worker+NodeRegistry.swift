@@ -45,7 +45,7 @@ extension Worker {
         host.receive(.nodeRegistry, body, from: sender, now: now)
         let differences = configurationDifferences
         if !differences.allSatisfy(known.contains) {
-            report(.clusterConfigurationDiffers(differences: differences))
+            services.report(.clusterConfigurationDiffers(differences: differences))
         }
         if sender.node != address.node {
             // Every worker that publishes a dead node's wills sends the registry ahead of them.
@@ -54,9 +54,9 @@ extension Worker {
             }
             broadcastToLoops(.nodeRegistry) { $0.append(body) }
         }
-        port.nodeRegistryChanged(host.nodeRegistry)
+        services.port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()
-        updateDrainState()
+        services.updateDrainState()
         reviewRepair()
         registerOwnAddress()
         registerOwnZoneAndRole()
@@ -66,14 +66,15 @@ extension Worker {
 
     /// The options of this node that the cluster overrides. Only the first worker reports them.
     private var configurationDifferences: [String] {
-        guard address.worker == WorkerIndex(0), options.isClustered else { return [] }
+        guard address.worker == WorkerIndex(0), services.options.isClustered else { return [] }
         let registry = host.nodeRegistry
-        let numbers = registry.differences(voters: options.votersMax, copies: options.copiesMax)
-        guard options.role != .full, host.isKnown, registry.activeVersion != nil,
+        let numbers = registry.differences(
+            voters: services.options.votersMax, copies: services.options.copiesMax)
+        guard services.options.role != .full, host.isKnown, registry.activeVersion != nil,
             !registry.supportsRoles
         else { return numbers }
         return numbers + [
-            "cluster.role is \(options.role), but the cluster lists this node as full until the "
+            "cluster.role is \(services.options.role), but the cluster lists this node as full until the "
                 + "upgrade is finalized"
         ]
     }
@@ -81,13 +82,14 @@ extension Worker {
     /// Ensures that the node registry holds this node's zone and role. Runs on the first worker
     /// only. A duplicate changes nothing, and so causes no further registry update.
     private func registerOwnZoneAndRole() {
-        guard address.worker == WorkerIndex(0), options.isClustered,
+        guard address.worker == WorkerIndex(0), services.options.isClustered,
             let known = host.nodeRegistry[address.node]
         else { return }
-        if known.zone != options.zone {
-            _ = change(.setZone(address.node, options.zone), .zoneOrRole)
-        } else if host.isKnown, host.nodeRegistry.lacksRole(options.role, of: address.node) {
-            _ = change(.setRole(address.node, epoch, options.role), .zoneOrRole)
+        if known.zone != services.options.zone {
+            _ = change(.setZone(address.node, services.options.zone), .zoneOrRole)
+        } else if host.isKnown, host.nodeRegistry.lacksRole(services.options.role, of: address.node)
+        {
+            _ = change(.setRole(address.node, services.epoch, services.options.role), .zoneOrRole)
         }
     }
 
@@ -104,9 +106,9 @@ extension Worker {
 
     /// Ensures that the node registry holds this node's address. Runs on the first worker only.
     func registerOwnAddress() {
-        guard address.worker == WorkerIndex(0), !cluster.isRegistering,
-            options.role != .front || host.isKnown,
-            let advertised = options.initialMembers[address.node],
+        guard address.worker == WorkerIndex(0), !services.cluster.isRegistering,
+            services.options.role != .front || host.isKnown,
+            let advertised = services.options.initialMembers[address.node],
             host.nodeRegistry[address.node]?.address != advertised
         else { return }
         let isBootstrapped = host.nodeRegistry.votersMax > 0
@@ -114,10 +116,12 @@ extension Worker {
             isBootstrapped
                 ? .admit(address.node, advertised)
                 : .found(
-                    options.initialMembers.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
-                    votersMax: options.votersMax, copiesMax: options.copiesMax),
+                    services.options.initialMembers.sorted { $0.key < $1.key }.map {
+                        ($0.key, $0.value)
+                    },
+                    votersMax: services.options.votersMax, copiesMax: services.options.copiesMax),
             .own)
-        if isProposed { cluster.beginRegistering() }
+        if isProposed { services.cluster.beginRegistering() }
     }
 
     /// Sends the node registry to a node whose link has just opened, because it may not know the
@@ -142,7 +146,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        port.nodeMoved(moved)
+        services.port.nodeMoved(moved)
     }
 
     /// Proposes to admit a node that has this cluster's key but is not in the node registry. The
@@ -157,7 +161,7 @@ extension Worker {
 
     /// What this node waits for before it admits another, if anything.
     package var joinObstacle: String? {
-        nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now)
+        services.nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now)
     }
 
     private func admit(_ joiner: Joiner, from address: ListenAddress) {
@@ -165,10 +169,10 @@ extension Worker {
         case .storing(let node):
             if host.nodeRegistry[node] == nil { _ = change(.admit(node, address), .guest) }
         case .front(let request):
-            guard host.isKnown, cluster.fronts.beginAdmission(request, host.nodeRegistry),
+            guard host.isKnown, services.cluster.fronts.beginAdmission(request, host.nodeRegistry),
                 !change(.admitFront(request, address), .front(request))
             else { return }
-            cluster.fronts.endAdmission(request)
+            services.cluster.fronts.endAdmission(request)
         }
     }
 
@@ -186,13 +190,15 @@ extension Worker {
     /// does the end of this node epoch also end the node's membership.
     package func proposeNodeLeft() {
         guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
-        if !change(.left(address.node), .left) { retryLater(.nodeLeft) }
+        if !change(.left(address.node), .left) { services.retryLater(.nodeLeft) }
     }
 
     // MARK: Registry changes
 
     func change(_ command: NodeRegistryCommand, _ task: NodeRegistryTask) -> Bool {
-        propose(.system, NodeRegistryCommand.key, .nodeRegistry(task)) { command.encode(into: &$0) }
+        services.propose(.system, NodeRegistryCommand.key, .nodeRegistry(task)) {
+            command.encode(into: &$0)
+        }
     }
 
     func nodeRegistryResponded(
@@ -204,18 +210,17 @@ extension Worker {
             : nil
         switch task {
         case .own:
-            cluster.endRegistering()
+            services.cluster.endRegistering()
             // A successful change comes back as a registry update. If there was no response, retry.
             if response == nil { registerOwnAddress() }
         case .zoneOrRole: if response == nil { registerOwnZoneAndRole() }
-        case .name: cluster.isRegisteringName = false
-        case .versions: cluster.isRegisteringVersions = false
+        case .name: services.cluster.isRegisteringName = false
+        case .versions: services.cluster.isRegisteringVersions = false
         case .guest: break
-        case .front(let request): cluster.fronts.endAdmission(request)
+        case .front(let request): services.cluster.fronts.endAdmission(request)
         case .admin(let ticket):
             admin.respond(ticket, AdminHandler.response(to: response, completion.status))
-        case .left: if response != .done { retryLater(.nodeLeft) }
+        case .left: if response != .done { services.retryLater(.nodeLeft) }
         }
     }
-
 }

@@ -7,8 +7,8 @@ import KV
 extension Worker {
     package func linkOpened(to node: NodeID, _ epoch: LivenessEpoch) {
         peerChanged(node, to: epoch)
-        cluster.membership.recordLink(to: node, epoch)
-        cluster.fronts.recordLink(to: node)
+        services.cluster.membership.recordLink(to: node, epoch)
+        services.cluster.fronts.recordLink(to: node)
         sendNodeRegistry(to: node)
     }
 
@@ -23,17 +23,20 @@ extension Worker {
     /// that process opens, or when the log shows that the epoch has begun.
     package func peerChanged(_ node: NodeID, to epoch: LivenessEpoch) {
         // An excluded node keeps running after its fence, so its link may reopen.
-        if let known = host.nodeRegistry[node], known.ended >= epoch, cluster.isLost(node) {
+        if let known = host.nodeRegistry[node], known.ended >= epoch, services.cluster.isLost(node)
+        {
             return
         }
-        if cluster.epoch(of: node) != epoch { client.checkLanes(afterRestartOf: node, now: now) }
-        if cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
+        if services.cluster.epoch(of: node) != epoch {
+            client.checkLanes(afterRestartOf: node, now: now)
+        }
+        if services.cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
     }
 
     /// Records that the node's process with this epoch has been fenced, or has dropped its state
     /// about this node. `epoch` is nil if none was known.
     package func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
-        cluster.peerEnded(node, epoch)
+        services.cluster.peerEnded(node, epoch)
         forgetDeliveries(of: node)
     }
 
@@ -68,13 +71,13 @@ extension Worker {
             // A process that died before its epoch was registered is never fenced. It has had no
             // clients, and must not keep the deliveries for its predecessor's sessions waiting.
             if entry.isOver, view.service == .serving, view.unreachable.contains(node) {
-                cluster.setAsideEpoch(of: node, after: entry.ended)
-            } else if let epoch = cluster.takeEpochSetAside(of: node) {
+                services.cluster.setAsideEpoch(of: node, after: entry.ended)
+            } else if let epoch = services.cluster.takeEpochSetAside(of: node) {
                 peerChanged(node, to: epoch)
             }
-            let known = cluster.epoch(of: node)
+            let known = services.cluster.epoch(of: node)
             if let known, known > entry.ended { continue }
-            if known != nil || entry.isOver, !cluster.isLost(node) {
+            if known != nil || entry.isOver, !services.cluster.isLost(node) {
                 peerEnded(node, entry.ended)
             }
             if !entry.isOver { peerChanged(node, to: entry.epoch) }
@@ -90,7 +93,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        guard cluster.accept(wanted, client) else { return }
+        guard services.cluster.accept(wanted, client) else { return }
         host.renewNodeRegistry(for: wanted)
         // A response from the previous leader may have arrived in the same mail. Process it first,
         // so that any connection that it made an owner is announced too.
@@ -102,14 +105,16 @@ extension Worker {
                 sendBuffer.send(.ownerResyncRequest, to: other) { wanted.encode(into: &$0) }
             }
         }
-        guard cluster.ownerScans.begin(wanted, now: now) else { return }
+        guard services.cluster.ownerScans.begin(wanted, now: now) else { return }
         client.repeatQueries(to: .inbox, in: wanted.bounds)
         _ = continueOwnerScans()
     }
 
     /// Announces this turn's share of the owners. Returns true if more remain.
     func continueOwnerScans() -> Bool {
-        while let step = cluster.ownerScans.next(sessions, tenants, now: now) {
+        while let step = services.cluster.ownerScans.next(
+            services.sessions, services.tenants, now: now)
+        {
             switch step {
             case .announce(let session, let wanted):
                 announce(owner(session), of: session, wanted)
@@ -126,7 +131,7 @@ extension Worker {
                 sendBuffer.send(.ownerResyncDone, to: wanted.leader) { done.encode(into: &$0) }
             }
         }
-        return !cluster.ownerScans.isEmpty
+        return !services.cluster.ownerScans.isEmpty
     }
 
     private func announce(
@@ -135,7 +140,7 @@ extension Worker {
     ) {
         let key = InboxKeys.routingKey(owner.session)
         guard wanted.bounds.contains(key) else { return }
-        respond(to: wanted, .ownerAnnounce, key: key) { owner.encode(into: &$0) }
+        services.respond(to: wanted, .ownerAnnounce, key: key) { owner.encode(into: &$0) }
         if let stored = session?.pointee.stored {
             stored.senders.leaderChanged(to: wanted.leader)
         } else {
@@ -144,20 +149,7 @@ extension Worker {
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
         if let session, let credit = credit(session, restarts: true) {
-            respond(to: wanted, .inboxCredit, key: key) { credit.encode(into: &$0) }
-        }
-    }
-
-    /// Sends a message that must reach the new leader ahead of this worker's `OwnerResyncDone`. The
-    /// range map is of no use for that: it may not show the split that has created the range.
-    func respond(
-        to wanted: OwnerResyncRequest, _ kind: MessageKind, key: [UInt8],
-        _ write: (inout ByteWriter) -> Void
-    ) {
-        sendBuffer.send(kind, to: wanted.leader) { writer in
-            MachineMessage.encodeHead(
-                range: wanted.range, boundaryVersion: 0, key: key.span.bytes, into: &writer)
-            write(&writer)
+            services.respond(to: wanted, .inboxCredit, key: key) { credit.encode(into: &$0) }
         }
     }
 }

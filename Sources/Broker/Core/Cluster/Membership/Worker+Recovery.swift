@@ -5,16 +5,15 @@ import Policy
 /// A worker's part in recovering ranges that have lost their quorum. It forwards the request to the
 /// node's cluster loop (`ConsensusMachine+Recovery`) and reports progress to the operator.
 extension Worker {
-
     /// Whether ranges are being recovered. The node restarts afterwards.
-    package var isRecovering: Bool { cluster.isRecovering }
+    package var isRecovering: Bool { services.cluster.isRecovering }
 
     /// Restarts the node, whose lanes, session cursors and routes are ahead of a range. A recovery
     /// must not be interrupted, and ends with a restart of its own. The lane keeps retrying, so
     /// this is called again.
     @inline(never)
     func restartAfterLostWrites() {
-        if !cluster.mayBeRecovering(at: now) { port.nodeWasFenced() }
+        if !services.cluster.mayBeRecovering(at: now) { services.port.nodeWasFenced() }
     }
 
     func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
@@ -22,15 +21,15 @@ extension Worker {
         case .response(let ticket, let response): admin.respond(ticket, .recovery(response))
         case .expel, .create: host.receive(.recovery, body, from: sender, now: now)
         case .inquiry:
-            cluster.recordRecoveryInquiry(at: now)
+            services.cluster.recordRecoveryInquiry(at: now)
             host.receive(.recovery, body, from: sender, now: now)
-        case .begun: cluster.beginRecovery()
+        case .begun: services.cluster.beginRecovery()
         case .recovered(let range, let lastIndex):
-            report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
+            services.report(.rangeRecovered(range: range.name, lastIndex: Int(clamping: lastIndex)))
         case .ended:
             // Restart the node: lanes, session cursors and routes may be ahead of the state that
             // the recovered ranges hold.
-            port.nodeWasFenced()
+            services.port.nodeWasFenced()
         case .request, .poll, .report, .coverage, nil: metrics.damagedFrames &+= 1
         }
     }

@@ -23,7 +23,7 @@ extension Worker {
     }
 
     private var isPaused: Bool {
-        nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
+        services.nodeLoad.isOwnDiskFull && host.clusterView.lagging.contains(address.node)
     }
 
     private func relay(_ report: RangeReport) {

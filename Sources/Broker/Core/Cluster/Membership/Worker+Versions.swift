@@ -5,25 +5,25 @@ import KV
 extension Worker {
     /// Called when the node registry changes, and by `reviewCluster`, which retries a failure.
     func registerOwnVersions() {
-        guard address.worker == WorkerIndex(0), let versions = options.versions,
-            !cluster.isRegisteringVersions, !isDraining, needsToRegisterVersions
+        guard address.worker == WorkerIndex(0), let versions = services.options.versions,
+            !services.cluster.isRegisteringVersions, !isDraining, needsToRegisterVersions
         else { return }
-        let isProposed = change(.setVersions(address.node, epoch, versions), .versions)
-        cluster.isRegisteringVersions = isProposed
+        let isProposed = change(.setVersions(address.node, services.epoch, versions), .versions)
+        services.cluster.isRegisteringVersions = isProposed
     }
 
     /// Until the node registry arrives, a process that has started assumes the oldest version.
     var knowsActiveVersion: Bool {
         if sendBuffer.versions.active == sendBuffer.versions.supported.newest { return true }
-        if options.isClustered { return host.isKnown }
-        return options.versions == nil || host.nodeRegistry.activeVersion != nil
+        if services.options.isClustered { return host.isKnown }
+        return services.options.versions == nil || host.nodeRegistry.activeVersion != nil
     }
 
     /// A standalone node has no record. It registers only to choose its first version.
     private var needsToRegisterVersions: Bool {
         let registry = host.nodeRegistry
-        guard options.isClustered else { return registry.activeVersion == nil }
-        return registry.isAlive(address.node, epoch) && registry.votersMax > 0
+        guard services.options.isClustered else { return registry.activeVersion == nil }
+        return registry.isAlive(address.node, services.epoch) && registry.votersMax > 0
             && registry[address.node]?.areVersionsCurrent == false
     }
 }

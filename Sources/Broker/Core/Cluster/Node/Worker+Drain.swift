@@ -12,85 +12,42 @@ extension Worker {
     /// SIGTERM.
     package func drain() {
         guard !isDraining else { return }
-        draining.beginShutdown(redirectingTo: otherServers())
+        services.draining.beginShutdown(redirectingTo: services.otherServers())
         drainSome()
-    }
-
-    /// Whether the process is shutting down.
-    package var isDraining: Bool { draining.isStopping }
-
-    /// Called when the node registry or the cluster view changes: this node may have been drained,
-    /// partitioned or fenced, or may have returned to service.
-    func updateDrainState() {
-        let isWanted = host.isClustered && host.nodeRegistry[address.node]?.isDrained == true
-        draining.setOutOfService(isWanted, now: now)
-        let view = host.clusterView
-        // A restart would not be admitted yet. Until then the majority may need this node's votes,
-        // and its clients need a reason code.
-        let delaysRestart = host.isOver && view.outside.contains(address.node) && !isDraining
-        if host.isOver, !delaysRestart { port.nodeWasFenced() }
-        draining.setService(view, isFenced: delaysRestart, now: now)
-        draining.reviewQuorums(view, client.map, now: now)
-    }
-
-    private func otherServers() -> [String] {
-        let drained = host.nodeRegistry.nodes.filter(\.value.isDrained).keys
-        return options.peerDirectory.servers(
-            besides: address.node, drained: Set(drained).union(host.clusterView.outside))
-    }
-
-    /// Returns the Server Reference for redirecting a client. Returns nil if the client does not
-    /// use MQTT 5.0 or no other node advertises an address.
-    private func serverReference(for session: SessionHandle, turn: Int) -> String? {
-        let reference = draining.serverReference(turn: turn, now: now, findServers: otherServers)
-        return session.pointee.windows.version == .v5 ? reference : nil
-    }
-
-    /// Rejects or redirects a CONNECT while the node is out of service.
-    func turnAway(_ session: SessionHandle) {
-        let reason = "the node is drained"
-        // Do not rotate by session index: successive rejected clients reuse the same index.
-        let turn = Int(metrics.connectsShed & 0xFFFF)
-        guard let reference = serverReference(for: session, turn: turn) else {
-            return rejectAtAdmission(.serverUnavailable, EventCause(reason), session)
-        }
-        metrics.connectsShed &+= 1
-        writeConnack(
-            session, .v5, .useAnotherServer, reason: reason, serverReference: Array(reference.utf8))
-        closeConnection(
-            session,
-            .disconnect(.serverRedirected(isPermanent: false, serverReference: reference)))
     }
 
     /// Closes as many connections as the drain rate currently allows.
     func drainSome() {
-        while let index = draining.nextSession(in: sessions, overload, now: now) {
-            disconnectForDrain(sessions[index])
+        while let index = services.draining.nextSession(
+            in: services.sessions, services.overload, now: now)
+        {
+            disconnectForDrain(services.sessions[index])
         }
     }
 
     /// Disconnects a client, with a Server Reference if other nodes advertise their addresses
     /// [MQTT5 4.11].
     private func disconnectForDrain(_ session: SessionHandle) {
-        let isMajorityStopping = draining.mustPostponeWill(
-            of: session, key: InboxKeys.routingKey(sessionName(session)))
-        guard draining.closesAll || isMajorityStopping else { return }
-        if draining.isActive || isMajorityStopping {
-            sessions.wills[session]?.pointee.recordDrain()
+        let isMajorityStopping = services.draining.mustPostponeWill(
+            of: session, key: InboxKeys.routingKey(services.sessionName(session)))
+        guard services.draining.closesAll || isMajorityStopping else { return }
+        if services.draining.isActive || isMajorityStopping {
+            services.sessions.wills[session]?.pointee.recordDrain()
         } else {
-            sessions.wills[session]?.pointee.recordOutage()
+            services.sessions.wills[session]?.pointee.recordOutage()
         }
-        let outage = isMajorityStopping ? DrainController.majorityStops : draining.outageCause
-        let cause = draining.isActive ? nil : outage
+        let outage =
+            isMajorityStopping ? DrainController.majorityStops : services.draining.outageCause
+        let cause = services.draining.isActive ? nil : outage
         guard session.pointee.phase == .live, !isMajorityStopping,
-            let reference = serverReference(for: session, turn: Int(session.index))
+            let reference = services.serverReference(for: session, turn: Int(session.index))
         else {
-            return disconnect(
+            return services.disconnect(
                 session, .serverShuttingDown, .disconnect(.byServer), reason: cause?.text,
                 because: cause)
         }
         let isForGood = host.nodeRegistry[address.node]?.isLeaving == true
-        disconnect(
+        services.disconnect(
             session, isForGood ? .serverMoved : .useAnotherServer,
             .disconnect(
                 .serverRedirected(isPermanent: isForGood, serverReference: reference)),
@@ -106,7 +63,8 @@ extension Worker {
         let groups =
             groupReturns.isEmpty
             ? "" : ", and for room in the inboxes of \(groupReturns.groupCount) shared groups"
-        return "\(sessions.count) clients and \(operations.count) pending operations"
+        return
+            "\(services.sessions.count) clients and \(services.operations.count) pending operations"
             + (ranges.isEmpty ? "" : ", including some on " + ranges.joined(separator: ", "))
             + groups
     }
@@ -115,8 +73,10 @@ extension Worker {
     /// messages that members of shared groups left unacknowledged are back in the groups' inboxes.
     /// The other nodes must also be able to do without this one.
     package var isDrained: Bool {
-        guard isDraining, sessions.count == 0, !host.clusterView.isNeeded else { return false }
-        return operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty
+        guard isDraining, services.sessions.count == 0, !host.clusterView.isNeeded else {
+            return false
+        }
+        return services.operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty
             && departures.isEmpty
             || isPendingWorkFutile
     }
@@ -124,7 +84,7 @@ extension Worker {
     /// Whether the pending operations cannot commit, as on the last node of a cluster that is
     /// stopped. The fence of this epoch completes them, as it does after a crash.
     private var isPendingWorkFutile: Bool {
-        if draining.service != .serving { return true }
+        if services.draining.service != .serving { return true }
         guard host.hasUnreachablePeers else { return false }
         let ranges = client.rangesWithPendingCommands.compactMap { client.map.descriptor($0) }
         return !ranges.isEmpty && ranges.allSatisfy(host.clusterView.lacksQuorum)

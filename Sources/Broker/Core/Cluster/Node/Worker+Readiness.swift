@@ -6,7 +6,7 @@ extension Worker {
     /// Whether every range homed on this worker has a leader, and this node knows all routes, has
     /// caught up and is in the serving majority.
     package var isReady: Bool {
-        host.isReady && now < routeLease.expiresAt && draining.service == .serving
+        host.isReady && now < routeLease.expiresAt && services.draining.service == .serving
             && !host.isCatchingUp && roleObstacle == nil && !awaitsRepair
             && StoreKind.allCases.allSatisfy(knowsRanges)
     }
@@ -40,7 +40,7 @@ extension Worker {
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if host.isDiskExhausted { obstacles.append("free space on the disk, which has none left") }
         if let roleObstacle { obstacles.append(roleObstacle) }
-        if let text = nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now) {
+        if let text = services.nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now) {
             obstacles.append(text)
         }
         return obstacles
@@ -49,10 +49,10 @@ extension Worker {
     private var awaitsRepair: Bool { routeLease.gate.isClosed(client.map, host.nodeRegistry) }
 
     private var roleObstacle: String? {
-        guard !nodeLoad.awaitsPeerStorage else {
+        guard !services.nodeLoad.awaitsPeerStorage else {
             return "gossip from a node that stores data (is the gossip port open for TCP and UDP?)"
         }
-        return host.nodeRegistry.obstacle(to: options.role, of: address.node)
+        return host.nodeRegistry.obstacle(to: services.options.role, of: address.node)
     }
 
     /// Whether a range still counts on the dead node whose place this node has taken.

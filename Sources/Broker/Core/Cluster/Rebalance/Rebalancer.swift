@@ -13,6 +13,7 @@ import Policy
 /// sheds clients only under a lease, so no failure leaves it unready. It still accepts clients,
 /// because the will of one that knows no other address would be published.
 final class Rebalancer {
+    let services: WorkerServices
     @OwningWorker var worker: Worker
     private var member = RebalanceMember()
     private var divider = ShedDivider()
@@ -20,16 +21,19 @@ final class Rebalancer {
     private var isTickArmed = false
     private var isSliceArmed = false
 
+    init(_ services: WorkerServices) { self.services = services }
+
     /// Whether load balancers must send no clients to this node. Only the first worker knows.
-    var isShedding: Bool { member.isShedding(worker.address.node, now: worker.now) }
+    var isShedding: Bool { member.isShedding(services.address.node, now: services.now) }
 
     func carryOut(_ request: RebalanceRequest, _ ticket: UInt64) {
-        guard worker.address.worker == WorkerIndex(0) else {
+        guard services.address.worker == WorkerIndex(0) else {
             return worker.admin.respond(ticket, .refused(.malformed))
         }
-        guard !worker.host.isClustered || worker.sendBuffer.versions.active.rebalancesClients else {
+        guard !services.host.isClustered || services.sendBuffer.versions.active.rebalancesClients
+        else {
             return worker.admin.respond(
-                ticket, .refused(worker.host.isKnown ? .nodeNeeded : .starting))
+                ticket, .refused(services.host.isKnown ? .nodeNeeded : .starting))
         }
         switch request {
         case .show: break
@@ -37,8 +41,8 @@ final class Rebalancer {
         case .start(let options):
             if let refusal = startRefusal { return worker.admin.respond(ticket, .refused(refusal)) }
             member.start(
-                options, by: worker.address.node, worker.epoch, now: worker.now,
-                wallTime: worker.wallTime)
+                options, by: services.address.node, services.epoch, now: services.now,
+                wallTime: services.wallTime)
             logRun()
             advanceRun()
         }
@@ -47,24 +51,24 @@ final class Rebalancer {
 
     private var startRefusal: AdminFailure? {
         if member.isRunning { return .moved }
-        if worker.isDraining { return .stopped }
-        guard worker.draining.service == .serving else { return .unavailable }
-        let count = worker.host.nodeRegistry.nodes.values.count(where: \.acceptsClients)
-        return worker.host.isClustered && count > 1 ? nil : .nodeLast
+        if services.isDraining { return .stopped }
+        guard services.draining.service == .serving else { return .unavailable }
+        let count = services.host.nodeRegistry.nodes.values.count(where: \.acceptsClients)
+        return services.host.isClustered && count > 1 ? nil : .nodeLast
     }
 
     func receiveRebalance(_ body: RawSpan, from sender: WorkerAddress) {
         switch try? RebalanceMessage(body) {
-        case nil: worker.metrics.damagedFrames &+= 1
+        case nil: services.metrics.damagedFrames &+= 1
         case .run(let run):
             merge(run)
             if let own = member.run, own.isNewer(than: run) {
                 send(.run(own), to: sender.node)
             }
         case .nodeReport(let report):
-            member.record(report, of: sender.node, now: worker.now)
+            member.record(report, of: sender.node, now: services.now)
         case .order(let order):
-            shedder.receive(order, worker.sessions)
+            shedder.receive(order, services.sessions)
             shedSlice()
             send(.workerReport(shedReport), to: sender.node)
         case .workerReport(let report):
@@ -76,9 +80,9 @@ final class Rebalancer {
     }
 
     private func send(_ message: RebalanceMessage, to node: NodeID, loop: Int = 0) {
-        guard !worker.cluster.isLost(node) else { return }
+        guard !services.cluster.isLost(node) else { return }
         let address = WorkerAddress(node: node, worker: WorkerIndex(UInt16(loop)))
-        worker.sendBuffer.send(.rebalance, to: address) { message.encode(into: &$0) }
+        services.sendBuffer.send(.rebalance, to: address) { message.encode(into: &$0) }
     }
 
     // MARK: The run
@@ -90,15 +94,16 @@ final class Rebalancer {
 
     private func advanceRun() {
         let hasAdvanced = member.advance(
-            as: worker.address.node, worker.epoch, worker.host.nodeRegistry, now: worker.now,
-            wallTime: worker.wallTime)
+            as: services.address.node, services.epoch, services.host.nodeRegistry,
+            now: services.now,
+            wallTime: services.wallTime)
         if hasAdvanced { spreadRun(toNodes: true) }
         armTick()
     }
 
     private func merge(_ run: RebalanceRun) {
         let wasCoordinating = member.isCoordinating
-        guard member.merge(run, now: worker.now) else { return }
+        guard member.merge(run, now: services.now) else { return }
         spreadRun(toNodes: wasCoordinating && !run.isRunning)
         armTick()
     }
@@ -106,18 +111,18 @@ final class Rebalancer {
     private func armTick() {
         guard member.isRunning, !isTickArmed else { return }
         isTickArmed = true
-        let time = worker.now + .milliseconds(RebalanceLimits.tickMilliseconds)
-        _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.rebalance.rawValue)
+        let time = services.now + .milliseconds(RebalanceLimits.tickMilliseconds)
+        _ = services.timers.schedule(at: time, token: 0, kind: TimerKind.rebalance.rawValue)
     }
 
     /// Sends orders to this node's workers. The coordinator also sends the run to all nodes.
     private func spreadRun(toNodes: Bool) {
         guard let run = member.run else { return }
-        let own = worker.address.node
-        let orders = divider.orders(for: own, in: run, workers: worker.host.workers)
+        let own = services.address.node
+        let orders = divider.orders(for: own, in: run, workers: services.host.workers)
         for (loop, order) in orders.enumerated() { send(.order(order), to: own, loop: loop) }
         guard toNodes else { return }
-        for node in worker.host.nodeRegistry.alive where node != own { send(.run(run), to: node) }
+        for node in services.host.nodeRegistry.alive where node != own { send(.run(run), to: node) }
         if !run.isRunning { logRun() }
     }
 
@@ -126,24 +131,24 @@ final class Rebalancer {
         let event = ClusterEvent.rebalance(
             state: run.isRunning ? "started" : "\(run.phase)", disconnected: run.disconnected,
             atRisk: run.atRisk, detail: run.detail)
-        worker.report(.cluster(event))
+        services.report(.cluster(event))
     }
 
     // MARK: This worker's clients
 
     private var shedReport: ShedReport {
         var report = shedder.report
-        let limits = worker.limits
-        report.clients = Int(worker.metrics.sessionsLive)
+        let limits = services.limits
+        report.clients = Int(services.metrics.sessionsLive)
         report.capacity = min(
             limits.descriptors, limits.connections > 0 ? limits.connections : .max)
-        report.address = worker.options.peerDirectory[worker.address.node]?.clientAddress ?? ""
+        report.address = services.options.peerDirectory[services.address.node]?.clientAddress ?? ""
         report.isServing =
-            worker.isReady && !worker.draining.closesAll && !worker.draining.isStarting
+            worker.isReady && !services.draining.closesAll && !services.draining.isStarting
             && worker.leaderless.isEmpty && worker.obstacles.isEmpty
         report.isOverloaded =
-            worker.nodeLoad.pressure != .none || worker.nodeLoad.isShortOfDisk
-            || worker.overload.isLate(at: worker.now)
+            services.nodeLoad.pressure != .none || services.nodeLoad.isShortOfDisk
+            || services.overload.isLate(at: services.now)
         return report
     }
 
@@ -154,27 +159,27 @@ final class Rebalancer {
 
     private func shedSlice() {
         guard !isSliceArmed else { return }
-        let worker = worker
-        let chosen = shedder.advance(worker.sessions) { session in
+        let services = services
+        let chosen = shedder.advance(services.sessions) { session in
             MoveRank(session) {
-                worker.tenants.queuePolicy(session.pointee.tenant).isEssential(session)
+                services.tenants.queuePolicy(session.pointee.tenant).isEssential(session)
             }
         }
-        for ref in chosen { worker.withSession(ref, move) }
+        for ref in chosen { services.withSession(ref, move) }
         guard shedder.hasWork else { return }
         isSliceArmed = true
-        let time = worker.now + .milliseconds(1)
-        _ = worker.timers.schedule(at: time, token: 0, kind: TimerKind.shed.rawValue)
+        let time = services.now + .milliseconds(1)
+        _ = services.timers.schedule(at: time, token: 0, kind: TimerKind.shed.rawValue)
     }
 
     private func move(_ session: SessionHandle) {
-        worker.sessions.wills[session]?.pointee.recordMove()
+        services.sessions.wills[session]?.pointee.recordMove()
         let turn = worker.nextReferenceTurn()
         let reference =
             session.pointee.windows.version == .v5
             ? shedder.order.targets.reference(turn: turn) : nil
         let cause = EventCause("the cluster is rebalancing its connections")
-        worker.disconnect(
+        services.disconnect(
             session, .useAnotherServer,
             .disconnect(.serverRedirected(isPermanent: false, serverReference: reference ?? "")),
             reason: cause.text, serverReference: reference.map { Array($0.utf8) }, because: cause)

@@ -8,7 +8,7 @@ extension Worker {
     /// Workers start at different turns, or all would send their first client to the same node.
     func nextReferenceTurn() -> UInt64 {
         referenceTurn &+= 1
-        return referenceTurn &+ options.seed
+        return referenceTurn &+ services.options.seed
     }
 
     /// Sends an authenticated MQTT 5 client to an emptier node. Returns false if it may stay.
@@ -16,17 +16,17 @@ extension Worker {
         guard packet.version == .v5, host.isClustered else { return false }
         let turn = nextReferenceTurn()
         let reference = redirector.reference(
-            options, host, percent: limits.redirectAbovePercent, turn: turn,
+            services.options, host, percent: limits.redirectAbovePercent, turn: turn,
             now: now)
         let client =
             packet.clientID.isEmpty
             ? BucketHash.hash(Array((session.pointee.peerAddress?.description ?? "").utf8))
             : session.pointee.publisherHash
-        guard let reference, nodeLoad.redirected.add(client, now: now) else {
+        guard let reference, services.nodeLoad.redirected.add(client, now: now) else {
             return false
         }
         let cause = EventCause("other nodes have fewer clients", "cluster.redirectAbovePercent")
-        writeConnack(
+        services.writeConnack(
             session, .v5, .useAnotherServer, reason: cause.text,
             serverReference: Array(reference.utf8))
         closeConnection(

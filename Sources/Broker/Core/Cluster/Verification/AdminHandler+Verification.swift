@@ -6,11 +6,12 @@ extension AdminHandler {
     func verifyRange(_ range: RangeID, begins: Bool, _ ticket: UInt64) {
         var status =
             begins
-            ? worker.host.beginVerification(of: range, now: worker.now, wallTime: worker.wallTime)
-            : worker.host.verificationStatus(of: range)
+            ? services.host.beginVerification(
+                of: range, now: services.now, wallTime: services.wallTime)
+            : services.host.verificationStatus(of: range)
         // The range map keeps naming a dead leader until a new one is elected.
         if case .notLeader(let leader?) = status,
-            !isReachable(leader.node) || worker.cluster.isLost(leader.node)
+            !isReachable(leader.node) || services.cluster.isLost(leader.node)
         {
             status = .notLeader(leader: nil)
         }
@@ -18,7 +19,7 @@ extension AdminHandler {
     }
 
     func fillVerification(_ snapshot: inout MetricsSnapshot) {
-        let counters = worker.host.verificationCounters
+        let counters = services.host.verificationCounters
         snapshot[.verifications] = counters.finished
         snapshot[.verificationsIncomplete] = counters.incomplete
         snapshot[.verificationsUnresolved] = counters.unresolved

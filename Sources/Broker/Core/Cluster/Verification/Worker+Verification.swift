@@ -14,13 +14,14 @@ extension Worker {
         for replica in result.faulty {
             let node = replica.node.rawValue
             if replica.result == .damaged {
-                report(.verification(.damaged(range: range, node: node)))
+                services.report(.verification(.damaged(range: range, node: node)))
             } else if result.outcome == .repairing {
                 let index = Int(clamping: result.logIndex)
-                report(.verification(.diverged(range: range, node: node, logIndex: index)))
+                services.report(.verification(.diverged(range: range, node: node, logIndex: index)))
             }
         }
         guard result.outcome == .unresolved else { return }
-        report(.verification(.unresolved(range: range, nodes: result.faulty.map(\.node.rawValue))))
+        services.report(
+            .verification(.unresolved(range: range, nodes: result.faulty.map(\.node.rawValue))))
     }
 }

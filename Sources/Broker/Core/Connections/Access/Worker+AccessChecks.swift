@@ -65,7 +65,7 @@ extension Worker {
     ) -> [AccessVerdict]? {
         if let authorization = session.pointee.cold?.authorization, authorization.waiting == 0 {
             session.pointee.cold?.authorization = nil
-            sessions.dropColdStateIfUnused(session)
+            services.sessions.dropColdStateIfUnused(session)
             // Verdicts for other actions belong to a packet that was dropped before it used them.
             // Discard those.
             if authorization.actions == actions {
@@ -76,8 +76,8 @@ extension Worker {
         if authorization.waiting == 0 {
             return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
         }
-        coldState(session).authorization = authorization
-        pauseInput(session, for: .authorization)
+        services.coldState(session).authorization = authorization
+        services.pauseInput(session, for: .authorization)
         return nil
     }
 
@@ -97,7 +97,7 @@ extension Worker {
             connectAuthorizationCompleted(authorization, session)
         } else if session.pointee.pause.isPaused {
             // As during a login, the socket is read to notice that the client has given up.
-            watchForClose(session)
+            services.watchForClose(session)
         }
     }
 
@@ -127,9 +127,10 @@ extension Worker {
         switch verdict {
         case .allowed: checkConnectionQuotas(session)
         case .denied:
-            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
+            services.refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
         case .failed(let reason):
-            refuseConnect(session, .serverUnavailable, .channel(.authError(reason: reason)))
+            services.refuseConnect(
+                session, .serverUnavailable, .channel(.authError(reason: reason)))
         }
     }
 
@@ -165,7 +166,7 @@ extension Worker {
     ) -> Bool {
         // No authorization has the number 0, so a late response to this token is ignored.
         let verdict =
-            port.authorize(action, of: access.identity, token: 0)
+            services.port.authorize(action, of: access.identity, token: 0)
             ?? .failed(reason: "no immediate response")
         if case .allowed = settled(verdict, session) { return true }
         return false
@@ -182,8 +183,9 @@ extension Worker {
         let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
         let timeout =
             isCallback ? AccessVerdict.callbackWaitMax : WorkerLimits.authorizerTimeout
-        authorizations.begin(authorization, &timers, deadline: now + timeout) { action, token in
-            port.authorize(action, of: identity, token: token)
+        authorizations.begin(authorization, &services.timers, deadline: now + timeout) {
+            action, token in
+            services.port.authorize(action, of: identity, token: token)
         }
         if purpose != .standing, authorization.waiting > 0 {
             authorizations.requests.wait(session.index)
@@ -194,7 +196,7 @@ extension Worker {
     /// Handles an asynchronous response from the authorizer. A response that is no longer awaited
     /// is ignored.
     package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
-        if let finished = authorizations.complete(token: token, verdict, &timers) {
+        if let finished = authorizations.complete(token: token, verdict, &services.timers) {
             authorizationFinished(finished)
         }
     }
@@ -218,12 +220,12 @@ extension Worker {
         _ ref: SessionRef, _ purpose: PendingAuthorization.Purpose,
         with authorization: PendingAuthorization
     ) {
-        withSession(ref) { session in
+        services.withSession(ref) { session in
             if purpose != .standing { authorizations.requests.end(session.index) }
             switch purpose {
             case .connect:
                 if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
-                    stopWatchingForClose(session)
+                    services.stopWatchingForClose(session)
                 }
                 connectAuthorizationCompleted(authorization, session)
             case .standing: reauthorizationCompleted(authorization, session)
@@ -233,7 +235,7 @@ extension Worker {
                 if session.pointee.access?.isAsked != true {
                     session.pointee.cold?.authorization = nil
                 }
-                resumeInput(session, from: .authorization)
+                services.resumeInput(session, from: .authorization)
                 if session.pointee.phase == .subscribing { subscribeAutomatically(session) }
             }
         }
@@ -242,7 +244,9 @@ extension Worker {
     /// Reports a failure, and applies the tenant's error policy.
     private func settled(_ verdict: AccessVerdict, _ session: SessionHandle) -> AccessVerdict {
         guard case .failed(let reason) = verdict else { return verdict }
-        report(.accessControlError, session) { .access(.accessControlError(cause: reason)) }
+        services.report(.accessControlError, session) {
+            .access(.accessControlError(cause: reason))
+        }
         return applyErrorPolicy(to: verdict, session.pointee.tenant)
     }
 
@@ -251,7 +255,7 @@ extension Worker {
     func applyErrorPolicy(to verdict: AccessVerdict, _ tenant: TenantSlot) -> AccessVerdict {
         guard case .failed(let reason) = verdict else { return verdict }
         let isConsent =
-            tenants[tenant].pointee.settings.bypassPermissionCheckError
+            services.tenants[tenant].pointee.settings.bypassPermissionCheckError
             && reason != AccessVerdict.overloadReason
         return isConsent ? .allowed(needsDeliveryCheck: false) : verdict
     }

@@ -9,7 +9,7 @@ extension Worker {
         let remaining = expiry > wallTime ? expiry.milliseconds - wallTime.milliseconds : 0
         let token = session.token
         authorizations.expiries.schedule(
-            session.index, token: token, inMilliseconds: remaining, &timers, now: now)
+            session.index, token: token, inMilliseconds: remaining, &services.timers, now: now)
     }
 
     /// D07. The client keeps its permissions, so its will is published.
@@ -18,7 +18,7 @@ extension Worker {
             let expiry = session.pointee.access?.identity.login?.grant?.expiry
         else { return }
         guard expiry <= wallTime else { return armLoginExpiry(session) }
-        disconnect(
+        services.disconnect(
             session, .notAuthorized, .disconnect(.kicked(kicker: "login expiry")),
             because: EventCause("the login has expired; connect again with new credentials"))
     }

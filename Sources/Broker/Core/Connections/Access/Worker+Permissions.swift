@@ -16,7 +16,7 @@ extension Worker {
     /// Fetches a client's permissions. Returns false if the client may not connect. Returns true if
     /// the authorizer is queried for each action.
     func loadPermissions(_ identity: ClientIdentity, _ session: SessionHandle) -> Bool {
-        let tenant = tenants.nameBytes(of: session.pointee.tenant)
+        let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
         func state(_ permissions: CompiledPermissions?, isAsked: Bool) -> AccessState {
             let state = AccessState(
                 permissions, isAsked: isAsked, identity, session, tenant: tenant)
@@ -26,7 +26,7 @@ extension Worker {
                 : identity.login?.grant?.bytesPerConnection ?? 0
             return state
         }
-        switch port.permissions(for: identity) {
+        switch services.port.permissions(for: identity) {
         case .everything:
             // Keep the identity only if it cannot be reconstructed from the session alone.
             session.pointee.access = identity.isPlain ? nil : state(nil, isAsked: false)
@@ -49,7 +49,7 @@ extension Worker {
     func identity(_ session: SessionHandle) -> ClientIdentity {
         if let access = session.pointee.access { return access.identity }
         let principal = Principal(
-            tenant: tenants[session.pointee.tenant].pointee.name,
+            tenant: services.tenants[session.pointee.tenant].pointee.name,
             user: String(decoding: session.pointee.principal, as: UTF8.self))
         return identity(principal, session)
     }
@@ -58,7 +58,7 @@ extension Worker {
         ClientIdentity(
             principal, clientID: String(decoding: session.pointee.names.clientID, as: UTF8.self),
             address: session.pointee.peerAddress,
-            listener: withPort { $0.listenerName(session.pointee.listener) })
+            listener: services.withPort { $0.listenerName(session.pointee.listener) })
     }
 
     /// The identity that is stored with a will or a delayed message.
@@ -73,8 +73,10 @@ extension Worker {
     /// Counts one check against the connection whose packet has caused it.
     @inline(__always)
     private func chargeCheck(of permissions: CompiledPermissions) {
-        if authorizations.ruleBudget.spend(permissions.indexCost), let reading = input.reading {
-            yieldInput(sessions[reading])
+        if authorizations.ruleBudget.spend(permissions.indexCost),
+            let reading = services.input.reading
+        {
+            services.yieldInput(services.sessions[reading])
         }
     }
 
@@ -96,7 +98,7 @@ extension Worker {
         if let permissions = access.permissions, !permissions.allowsEveryPublish {
             chargeCheck(of: permissions)
             let isAllowed = access.withIdentity(
-                of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+                of: session, tenant: services.tenants.nameBytes(of: session.pointee.tenant)
             ) {
                 permissions.allowsPublish(
                     RawSpan(_unsafeBytes: name), qos: packet.qos.rawValue, retain: packet.retain,
@@ -120,7 +122,7 @@ extension Worker {
         guard isUpToDate(session) else { return false }
         guard let access = session.pointee.access, let rules = access.rules else { return true }
         chargeCheck(of: rules)
-        let tenant = tenants.nameBytes(of: session.pointee.tenant)
+        let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
         let verdict =
             access.permissions == nil
             ? rules.decide(action, topic, qos: qos.rawValue, of: access.identity)
@@ -142,8 +144,8 @@ extension Worker {
             return true
         }
         if authorizeDelivery(message, qos, session) { return true }
-        isolation.recordDenial(of: message, to: session, now: now)
-        drop(.noSubPermission, message, session)
+        services.isolation.recordDenial(of: message, to: session, now: now)
+        services.drop(.noSubPermission, message, session)
         return false
     }
 
@@ -192,7 +194,7 @@ extension Worker {
         chargeCheck(of: permissions)
         let topic = RawSpan(_unsafeBytes: name)
         return access.withIdentity(
-            of: session, tenant: tenants.nameBytes(of: session.pointee.tenant)
+            of: session, tenant: services.tenants.nameBytes(of: session.pointee.tenant)
         ) {
             permissions.allowsReceive(topic, qos: qos.rawValue, $0)
         }
@@ -205,8 +207,9 @@ extension Worker {
             return !access.isAsked || isAllowedNow(AccessAction(will), access, session)
         }
         return will.topic.withRawSpan { topic in
-            access.withIdentity(of: session, tenant: tenants.nameBytes(of: session.pointee.tenant))
-            {
+            access.withIdentity(
+                of: session, tenant: services.tenants.nameBytes(of: session.pointee.tenant)
+            ) {
                 permissions.allowsPublish(topic, qos: will.qos.rawValue, retain: will.retain, $0)
             }
         }
@@ -216,10 +219,10 @@ extension Worker {
 
     @inline(__always)
     func noticeChangedRules() {
-        let epoch = withPort { $0.authoriserEpoch }
+        let epoch = services.withPort { $0.authoriserEpoch }
         guard epoch != authorizations.rulesEpoch else { return }
-        let changed = port.restrictedTenants(since: authorizations.rulesEpoch)
-        let slots = changed?.compactMap { tenants.slot(of: $0) }
+        let changed = services.port.restrictedTenants(since: authorizations.rulesEpoch)
+        let slots = changed?.compactMap { services.tenants.slot(of: $0) }
         authorizations.observe(rulesEpoch: epoch, for: slots)
         reviewQueueScreen(for: changed)
     }
@@ -232,9 +235,11 @@ extension Worker {
         guard authorizations.isReauthorizing else { return false }
         var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
         while budget > 0, skipped < WorkerLimits.skippedPerTurn,
-            let cell = authorizations.takeCell(cellCount: sessions.cellCount)
+            let cell = authorizations.takeCell(cellCount: services.sessions.cellCount)
         {
-            guard let session = sessions.session(at: cell), authorizations.concerns(session) else {
+            guard let session = services.sessions.session(at: cell),
+                authorizations.concerns(session)
+            else {
                 skipped += 1
                 continue
             }
@@ -243,7 +248,7 @@ extension Worker {
             let cost = session.pointee.access?.permissions?.indexCost ?? 0
             if authorizations.ruleBudget.spend(cost * (1 + session.pointee.filters.count)) { break }
         }
-        authorizations.pauseScan(cellCount: sessions.cellCount)
+        authorizations.pauseScan(cellCount: services.sessions.cellCount)
         return authorizations.isReauthorizing
     }
 
@@ -267,7 +272,7 @@ extension Worker {
 
     /// D07: disconnects a client that is no longer authorized to be connected.
     func disconnectUnauthorized(_ session: SessionHandle) {
-        disconnect(
+        services.disconnect(
             session, .notAuthorized, .disconnect(.kicked(kicker: "access rules")),
             because: session.pointee.access?.permissions?.disconnectCause)
     }
@@ -303,8 +308,8 @@ extension Worker {
         if access?.permissions?.format != .mosquitto {
             session.pointee.flags.remove(.checksDelivery)
         }
-        let tenant = tenants.nameBytes(of: session.pointee.tenant)
-        if access?.mustCheckDeliveries(to: session, tenant: tenant, filters) == true {
+        let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
+        if access?.mustCheckDeliveries(to: session, tenant: tenant, services.filters) == true {
             session.pointee.flags.insert(.checksDelivery)
         }
         return true

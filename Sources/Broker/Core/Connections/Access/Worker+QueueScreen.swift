@@ -7,16 +7,17 @@ import Policy
 extension Worker {
     /// Called at the start, and when the rules of these tenants have changed; nil stands for all.
     func reviewQueueScreen(for changed: [TenantName]?) {
-        let inspector = port.accessInspector
+        let inspector = services.port.accessInspector
         authorizations.deniedPublish = inspector?.deniedPublish ?? .auto
         let ruleFile = inspector?.fileRules?.fingerprint ?? 0
         if queueScreen.rulesChanged(for: changed, ruleFile: ruleFile), host.isClustered {
-            sweep.tenants.formUnion((0..<tenants.count).map { TenantSlot(Int32($0)) })
-            sweep.next = 0
-            sweep.renewsLogins = true
+            services.sweep.tenants.formUnion(
+                (0..<services.tenants.count).map { TenantSlot(Int32($0)) })
+            services.sweep.next = 0
+            services.sweep.renewsLogins = true
         }
         // Without rules, an insert costs nothing more.
-        guard port.hasAccessRules else { return host.annotateCommand = nil }
+        guard services.port.hasAccessRules else { return host.annotateCommand = nil }
         let owner = Unmanaged.passUnretained(self)
         host.annotateCommand = { owner.takeUnretainedValue().screen($0, for: $1) }
     }
@@ -27,11 +28,11 @@ extension Worker {
         var tenant: TenantSlot?
         var hasRoom = true
         inbox.screen(command) { session, topic, qos in
-            let result = queueScreen.verdict(for: session, topic: topic, qos: qos, shell)
+            let result = queueScreen.verdict(for: session, topic: topic, qos: qos, services.shell)
             guard result.mayWait else { return result }
             if tenant == nil, let name = TenantName(bytes: RawSpan(_unsafeBytes: session.tenant)) {
-                tenant = tenants.register(name)
-                hasRoom = backlogAllowance(tenant).hasHalfLeft
+                tenant = services.tenants.register(name)
+                hasRoom = services.backlogAllowance(tenant).hasHalfLeft
             }
             return (result.0, hasRoom)
         }

@@ -12,7 +12,7 @@ extension Worker {
         case .decided(let verdict): return verdict
         case .ask(let client):
             // No authorization has the number 0, so a late response to this token is ignored.
-            return port.authorize(AccessAction(message), of: client, token: 0)
+            return services.port.authorize(AccessAction(message), of: client, token: 0)
                 ?? .failed(reason: "no immediate response")
         }
     }
@@ -62,14 +62,14 @@ extension Worker {
         let request = DueCheck(now: now)
         let authorization = PendingAuthorization(.delayed(request), [AccessAction(message)])
         let deadline = now + AccessVerdict.callbackWaitMax
-        authorizations.begin(authorization, &timers, deadline: deadline) { action, token in
-            port.authorize(action, of: client, token: token)
+        authorizations.begin(authorization, &services.timers, deadline: deadline) { action, token in
+            services.port.authorize(action, of: client, token: token)
         }
         request.verdict = authorization.verdicts[0]
         return request
     }
 
-    private enum Check {
+    enum Check {
         case decided(AccessVerdict)
         /// The rules allow the message, and the authorizer must allow it too.
         case ask(ClientIdentity)
@@ -80,7 +80,7 @@ extension Worker {
     {
         let allowed = Check.decided(.allowed(needsDeliveryCheck: false))
         guard let identity = envelope.identity else { return allowed }
-        let tenant = tenants[message.tenant].pointee.name
+        let tenant = services.tenants[message.tenant].pointee.name
         let clientID = String(decoding: message.publisher, as: UTF8.self)
         let stored = identity.withRawSpan {
             try? ClientIdentity($0, tenant: tenant, clientID: clientID, on: address.node)
@@ -89,7 +89,7 @@ extension Worker {
             return .decided(.denied(reason: "the stored identity is damaged"))
         }
         if isDelayed { client.purpose = .delayedMessage }
-        switch port.permissions(for: client) {
+        switch services.port.permissions(for: client) {
         case .everything: return allowed
         case .ask: return .ask(client)
         case .compiled(let rules):

@@ -10,11 +10,12 @@ extension Worker {
         _ key: ConnectionKey, listener: UInt16, peer: PeerName,
         connectDeadline: Instant? = nil, isTooFast: Bool = false
     ) -> Int32 {
-        guard !isDraining, let index = sessions.insert(key, listener: listener, now: now) else {
+        guard !isDraining, let index = services.sessions.insert(key, listener: listener, now: now)
+        else {
             return -1
         }
-        let session = sessions[index]
-        coldState(session).peer = peer
+        let session = services.sessions[index]
+        services.coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
         metrics.connectionsAccepted &+= 1
@@ -22,7 +23,7 @@ extension Worker {
         armConnectTimer(
             session,
             at: connectDeadline ?? now + .seconds(WorkerLimits.connectTimeoutSeconds))
-        port.setInputLimit(key, limits.bytesBeforeConnect)
+        services.port.setInputLimit(key, limits.bytesBeforeConnect)
         return index
     }
 
@@ -44,12 +45,12 @@ extension Worker {
     }
 
     /// The peer of a connection. Available at least until CONNACK has been sent.
-    package func peer(of index: Int32) -> PeerName? { sessions[index].pointee.cold?.peer }
+    package func peer(of index: Int32) -> PeerName? { services.sessions[index].pointee.cold?.peer }
 
     /// Updates the peer after a WebSocket upgrade has revealed the client's real address.
     package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
-        let session = sessions[index]
-        coldState(session).peer = peer
+        let session = services.sessions[index]
+        services.coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
         if isTooFast { session.pointee.flags.insert(.tooFast) }

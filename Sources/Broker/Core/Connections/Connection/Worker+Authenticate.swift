@@ -5,24 +5,24 @@ import Policy
 /// Client authentication: basic, enhanced, and re-authentication.
 extension Worker {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
-        pauseInput(session, for: .controlPacket)
+        services.pauseInput(session, for: .controlPacket)
         var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
         request.cancellation = authorizations.requests.next
         let token = session.token
-        if let result = port.authenticate(request, token: token) {
+        if let result = services.port.authenticate(request, token: token) {
             return authenticated(result, session)
         }
         authorizations.requests.wait(session.index)
         // Only a socket that is read reports that the client has given up. Its packets still wait.
-        watchForClose(session)
+        services.watchForClose(session)
     }
 
     /// Handles an asynchronous response from an authenticator.
     package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
-        withSession(SessionRef(token: token)) { session in
+        services.withSession(SessionRef(token: token)) { session in
             if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
                 authorizations.requests.end(session.index)
-                stopWatchingForClose(session)
+                services.stopWatchingForClose(session)
             }
             authenticated(result, session)
         }
@@ -50,8 +50,8 @@ extension Worker {
                 cold.authenticationMethod
             packet.authenticationData = data
             let limit = Int(session.pointee.packetSizeMax)
-            send(session) { packet.encode(limit: limit, into: &$0) }
-            resumeInput(session, from: .controlPacket)
+            services.send(session) { packet.encode(limit: limit, into: &$0) }
+            services.resumeInput(session, from: .controlPacket)
         case .notMine:
             let isUnknownMethod = cold.handshake.packet?.properties.authenticationMethod != nil
             refuse(
@@ -65,11 +65,12 @@ extension Worker {
         let code = ReasonCode(rawValue: refusal.reasonCode) ?? .notAuthorized
         if session.pointee.phase == .live {
             // Most of the reason codes that authenticators return are valid only in CONNACK.
-            disconnect(session, .notAuthorized, .disconnect(.reAuthFailed(reason: refusal.text)))
+            services.disconnect(
+                session, .notAuthorized, .disconnect(.reAuthFailed(reason: refusal.text)))
             return
         }
         if let server = refusal.serverReference {
-            writeConnack(
+            services.writeConnack(
                 session, session.pointee.windows.version, code, serverReference: Array(server.utf8))
             return closeConnection(
                 session,
@@ -91,13 +92,13 @@ extension Worker {
             }
         var cause = EventCause(refusal.text, refusal.option ?? option)
         cause.options.removeAll(where: \.isEmpty)
-        refuseConnect(session, code, .channel(event), because: cause)
+        services.refuseConnect(session, code, .channel(event), because: cause)
     }
 
     /// Handles AUTH from the client: the next step of an exchange, or the start of a
     /// re-authentication [MQTT-4.12.1-1].
     func handleAuth(_ packet: AuthPacket, _ session: SessionHandle) {
-        let cold = coldState(session)
+        let cold = services.coldState(session)
         let method = cold.authenticationMethod
         guard let method, packet.authenticationMethod == method else {
             protocolErrorInAuth("the method differs from CONNECT's [MQTT-4.12.0-5]", session)
@@ -114,8 +115,8 @@ extension Worker {
             request.clientID = String(decoding: session.pointee.clientID, as: UTF8.self)
             request.method = String(decoding: method, as: UTF8.self)
             request.data = data
-            pauseInput(session, for: .controlPacket)
-            if let result = port.authenticate(request, token: token) {
+            services.pauseInput(session, for: .controlPacket)
+            if let result = services.port.authenticate(request, token: token) {
                 authenticated(result, session)
             }
             return
@@ -124,8 +125,8 @@ extension Worker {
             protocolErrorInAuth("AUTH with no authentication in progress", session)
             return
         }
-        pauseInput(session, for: .controlPacket)
-        if let result = port.continueAuthentication(exchange, data, token: token) {
+        services.pauseInput(session, for: .controlPacket)
+        if let result = services.port.continueAuthentication(exchange, data, token: token) {
             authenticated(result, session)
         }
     }
@@ -135,7 +136,7 @@ extension Worker {
             session.pointee.phase == .live
             ? .disconnect(.protocolViolation(statement: what))
             : .channel(.protocolError(statement: what))
-        disconnect(session, .protocolError, event)
+        services.disconnect(session, .protocolError, event)
     }
 
     /// Completes a re-authentication. The user must be the same: a different user cannot take over
@@ -144,9 +145,9 @@ extension Worker {
         _ principal: Principal, _ data: [UInt8], _ session: SessionHandle
     ) {
         guard Array(principal.user.utf8) == session.pointee.principal,
-            principal.tenant == tenants[session.pointee.tenant].pointee.name
+            principal.tenant == services.tenants[session.pointee.tenant].pointee.name
         else {
-            disconnect(
+            services.disconnect(
                 session, .notAuthorized,
                 .disconnect(.reAuthFailed(reason: "the user or tenant changed")))
             return
@@ -156,13 +157,15 @@ extension Worker {
                 return disconnectUnauthorized(session)
             }
             // The stored will cannot be withdrawn while its connection lasts.
-            if let will = sessions.wills.message(of: session), !permitsWill(will, session) {
+            if let will = services.sessions.wills.message(of: session), !permitsWill(will, session)
+            {
                 let reason = "the new token's rules deny the will"
-                return disconnect(
+                return services.disconnect(
                     session, .notAuthorized, .disconnect(.reAuthFailed(reason: reason)))
             }
-            let tenant = tenants.nameBytes(of: session.pointee.tenant)
-            if session.pointee.access?.mustCheckDeliveries(to: session, tenant: tenant, filters)
+            let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
+            if session.pointee.access?.mustCheckDeliveries(
+                to: session, tenant: tenant, services.filters)
                 == true
             {
                 session.pointee.flags.insert(.checksDelivery)
@@ -173,7 +176,7 @@ extension Worker {
         packet.authenticationMethod = session.pointee.cold?.authenticationMethod
         packet.authenticationData = data.isEmpty ? nil : data
         let limit = Int(session.pointee.packetSizeMax)
-        send(session) { packet.encode(limit: limit, into: &$0) }
-        resumeInput(session, from: .controlPacket)
+        services.send(session) { packet.encode(limit: limit, into: &$0) }
+        services.resumeInput(session, from: .controlPacket)
     }
 }

@@ -24,61 +24,29 @@ extension Worker {
         let event = event()
         if session.pointee.phase != .live {
             events.refusals.add(
-                session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+                session, event, because: cause, at: wallTime, services.tenants,
+                services.port.accessInspector)
         }
-        report(
+        services.report(
             event.kind, session, because: cause,
             isRoutine: session.pointee.isHealthCheck(endedBy: event)
         ) {
             event
         }
-        raiseDisconnected(session, event, because: cause)
+        services.raiseDisconnected(session, event, because: cause)
         flapping.countDisconnect(session, event)
-        sessions.wills[session]?.pointee.recordClose(event.kind)
+        services.sessions.wills[session]?.pointee.recordClose(event.kind)
         leave(session, isForced: event.kind != .byClient)
-        output.settle(session)
-        output.tracer?.closing(session, event, cause)
-        port.close(session.pointee.connection, afterFlush: true)
-    }
-
-    /// Disconnects a client from the broker's side. An MQTT 5.0 client is sent DISCONNECT with a
-    /// reason before the connection closes. A 3.x connection is just closed. A client that has no
-    /// CONNACK yet is sent a CONNACK with the reason.
-    func disconnect(
-        _ session: SessionHandle, _ reasonCode: ReasonCode, _ event: @autoclosure () -> Event,
-        reason: String? = nil, serverReference: [UInt8]? = nil, because cause: EventCause? = nil
-    ) {
-        if session.pointee.phase != .live {
-            refuseUnfinished(session, reasonCode, reason: reason)
-        } else if session.pointee.windows.version == .v5 {
-            var packet = DisconnectPacket(reasonCode: reasonCode)
-            if session.pointee.flags.contains(.problemInformation) {
-                packet.reasonString = reason.map { Array($0.utf8) }
-            }
-            packet.serverReference = serverReference
-            let limit = Int(session.pointee.packetSizeMax)
-            send(session) { packet.encode(.v5, limit: limit, into: &$0) }
-        }
-        closeConnection(session, event(), because: cause)
-    }
-
-    /// Sends the CONNACK for a CONNECT in progress that is aborted. Some DISCONNECT reason codes
-    /// are not valid in CONNACK; those are sent as `serverUnavailable`.
-    private func refuseUnfinished(
-        _ session: SessionHandle, _ reasonCode: ReasonCode, reason: String?
-    ) {
-        guard session.pointee.phase != .awaitsConnect, session.pointee.phase != .closing else {
-            return
-        }
-        let code = reasonCode.isAllowed(in: .connack) ? reasonCode : .serverUnavailable
-        writeConnack(session, session.pointee.windows.version, code, reason: reason)
+        services.output.settle(session)
+        services.output.tracer?.closing(session, event, cause)
+        services.port.close(session.pointee.connection, afterFlush: true)
     }
 
     /// Handles DISCONNECT from the client.
     func handleDisconnect(_ packet: DisconnectPacket, _ session: SessionHandle) {
         if let seconds = packet.sessionExpiryInterval {
             guard seconds == 0 || session.pointee.agreed.asksForExpiry else {
-                disconnect(
+                services.disconnect(
                     session, .protocolError,
                     .disconnect(.protocolViolation(statement: "session expiry raised from 0")))
                 return
@@ -86,8 +54,9 @@ extension Worker {
             // Ignore the interval if the session is transient. A tenant may force all of its
             // sessions to end with their connection.
             if session.pointee.flags.contains(.hasExpiry) {
-                let settings = tenants[session.pointee.tenant].pointee.settings
-                coldState(session).expiryOverride = min(seconds, settings.mqtt5SessionSecondsMax)
+                let settings = services.tenants[session.pointee.tenant].pointee.settings
+                services.coldState(session).expiryOverride = min(
+                    seconds, settings.mqtt5SessionSecondsMax)
             }
         }
         disconnectByClient(packet, session)
@@ -104,7 +73,7 @@ extension Worker {
 
     /// Called when the port has closed the connection. Frees the session's cell.
     package func closed(_ index: Int32, _ reason: ConnectionEnd) {
-        let session = sessions[index]
+        let session = services.sessions[index]
         if session.pointee.phase != .closing {
             reportLoss(reason, session)
             switch reason {
@@ -113,10 +82,10 @@ extension Worker {
             case .byUs, .inputLimit, .refused: leave(session, isForced: true)
             }
         }
-        output.settle(session)
-        output.tracer?.forget(session)
+        services.output.settle(session)
+        services.output.tracer?.forget(session)
         metrics.connectionsClosed &+= 1
-        sessions.remove(index)
+        services.sessions.remove(index)
     }
 
     private func reportLoss(_ reason: ConnectionEnd, _ session: SessionHandle) {
@@ -141,14 +110,15 @@ extension Worker {
                     ? .disconnect(.clientChannelError(cause: cause.text))
                     : .channel(.channelError(cause: cause.text))
             }
-        raiseDisconnected(session, event)
+        services.raiseDisconnected(session, event)
         flapping.countDisconnect(session, event)
-        output.tracer?.closing(session, event, nil)
+        services.output.tracer?.closing(session, event, nil)
         func reportRefusal(_ cause: EventCause) {
-            report(event.kind, session, because: cause) { event }
+            services.report(event.kind, session, because: cause) { event }
             guard !isLive else { return }
             events.refusals.add(
-                session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+                session, event, because: cause, at: wallTime, services.tenants,
+                services.port.accessInspector)
         }
         switch reason {
         case .refused(let cause): reportRefusal(cause)
@@ -158,12 +128,13 @@ extension Worker {
             if !isLive, session.pointee.phase != .awaitsConnect {
                 let cause = RefusalHistory.abandoned(in: session.pointee.phase)
                 events.refusals.add(
-                    session, event, because: cause, at: wallTime, tenants, port.accessInspector)
+                    session, event, because: cause, at: wallTime, services.tenants,
+                    services.port.accessInspector)
             }
             // A connection reset by the client is routine, not a rejection.
             let isRoutine =
                 event.kind == .clientChannelError || session.pointee.isHealthCheck(endedBy: event)
-            report(event.kind, session, isRoutine: isRoutine) { event }
+            services.report(event.kind, session, isRoutine: isRoutine) { event }
         }
     }
 
@@ -175,19 +146,19 @@ extension Worker {
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
             recordSessionEnd(session)
         }
-        timers.cancel(session.pointee.timer)
+        services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
-        authorizations.expiries.cancel(session.index, &timers)
+        authorizations.expiries.cancel(session.index, &services.timers)
         authorizations.requests.end(session.index)
         abandonDownload(session)
         readProgress.remove(session.ref)
-        output.stopWatching(session)
-        largePackets.remove(session.ref)
-        if !uploads.isEmpty { uploads.remove(session.ref, tenants) }
-        cleanBackpressure.endDelays(session, &timers)
+        services.output.stopWatching(session)
+        services.largePackets.remove(session.ref)
+        if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
+        services.cleanBackpressure.endDelays(session, &services.timers)
         leaveGroups(session, isForced: isForced)
         suspendReplays(session)
-        replays.remove(session)
+        services.replays.remove(session)
         streams?.remove(session.ref)
         for slot in session.pointee.filters.array { dropFilter(slot, session) }
         session.pointee.filters.removeAll()
@@ -197,42 +168,45 @@ extension Worker {
             departures.add(task)
             depart(task)
         } else if session.pointee.flags.contains(.owned) {
-            release(sessionName(session), session.pointee.ownerEpoch)
+            services.release(services.sessionName(session), session.pointee.ownerEpoch)
         }
         let queued = session.pointee.windows.queue.count
         if queued > 0 {
-            output.memory.recordDequeued(
+            services.output.memory.recordDequeued(
                 queued, bytes: session.pointee.windows.queue.byteCount, session.pointee.tenant)
         }
-        storageReads.end(session)
-        input.wakeUps.recordClose(of: session.index, at: now)
+        services.storageReads.end(session)
+        services.input.wakeUps.recordClose(of: session.index, at: now)
         // A persistent member's queue holds only leases, which its groups have taken back.
         let unsent =
-            output.endBacklog(session, isReset: isReset)
+            services.output.endBacklog(session, isReset: isReset)
             + (session.pointee.windows.isStored ? 0 : queued)
         if unsent > 0 {
-            countDrop(
+            services.countDrop(
                 .sessionClosed, kind: .storedDropped, session.pointee.tenant, count: unsent
-            ) { record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
+            ) { services.record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
-        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
+        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: services.tenants)
         if session.pointee.flags.contains(.hasWill) {
-            chargeClient(-sessions.wills.size(of: session), session)
-            sessions.wills.remove(session)
+            services.chargeClient(-services.sessions.wills.size(of: session), session)
+            services.sessions.wills.remove(session)
         }
         let isCompact =
-            sessions.withOpenSSL.isEmpty
-            || sessions.withOpenSSL.remove(session.index) == nil
-        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener, isCompact: isCompact)
-        tenants.giveBackConnection(session, tlsBytes: tlsBytes)
-        if session.pointee.flags.contains(.countedInNodeLimit) { nodeLoad.releaseClientSlot() }
+            services.sessions.withOpenSSL.isEmpty
+            || services.sessions.withOpenSSL.remove(session.index) == nil
+        let tlsBytes = services.port.tlsBytes(
+            ofListener: session.pointee.listener, isCompact: isCompact)
+        services.tenants.giveBackConnection(session, tlsBytes: tlsBytes)
+        if session.pointee.flags.contains(.countedInNodeLimit) {
+            services.nodeLoad.releaseClientSlot()
+        }
         session.pointee.transition(.closed)
     }
 
     /// Proposes the session's last acknowledgements, and returns the command that tells the inbox
     /// that the connection has closed.
     private func detachCommand(_ session: SessionHandle) -> DetachCommand {
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let stored = session.pointee.stored
         if let stored, !stored.acknowledgements.isEmpty {
             let command = AcknowledgeCommand(
@@ -242,7 +216,7 @@ extension Worker {
                         clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                         entries: stored.acknowledgements)
                 ])
-            let isAccepted = propose(.inbox, InboxKeys.routingKey(name), .detach) {
+            let isAccepted = services.propose(.inbox, InboxKeys.routingKey(name), .detach) {
                 InboxCommand.acknowledge(command).encode(into: &$0)
             }
             if isAccepted { stored.acknowledgements = [] }
@@ -260,32 +234,33 @@ extension Worker {
             command.expirySeconds = 0
             command.reason = .discardWill
         }
-        if command.reason == .connectionLost, let will = sessions.wills[session]?.pointee {
-            let tenant = tenants[session.pointee.tenant]
+        if command.reason == .connectionLost, let will = services.sessions.wills[session]?.pointee {
+            let tenant = services.tenants[session.pointee.tenant]
             command.postponeWillSeconds = will.postponement(
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
         if command.reason == .connectionLost, sendBuffer.versions.active.ordersRetainedWills,
-            let will = sessions.wills[session]?.pointee, will.retain
+            let will = services.sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.
             let isDelayed = command.postponeWillSeconds == 0 && session.pointee.windows.isStored
             let delay = isDelayed ? UInt64(will.delayInterval) : 0
-            command.willCause = .closed(at: messageTime.advanced(bySeconds: delay))
+            command.willCause = .closed(at: services.messageTime.advanced(bySeconds: delay))
         }
         return command
     }
 
     func owner(_ session: SessionHandle) -> OwnerAnnounceMessage {
         OwnerAnnounceMessage(
-            session: sessionName(session), principal: session.pointee.principal,
+            session: services.sessionName(session), principal: session.pointee.principal,
             ownerEpoch: session.pointee.ownerEpoch,
             connectionToken: session.token)
     }
 
     private func isClosedByDrain(_ session: SessionHandle) -> Bool {
-        draining.isActive || sessions.wills[session]?.pointee.isClosedByDrain == true
+        services.draining.isActive
+            || services.sessions.wills[session]?.pointee.isClosedByDrain == true
     }
 
     private func detachReason(_ session: SessionHandle) -> DetachReason {
@@ -293,17 +268,17 @@ extension Worker {
         // Before CONNACK no connection was established, so none was lost and the will is discarded.
         // The exception is a persistent session's delayed will. It replaces the will that this
         // attach cancelled, until the next attach cancels it in turn.
-        let isDelayed = (sessions.wills[session]?.pointee.delayInterval ?? 0) > 0
+        let isDelayed = (services.sessions.wills[session]?.pointee.delayInterval ?? 0) > 0
         if session.pointee.phase != .live, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
-        if let will = sessions.wills.message(of: session), !permitsWill(will, session) {
+        if let will = services.sessions.wills.message(of: session), !permitsWill(will, session) {
             refuseWill(will, session)
             return .discardWill
         }
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         if isClosedByDrain(session), settings.noWillWhenServerShuttingDown == true {
-            if let will = sessions.wills.message(of: session) {
+            if let will = services.sessions.wills.message(of: session) {
                 dropWill(will, .willSuppressed, session)
             }
             return .discardWill
@@ -316,7 +291,7 @@ extension Worker {
         CoverageMark.willRefused.reach()
         let topic = String(decoding: will.topic, as: UTF8.self)
         let qos = Int(will.qos.rawValue)
-        report(.pubActionDisallow, session) {
+        services.report(.pubActionDisallow, session) {
             .access(
                 .pubActionDisallow(topic: topic, qos: qos, isWill: true, isRetain: will.retain))
         }
@@ -324,8 +299,8 @@ extension Worker {
     }
 
     func dropWill(_ will: WillMessage, _ reason: DropReason, _ session: SessionHandle) {
-        countDrop(reason, kind: .willDistError, session.pointee.tenant) {
-            record(session) {
+        services.countDrop(reason, kind: .willDistError, session.pointee.tenant) {
+            services.record(session) {
                 .publish(
                     .willDistError(
                         topic: String(decoding: will.topic, as: UTF8.self),

@@ -25,61 +25,54 @@ extension Worker {
         if packet.properties.requestProblemInformation {
             session.pointee.flags.insert(.problemInformation)
         }
-        guard checkNodeAdmission(session) else { return }
+        guard services.checkNodeAdmission(session) else { return }
         guard packet.hasUsableClientID else {
-            refuseConnect(
+            services.refuseConnect(
                 session, .clientIdentifierNotValid, .channel(.identifierRejected),
                 because: EventCause("an empty client id needs a clean session and MQTT 3.1.1 or 5"))
             return
         }
-        clock.settleDowntime()
+        services.clock.settleDowntime()
         session.pointee.transition(.connectReceived)
         authenticate(packet, session)
-    }
-
-    /// Rejects a CONNECT with a CONNACK that gives the reason, and closes the connection.
-    func refuseConnect(
-        _ session: SessionHandle, _ reasonCode: ReasonCode, _ event: Event, reason: String? = nil,
-        because cause: EventCause? = nil
-    ) {
-        writeConnack(session, session.pointee.windows.version, reasonCode, reason: reason)
-        closeConnection(session, event, because: cause ?? reason.map { EventCause($0) })
     }
 
     /// Checks the CONNECT of an authenticated client against its tenant's settings.
     func checkTenantRules(_ principal: Principal, _ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
-        guard tenants.admits(principal.tenant) else {
+        guard services.tenants.admits(principal.tenant) else {
             var cause = EventCause(
                 "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
             if packet.namesTenant(of: principal) { cause.options += ["tenancy.fromUsername=true"] }
-            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
+            services.refuseConnect(
+                session, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
             return
         }
         guard
-            tenants.hasRoom(for: principal.tenant),
-            let tenant = tenants.register(principal.tenant)
+            services.tenants.hasRoom(for: principal.tenant),
+            let tenant = services.tenants.register(principal.tenant)
         else {
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverBusy,
                 .channel(.authError(reason: "too many tenants on this node")))
             return
         }
         session.pointee.tenant = tenant
-        let clientID = packet.clientID.isEmpty ? random.makeClientID() : packet.clientID
+        let clientID = packet.clientID.isEmpty ? services.random.makeClientID() : packet.clientID
         guard let names = SessionNames(clientID: clientID, principal: Array(principal.user.utf8))
         else {
-            refuseConnect(
+            services.refuseConnect(
                 session, .notAuthorized,
                 .channel(.authError(reason: "the user name is too long")))
             return
         }
-        sessions.setNames(names, of: session)
+        services.sessions.setNames(names, of: session)
         session.pointee.publisherHash = MessageRecord.publisherHash(
-            tenant: tenants.name(of: tenant), clientID: clientID)
+            tenant: services.tenants.name(of: tenant), clientID: clientID)
         reportDerivedTenant(principal, packet, session)
         let size = Int(session.pointee.cold?.handshake.packetSize ?? 0)
-        if let refusal = ConnectRefusal.check(packet, size: size, &tenants[tenant].pointee.settings)
+        if let refusal = ConnectRefusal.check(
+            packet, size: size, &services.tenants[tenant].pointee.settings)
         {
             if refusal.hasNoMQTT3Code, packet.version != .v5 {
                 // MQTT 3.x has no return code for a rejected will or an oversized packet
@@ -87,13 +80,13 @@ extension Worker {
                 closeConnection(session, refusal.event, because: refusal.cause)
                 return
             }
-            refuseConnect(
+            services.refuseConnect(
                 session, refusal.code, refusal.event, reason: refusal.cause.text,
                 because: refusal.cause)
             return
         }
         guard loadPermissions(identity(principal, session), session) else {
-            refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
+            services.refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
             return
         }
         if session.pointee.access?.isAsked == true {
@@ -110,9 +103,9 @@ extension Worker {
     ) {
         guard principal.tenant != .standard, packet.namesTenant(of: principal),
             events.total(.tenantDerived, session.pointee.tenant) == 0,
-            !tenants.isKnown(principal.tenant)
+            !services.tenants.isKnown(principal.tenant)
         else { return }
-        report(.tenantDerived, session) {
+        services.report(.tenantDerived, session) {
             .session(
                 .tenantDerived(username: String(decoding: packet.username ?? [], as: UTF8.self)))
         }
@@ -121,28 +114,29 @@ extension Worker {
     /// Continues a CONNECT after the access rules have allowed the client to connect.
     func checkConnectionQuotas(_ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
-        if overload.limits.redirectAbovePercent > 0, redirects(packet, session) {
+        if services.overload.limits.redirectAbovePercent > 0, redirects(packet, session) {
             return
         }
-        let isCompact = !port.staysWithOpenSSL(session.pointee.connection)
-        if !isCompact { sessions.withOpenSSL.insert(session.index) }
-        let tlsBytes = port.tlsBytes(ofListener: session.pointee.listener, isCompact: isCompact)
-        if let resource = tenants.takeConnection(session, tlsBytes: tlsBytes, now: now) {
-            refuseConnect(
+        let isCompact = !services.port.staysWithOpenSSL(session.pointee.connection)
+        if !isCompact { services.sessions.withOpenSSL.insert(session.index) }
+        let tlsBytes = services.port.tlsBytes(
+            ofListener: session.pointee.listener, isCompact: isCompact)
+        if let resource = services.tenants.takeConnection(session, tlsBytes: tlsBytes, now: now) {
+            services.refuseConnect(
                 session,
                 resource == .totalConnectPerSecond ? .connectionRateExceeded : .quotaExceeded,
                 .session(.outOfTenantResource(resource: resource)))
             return
         }
-        agree(on: packet, &tenants[session.pointee.tenant].pointee.settings, session)
+        agree(on: packet, &services.tenants[session.pointee.tenant].pointee.settings, session)
         if connecting.isOpen(session.pointee.tenant) { return claim(session) }
         guard !connecting.isFull else {
-            return rejectAtAdmission(.serverBusy, .connectStorm, session)
+            return services.rejectAtAdmission(.serverBusy, .connectStorm, session)
         }
         session.pointee.transition(.claimSent)
-        pauseInput(session, for: .controlPacket)
+        services.pauseInput(session, for: .controlPacket)
         // Only a read shows that the client has given up.
-        watchForClose(session)
+        services.watchForClose(session)
         connecting.wait(session, now: now)
     }
 
@@ -159,11 +153,11 @@ extension Worker {
     func resumeConnects() {
         for _ in 0..<WorkerLimits.connectingMax {
             guard let ref = connecting.next(now: now) else { return }
-            guard let session = find(ref) else { continue }
-            let waited = coldState(session).handshake.nanosecondsSinceRead(at: now)
-            let deadline = timers.deadline(of: session.pointee.timer) ?? .distantFuture
+            guard let session = services.find(ref) else { continue }
+            let waited = services.coldState(session).handshake.nanosecondsSinceRead(at: now)
+            let deadline = services.timers.deadline(of: session.pointee.timer) ?? .distantFuture
             if deadline < now + .nanoseconds(waited / 2) {
-                rejectAtAdmission(.serverBusy, .connectStorm, session)
+                services.rejectAtAdmission(.serverBusy, .connectStorm, session)
             } else {
                 claim(session)
             }
@@ -211,8 +205,8 @@ extension Worker {
         if session.pointee.access?.permissions != nil, !permitsWill(will, session) {
             return refuseWill(will, session)
         }
-        sessions.wills.add(will, to: session)
-        chargeClient(sessions.wills.size(of: session), session)
+        services.sessions.wills.add(will, to: session)
+        services.chargeClient(services.sessions.wills.size(of: session), session)
     }
 
     // MARK: Ownership and persistent session
@@ -220,24 +214,25 @@ extension Worker {
     /// Requests ownership of the client id from the leader of its inbox range.
     func claim(_ session: SessionHandle) {
         session.pointee.transition(.claimSent)
-        pauseInput(session, for: .controlPacket)
+        services.pauseInput(session, for: .controlPacket)
         // If the client gives up and moves to another node, this will must not be published. Only
         // a read shows that, so the connection is read until more input arrives.
         if host.isClustered, session.pointee.flags.contains(.hasWill) {
-            watchForClose(session)
+            services.watchForClose(session)
         }
-        let name = sessionName(session)
-        if draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
-            return rejectAtAdmission(.serverUnavailable, DrainController.majorityStops, session)
+        let name = services.sessionName(session)
+        if services.draining.mustPostponeWill(of: session, key: InboxKeys.routingKey(name)) {
+            return services.rejectAtAdmission(
+                .serverUnavailable, DrainController.majorityStops, session)
         }
         if host.hasUnreachablePeers,
             let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
             host.clusterView.lacksQuorum(range)
         {
             let cause = EventCause("the range of this client id has no majority")
-            return rejectAtAdmission(.serverUnavailable, cause, session)
+            return services.rejectAtAdmission(.serverUnavailable, cause, session)
         }
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         let query = InboxQuery.claim(
             ClaimQuery(
                 session: name, principal: session.pointee.principal, address: address,
@@ -249,12 +244,12 @@ extension Worker {
         let isTakeover = session.pointee.cold?.handshake.isTakeover == true
         var charge =
             isTakeover ? WindowCharge.none : connecting.charge(session.pointee.tenant)
-        let isSent = sendQuery(
+        let isSent = services.sendQuery(
             .inbox, InboxKeys.routingKey(name), .claim(session.ref, name, charge),
             query.encoded)
         if !isSent {
             connecting.release(&charge)
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "claim refused")))
         }
@@ -264,11 +259,11 @@ extension Worker {
         switch response.status {
         case .ok: break
         case .notAuthorised: return claimRefused(session)
-        case .repeated where host.isClustered && !coldState(session).handshake.isTakeover:
+        case .repeated where host.isClustered && !services.coldState(session).handshake.isTakeover:
             // A stalled node or link may have held this CONNECT until its client gave up, and the
             // owner may be its next attempt. Reading shows whether the connection is still open.
-            coldState(session).handshake.isTakeover = true
-            watchForClose(session)
+            services.coldState(session).handshake.isTakeover = true
+            services.watchForClose(session)
             return evictions.append(claimant: session.ref)
         case .repeated:
             // The query was resent, and the earlier copy is waiting for the current owner to leave.
@@ -277,17 +272,17 @@ extension Worker {
             return
         case .superseded, .malformed, .staleOwner, .noSession, .quotaExceeded,
             .notLeader, .duplicate, .crowded, .keyReused:
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "claim: \(response.status)")))
             return
         }
         session.pointee.ownerEpoch = response.ownerEpoch
         session.pointee.flags.insert(.owned)
-        guard admitUnderMemoryPressure(response.hasRecord, session) else { return }
+        guard services.admitUnderMemoryPressure(response.hasRecord, session) else { return }
         if session.pointee.windows.isStored || response.hasRecord
             || session.pointee.flags.contains(.hasWill)
-            || isWanted(.disconnected, session.pointee.tenant)
+            || services.isWanted(.disconnected, session.pointee.tenant)
         {
             attach(session, sentThrough: response.sentThrough)
         } else {
@@ -299,14 +294,14 @@ extension Worker {
     /// just closed without the inbox knowing yet, so the claim is retried briefly before the client
     /// is rejected.
     private func claimRefused(_ session: SessionHandle) {
-        if coldState(session).handshake.retryClaim() {
-            _ = timers.schedule(
+        if services.coldState(session).handshake.retryClaim() {
+            _ = services.timers.schedule(
                 at: now + WorkerLimits.claimRetryAfter, token: session.token,
                 kind: TimerKind.claim.rawValue)
             return
         }
         let text = "the client identifier belongs to another user"
-        refuseConnect(
+        services.refuseConnect(
             session, .clientIdentifierNotValid, .channel(.identifierRejected), reason: text,
             because: EventCause(
                 text + "; end its session to free it", "ClientIdBoundToPrincipal"))
@@ -316,7 +311,8 @@ extension Worker {
 
     /// Continues a CONNECT that has its session. `attachment` is nil if that has no record.
     func sessionOpened(_ attachment: AttachResult?, _ session: SessionHandle) {
-        guard !tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty else {
+        guard !services.tenants[session.pointee.tenant].pointee.settings.autoSubscribe.isEmpty
+        else {
             return accept(attachment, session)
         }
         beginAutoSubscribe(attachment, session)
@@ -325,23 +321,26 @@ extension Worker {
     /// Reads the packets after CONNECT, once the automatic subscriptions have started.
     func beginInput(_ session: SessionHandle) {
         guard let pending = session.pointee.cold?.handshake.pending.take() else {
-            return resumeInput(session, from: .controlPacket)
+            return services.resumeInput(session, from: .controlPacket)
         }
         guard session.pointee.phase == .live else { return }
-        sessions.dropColdStateIfUnused(session)
+        services.sessions.dropColdStateIfUnused(session)
         sendQueued(session)
-        guard let task = pending.task else { return resumeInput(session, from: .controlPacket) }
+        guard let task = pending.task else {
+            return services.resumeInput(session, from: .controlPacket)
+        }
         startDeliveries(of: task, session)
     }
 
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
-        input.wakeUps.recordConnect(of: session.index, at: now)
+        services.input.wakeUps.recordConnect(of: session.index, at: now)
         session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
-        let tenant = tenants[session.pointee.tenant]
+        let tenant = services.tenants[session.pointee.tenant]
         session.pointee.adoptLimits(&tenant.pointee.settings)
-        port.setInputLimit(session.pointee.connection, tenant.pointee.settings.packetBytesMax)
+        services.port.setInputLimit(
+            session.pointee.connection, tenant.pointee.settings.packetBytesMax)
         var connack = ConnackPacket(sessionPresent: sessionPresent, reasonCode: .success)
         if packet.version == .v5 {
             connack.properties = packet.connackProperties(cold, &tenant.pointee.settings, session)
@@ -350,9 +349,10 @@ extension Worker {
         metrics.latency.recordConnect(
             nanoseconds: cold.handshake.nanosecondsSinceRead(at: now))
         if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
-        if !sessionPresent { recordSessionStart(session) }
+        if !sessionPresent { services.recordSessionStart(session) }
         let limit = Int(session.pointee.packetSizeMax)
-        guard send(session, { connack.encode(packet.version, limit: limit, into: &$0) }) else {
+        guard services.send(session, { connack.encode(packet.version, limit: limit, into: &$0) })
+        else {
             closeConnection(
                 session,
                 .disconnect(.protocolViolation(statement: "CONNACK exceeds Maximum Packet Size")))
@@ -360,8 +360,9 @@ extension Worker {
         }
         armKeepAlive(session)
         armLoginExpiry(session)
-        raiseConnected(session, cleanStart: packet.cleanStart, sessionPresent: sessionPresent)
-        report(.clientConnected, session) {
+        services.raiseConnected(
+            session, cleanStart: packet.cleanStart, sessionPresent: sessionPresent)
+        services.report(.clientConnected, session) {
             .connection(
                 .clientConnected(
                     sessionID: session.pointee.eventID, keepAlive: Int(session.pointee.keepAlive),
@@ -369,7 +370,7 @@ extension Worker {
                     sessionPresent: sessionPresent,
                     hasWill: session.pointee.flags.contains(.hasWill)))
         }
-        sessions.dropColdStateIfUnused(session)
+        services.sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.
         refreshSessionSettings(session)
         if resumesInput { beginInput(session) }
@@ -379,7 +380,6 @@ extension Worker {
             evict(session, reason)
         }
     }
-
 }
 
 extension EventCause {

@@ -29,7 +29,7 @@ extension Worker {
             case .earlyDetach, .postponedDetach, .detach:
                 guard let command = task.command else { break }
                 let key = InboxKeys.routingKey(command.session)
-                let isAccepted = propose(.inbox, key, .departure(task)) {
+                let isAccepted = services.propose(.inbox, key, .departure(task)) {
                     InboxCommand.detach(command).encode(into: &$0)
                 }
                 if !isAccepted { departed(task, isDone: false) }
@@ -38,14 +38,14 @@ extension Worker {
             task.finishStep()
         }
         departures.remove(task)
-        release(task.owner.session, task.owner.ownerEpoch)
+        services.release(task.owner.session, task.owner.ownerEpoch)
     }
 
     /// Handles the result of a step. A detach is retried until the inbox responds, because
     /// otherwise the will would never be published and the session would never expire. The inbox
     /// recognizes a duplicate by its owner epoch.
     func departed(_ task: DepartureTask, isDone: Bool) {
-        guard isDone else { return retryLater(.departure(task)) }
+        guard isDone else { return services.retryLater(.departure(task)) }
         task.finishStep()
         depart(task)
     }
@@ -72,7 +72,7 @@ extension Worker {
         client.unlogged.requestConfirmation(sendBuffer)
         let nobody = UnsafeBufferPointer<UInt64>(start: nil, count: 0)
         for block in sendBuffer.blocks where block.hasDeliveries {
-            if !cluster.isLost(block.address.node) {
+            if !services.cluster.isLost(block.address.node) {
                 sendDelivery(nobody, to: block.address, flags: [], count: 1, &progress) {
                     MessageRecord.appendPlaceholder(into: &$0)
                 }
@@ -87,11 +87,11 @@ extension Worker {
     /// notice is lost. The connection is paused at a PUBLISH.
     func queryEarlierWill(_ session: SessionHandle) {
         guard session.pointee.flags.contains(.awaitsEarlierWill) else { return }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let query = InboxQuery.outboxOutcome(name, packetID: OutboxOutcome.willPacketID)
         let isSent =
             client.canRetryQuery
-            && sendQuery(
+            && services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .earlierWill(session.ref), query.encoded)
         if !isSent { handleEarlierWill(nil, session) }
     }
@@ -101,9 +101,9 @@ extension Worker {
         if outcome?.state == .accepted {
             session.pointee.flags.remove(.awaitsEarlierWill)
             CoverageMark.earlierWillAwaited.reach()
-            return resumeInput(session, from: .earlierWill)
+            return services.resumeInput(session, from: .earlierWill)
         }
-        _ = timers.schedule(
+        _ = services.timers.schedule(
             at: now + WorkerLimits.outcomeQueryAfter, token: session.token,
             kind: TimerKind.earlierWill.rawValue)
     }

@@ -9,25 +9,26 @@ extension Worker {
     package func receive(
         _ index: Int32, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let session = sessions[index]
+        let session = services.sessions[index]
         session.pointee.lastReceived = now
         publisherNames.session = nil
         run.end()
-        input.beginReading(index)
-        let isTraced = output.tracer != nil
-        if isTraced { traceInput(bytes, session) }
+        services.input.beginReading(index)
+        let isTraced = services.output.tracer != nil
+        if isTraced { services.traceInput(bytes, session) }
         let publishesBefore = metrics.publishesIn
         let directBefore = metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
-        input.wakeUps.recordRead(from: index)
-        if metrics.publishesIn != publishesBefore, input.wakeUps.isAutomatic {
-            input.wakeUps.recordPublishes(
+        services.input.wakeUps.recordRead(from: index)
+        if metrics.publishesIn != publishesBefore, services.input.wakeUps.isAutomatic {
+            services.input.wakeUps.recordPublishes(
                 Int(truncatingIfNeeded: metrics.publishesIn &- publishesBefore), from: index,
                 isDirect: metrics.directDeliveries != directBefore, at: now)
         }
-        if isTraced { output.tracer?.consumed(consumed, session) }
-        input.endReading()
-        sessions.countInput(consumed, messages: metrics.publishesIn &- publishesBefore, session)
+        if isTraced { services.output.tracer?.consumed(consumed, session) }
+        services.input.endReading()
+        services.sessions.countInput(
+            consumed, messages: metrics.publishesIn &- publishesBefore, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }
@@ -35,11 +36,12 @@ extension Worker {
     /// Stops reading from a client whose unsent output exceeds `outputHeldMax`. This is the only
     /// bound on queued responses. `outputDrained` resumes reading.
     private func pauseIfOutputBacklogged(_ session: SessionHandle) {
-        guard output.isAbove(WorkerLimits.outputHeldMax, session),
+        guard services.output.isAbove(WorkerLimits.outputHeldMax, session),
             session.pointee.phase == .live, !session.pointee.pause.isPaused,
-            output.isAbove(WorkerLimits.outputHeldMax + session.pointee.outputAllowance, session)
+            services.output.isAbove(
+                WorkerLimits.outputHeldMax + session.pointee.outputAllowance, session)
         else { return }
-        pauseInput(session, for: .outputBacklog)
+        services.pauseInput(session, for: .outputBacklog)
         session.pointee.flags.insert(.outputFull)
     }
 
@@ -47,13 +49,15 @@ extension Worker {
         _ bytes: UnsafeMutableRawBufferPointer, _ session: SessionHandle
     ) -> Int {
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
-        let yieldsAt = metrics.deliveriesCaused &+ input.quantum
+        let yieldsAt = metrics.deliveriesCaused &+ services.input.quantum
         var offset = 0
         var last = 0
         while offset < bytes.count {
             if session.pointee.pause.isPaused || session.pointee.phase == .closing {
                 // After `watchForClose`, a paused connection is read until more input arrives.
-                if session.pointee.phase != .closing { port.pauseInput(session.pointee.connection) }
+                if session.pointee.phase != .closing {
+                    services.port.pauseInput(session.pointee.connection)
+                }
                 break
             }
             let limit = packetSizeLimit(session)
@@ -69,16 +73,16 @@ extension Worker {
                     ?? passAcknowledgements(header, offset, span, session)
                 if let end = passed {
                     offset = end
-                    if metrics.deliveriesCaused > yieldsAt { yieldInput(session) }
+                    if metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
                     continue
                 }
                 offset &+= header.totalSize
                 metrics.packetsIn &+= 1
                 handle(header, span, session)
                 if session.pointee.flags.contains(.metersInput) {
-                    meterInput(header.totalSize, session)
+                    services.meterInput(header.totalSize, session)
                 }
-                if metrics.deliveriesCaused > yieldsAt { yieldInput(session) }
+                if metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
             case .needMore
             where session.pointee.phase == .awaitsConnect
                 && bytes[offset] >> 4 != PacketType.connect.rawValue:
@@ -135,7 +139,7 @@ extension Worker {
 
     /// Whether the connection's input is paused because of work that this worker has in progress.
     package func isHeld(_ index: Int32) -> Bool {
-        sessions[index].pointee.pause.isPaused
+        services.sessions[index].pointee.pause.isPaused
     }
 
     private func packetSizeLimit(_ session: SessionHandle) -> Int {
@@ -147,7 +151,8 @@ extension Worker {
     func decodeOptions(_ session: SessionHandle) -> DecodeOptions {
         DecodeOptions(
             version: session.pointee.windows.version, receiver: .server,
-            userPropertiesMax: tenants[session.pointee.tenant].pointee.settings.userPropertiesMax,
+            userPropertiesMax: services.tenants[session.pointee.tenant].pointee.settings
+                .userPropertiesMax,
             rejectsControlCharacters: false)
     }
 
@@ -177,7 +182,7 @@ extension Worker {
     private func handleLive(
         _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) throws(DecodeFault) {
-        if header.type == .publish, run.isOpen, !overload.isShedding,
+        if header.type == .publish, run.isOpen, !services.overload.isShedding,
             let packet = PublishPacket.decode(
                 header, bytes, session.pointee.windows.version, like: run.first)
         {
@@ -194,8 +199,8 @@ extension Worker {
             handleAcknowledgement(header.type, packet, session)
         case .pingreq:
             try PingPacket.check(header, decodeOptions(session))
-            sendPingResponse(session)
-            report(.pingReq, session) { .packet(.pingReq(answered: true)) }
+            services.sendPingResponse(session)
+            services.report(.pingReq, session) { .packet(.pingReq(answered: true)) }
         case .subscribe, .unsubscribe, .disconnect, .auth, .connect, .connack, .suback, .unsuback,
             .pingresp:
             try handleControl(header, bytes, session)
@@ -212,11 +217,11 @@ extension Worker {
         case .publish, .puback, .pubrec, .pubrel, .pubcomp, .pingreq: break
         case .subscribe:
             let packet = try SubscribePacket.decode(header, bytes, options)
-            input.wakeUps.recordRoundTrip(of: session.index, at: now)
+            services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
             handleSubscribe(packet, bytes, session)
         case .unsubscribe:
             let packet = try UnsubscribePacket.decode(header, bytes, options)
-            input.wakeUps.recordRoundTrip(of: session.index, at: now)
+            services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
             handleUnsubscribe(packet, bytes, session)
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)
@@ -238,7 +243,7 @@ extension Worker {
     ) throws(DecodeFault) {
         if session.pointee.phase == .awaitsConnect, header.type == .connect {
             let packet = try ConnectPacket.decode(header, bytes, decodeOptions(session))
-            coldState(session).handshake.begin(packet, size: header.totalSize, now: now)
+            services.coldState(session).handshake.begin(packet, size: header.totalSize, now: now)
             handleConnect(packet, session)
         } else if session.pointee.phase == .authenticating, header.type == .auth {
             let packet = try AuthPacket.decode(header, bytes, decodeOptions(session))
@@ -267,21 +272,21 @@ extension Worker {
             case .version:
                 // The version is unknown, so respond in the 3.x format.
                 if fault == .protocolVersionUnsupported {
-                    writeConnack(session, .v311, .unsupportedProtocolVersion)
+                    services.writeConnack(session, .v311, .unsupportedProtocolVersion)
                 }
                 closeConnection(session, .channel(.unacceptedProtocolVer))
             case .malformed, .protocolError, .limit:
                 if session.pointee.windows.version == .v5, fault != .truncated {
-                    writeConnack(session, .v5, fault.reasonCode)
+                    services.writeConnack(session, .v5, fault.reasonCode)
                 }
                 closeConnection(session, .channel(packet.channelEvent(statement)), because: cause)
             }
         case .authenticating, .claiming, .attaching, .subscribing:
-            disconnect(
+            services.disconnect(
                 session, fault.reasonCode, .channel(.protocolError(statement: statement)),
                 because: cause)
         case .live:
-            disconnect(
+            services.disconnect(
                 session, fault.reasonCode,
                 .disconnect(packet.disconnectEvent(statement)), because: cause)
         case .closing: break

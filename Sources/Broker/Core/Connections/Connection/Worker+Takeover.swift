@@ -18,7 +18,7 @@ extension Worker {
             || message.reason == .overBudget
         {
             // Evict immediately, because the next push could follow a gap in the messages.
-            return withSession(SessionRef(token: message.connectionToken)) { session in
+            return services.withSession(SessionRef(token: message.connectionToken)) { session in
                 evict(session, message.reason)
             }
         }
@@ -26,13 +26,17 @@ extension Worker {
     }
 
     func applyEvictions() {
-        for due in evictions.takeDue(sessions, now: now) { carryOut(due.message, from: due.leader) }
-        for claimant in evictions.takeDueClaimants() { withSession(claimant) { claim($0) } }
+        for due in evictions.takeDue(services.sessions, now: now) {
+            carryOut(due.message, from: due.leader)
+        }
+        for claimant in evictions.takeDueClaimants() {
+            services.withSession(claimant) { claim($0) }
+        }
     }
 
     private func carryOut(_ message: OwnerEvictMessage, from leader: WorkerAddress) {
         let ref = SessionRef(token: message.connectionToken)
-        let session = find(ref)
+        let session = services.find(ref)
         let isOwner = session?.pointee.ownerEpoch == message.ownerEpoch
         if let session,
             session.pointee.phase == .claiming || session.pointee.phase != .live && isOwner
@@ -46,39 +50,31 @@ extension Worker {
         } else if !departures.contains(ref) {
             // The connection has already closed. Send the release again, in case the first one was
             // lost.
-            release(message.session, message.ownerEpoch, at: leader)
+            services.release(message.session, message.ownerEpoch, at: leader)
         }
     }
 
     func evict(_ session: SessionHandle, _ reason: OwnerEvictMessage.Reason) {
         switch reason {
         case .takenOver:
-            report(.sessionTakenOver, session) {
+            services.report(.sessionTakenOver, session) {
                 .session(.takenOver(sessionID: session.pointee.eventID))
             }
-            disconnect(
+            services.disconnect(
                 session, .sessionTakenOver,
                 .disconnect(.takenOver),
                 because: EventCause("taken over: another connection uses the same client id"))
         case .slowConsumer: disconnectSlowConsumer(session, because: .publisherTimedOut)
         case .queueFull: disconnectSlowConsumer(session, because: DropReason.overflow.cause)
         case .overBudget:
-            disconnectSlowConsumer(session, because: backlogAllowance(session.pointee.tenant).cause)
+            disconnectSlowConsumer(
+                session, because: services.backlogAllowance(session.pointee.tenant).cause)
         case .terminated:
             // The session is still detached as usual, because its attach may have been applied
             // after the termination.
-            disconnect(
+            services.disconnect(
                 session, .administrativeAction,
                 .disconnect(.kicked(kicker: "administrator")))
-        }
-    }
-
-    func release(_ name: SessionName, _ epoch: OwnerEpoch, at leader: WorkerAddress? = nil) {
-        let message = OwnerReleasedMessage(session: name, ownerEpoch: epoch)
-        _ = InboxKeys.routingKey(name).withRawSpan { key in
-            client.send(.ownerReleased, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
-                message.encode(into: &$0)
-            }
         }
     }
 }

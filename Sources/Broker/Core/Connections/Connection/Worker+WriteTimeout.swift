@@ -3,12 +3,13 @@ import Policy
 
 /// Disconnects clients that have stopped reading, according to the `WriteTimeoutSeconds` setting.
 extension Worker {
-    package var hasConnections: Bool { sessions.count > 0 }
+    package var hasConnections: Bool { services.sessions.count > 0 }
 
     /// Checks one slice of the connections. Call this about once a second.
     package func checkWrites() {
-        for cell in output.nextCellsToWatch(of: sessions.cellCount) {
-            guard let session = sessions.session(at: cell), session.pointee.phase == .live else {
+        for cell in services.output.nextCellsToWatch(of: services.sessions.cellCount) {
+            guard let session = services.sessions.session(at: cell), session.pointee.phase == .live
+            else {
                 continue
             }
             sampleReading(session)
@@ -21,25 +22,26 @@ extension Worker {
         guard session.pointee.hasLargeOutput, session.pointee.keepAlive > 0,
             session.pointee.phase == .live
         else { return }
-        output.settle(session)
+        services.output.settle(session)
         let unwritten = session.pointee.stored?.download.map { $0.size - $0.position } ?? 0
         let unread =
-            unwritten + output.unsentCount(session)
-            + port.kernelOutputCount(session.pointee.connection)
+            unwritten + services.output.unsentCount(session)
+            + services.port.kernelOutputCount(session.pointee.connection)
         let written = Int(truncatingIfNeeded: session.pointee.traffic.bytesOut)
         readProgress.record(session.ref, written: written, unread: unread, now: now)
         if unread == 0 { session.pointee.hasLargeOutput = false }
     }
 
     private func checkWrite(_ session: SessionHandle) {
-        output.settle(session)
-        let unsent = output.unsentCount(session)
-        let seconds = tenants[session.pointee.tenant].pointee.settings.writeTimeoutSeconds
-        guard unsent > 0, seconds > 0 else { return output.stopWatching(session) }
+        services.output.settle(session)
+        let unsent = services.output.unsentCount(session)
+        let seconds = services.tenants[session.pointee.tenant].pointee.settings.writeTimeoutSeconds
+        guard unsent > 0, seconds > 0 else { return services.output.stopWatching(session) }
         // The kernel takes more only when half of its buffer is free, which hides slow progress.
-        let unread = unsent + port.kernelOutputCount(session.pointee.connection)
-        let stall = output.watch(session, unsent: unread, now: now)
-        guard stall >= .seconds(seconds), now >= timeoutsDeferredUntil else { return }
-        disconnect(session, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
+        let unread = unsent + services.port.kernelOutputCount(session.pointee.connection)
+        let stall = services.output.watch(session, unsent: unread, now: now)
+        guard stall >= .seconds(seconds), now >= services.timeoutsDeferredUntil else { return }
+        services.disconnect(
+            session, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
     }
 }

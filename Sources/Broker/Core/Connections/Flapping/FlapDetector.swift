@@ -21,7 +21,7 @@ final class FlapDetector {
     @inline(__always)
     func countDisconnect(_ session: SessionHandle, _ event: Event) {
         guard session.pointee.phase == .live,
-            worker.tenants[session.pointee.tenant].pointee.settings.flappingDisconnects > 0
+            worker.services.tenants[session.pointee.tenant].pointee.settings.flappingDisconnects > 0
         else { return }
         sendFlapReport(session, event)
     }
@@ -29,38 +29,43 @@ final class FlapDetector {
     private func sendFlapReport(_ session: SessionHandle, _ event: Event) {
         // A client that gives up on a node in trouble is not at fault.
         guard case .disconnect(let end) = event, !session.pointee.flags.contains(.hasAssignedID),
-            worker.sendBuffer.versions.active.reportsFlapping, worker.draining.service == .serving,
-            worker.nodeLoad.pressure == .none, !worker.overload.isLate(at: worker.now)
+            worker.services.sendBuffer.versions.active.reportsFlapping,
+            worker.services.draining.service == .serving,
+            worker.services.nodeLoad.pressure == .none,
+            !worker.services.overload.isLate(at: worker.services.now)
         else { return }
-        let isBound = worker.tenants[session.pointee.tenant].pointee.settings
+        let isBound = worker.services.tenants[session.pointee.tenant].pointee.settings
             .clientIDBoundToPrincipal
         guard let report = FlapReport(worker.identity(session), endedBy: end, isIDBound: isBound)
         else { return }
-        let registry = worker.host.nodeRegistry
+        let registry = worker.services.host.nodeRegistry
         let nodes = registry.alive.filter { registry[$0]?.role.storesData == true }
         let node =
-            nodes.isEmpty || !worker.host.isClustered
-            ? worker.address.node : nodes[Int(session.pointee.publisherHash % UInt64(nodes.count))]
+            nodes.isEmpty || !worker.services.host.isClustered
+            ? worker.services.address.node
+            : nodes[Int(session.pointee.publisherHash % UInt64(nodes.count))]
         let counter = WorkerAddress(node: node, worker: WorkerIndex(0))
-        guard counter == worker.address || !worker.isCrowded(counter) else { return }
-        worker.sendBuffer.send(.flapping, to: counter) { report.encode(into: &$0) }
+        guard counter == worker.services.address || !worker.services.isCrowded(counter) else {
+            return
+        }
+        worker.services.sendBuffer.send(.flapping, to: counter) { report.encode(into: &$0) }
     }
 
     func receiveFlapReport(_ body: RawSpan) {
         guard let report = try? FlapReport(body) else {
-            worker.metrics.damagedFrames &+= 1
+            worker.services.metrics.damagedFrames &+= 1
             return
         }
-        let settings = worker.tenants.settings(for: report.tenant)
-        guard settings.flappingDisconnects > 0, !worker.isDraining,
-            let store = worker.options.configurationStore,
+        let settings = worker.services.tenants.settings(for: report.tenant)
+        guard settings.flappingDisconnects > 0, !worker.services.isDraining,
+            let store = worker.services.options.configurationStore,
             store.snapshot.ban(.client(report.clientID), in: report.tenant) == nil,
             flaps.record(
-                body.withUnsafeBytes { worker.hash.hash($0) }, of: report.tenant,
+                body.withUnsafeBytes { worker.services.hash.hash($0) }, of: report.tenant,
                 limit: settings.flappingDisconnects,
-                window: .seconds(settings.flappingWindowSeconds), now: worker.now)
+                window: .seconds(settings.flappingWindowSeconds), now: worker.services.now)
         else { return }
-        let ban = report.ban(settings, at: worker.wallTime)
+        let ban = report.ban(settings, at: worker.services.wallTime)
         // The condition protects a ban that an operator has just made.
         guard
             store.snapshot.count(of: .ban, in: .only(report.tenant)) < StoredLimits.flappingBansMax,
@@ -68,7 +73,7 @@ final class FlapDetector {
             let growth = try? store.admit([change], isTenantKey: true)
         else { return }
         store.finish(growth)
-        _ = worker.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
+        _ = worker.services.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
             SystemMachine.encode([change], into: &$0)
         }
     }
@@ -77,15 +82,15 @@ final class FlapDetector {
     func banProposed(_ report: FlapReport, _ result: RawSpan) {
         var reader = ByteReader(result)
         guard case .applied? = try? StoredOutcome(result, reader: &reader),
-            worker.tenants.hasRoom(for: report.tenant),
-            let tenant = worker.tenants.register(report.tenant)
+            worker.services.tenants.hasRoom(for: report.tenant),
+            let tenant = worker.services.tenants.register(report.tenant)
         else { return }
-        let seconds = worker.tenants[tenant].pointee.settings.flappingBanSeconds
+        let seconds = worker.services.tenants[tenant].pointee.settings.flappingBanSeconds
         let event = Event.session(.flappingBanned(seconds: seconds))
-        let record = worker.record(
+        let record = worker.services.record(
             tenant, Array(report.clientID.utf8), user: Array(report.origin.user.utf8),
             because: event.standardCause
         ) { event }
-        worker.events.report(event.kind, tenant) { record }
+        worker.services.events.report(event.kind, tenant) { record }
     }
 }

@@ -13,28 +13,33 @@ extension Worker {
     /// Called after the message has entered the session's queue. Delays the message's
     /// acknowledgement if the queue is nearly full.
     func delayPublisherIfNearlyFull(_ message: borrowing Message, _ session: SessionHandle) {
-        let policy = tenants.queuePolicy(session.pointee.tenant)
+        let policy = services.tenants.queuePolicy(session.pointee.tenant)
         // Never delay a client for its own queue: it may not consume while it waits for its
         // acknowledgement.
         guard
             policy.isNearlyFull(
                 session,
-                pressure: output.memory.isFull(session.pointee.tenant) ? .high : overload.pressure),
+                pressure: services.output.memory.isFull(session.pointee.tenant)
+                    ? .high : services.overload.pressure),
             message.publisherHash != session.pointee.publisherHash
         else { return }
-        reportSlowConsumer(session)
-        if isolation.isIsolated(session, policy, now: now) {
-            return cleanBackpressure.disconnectLater(session.ref, because: .subscriberIsolated)
+        services.reportSlowConsumer(session)
+        if services.isolation.isIsolated(session, policy, now: now) {
+            return services.cleanBackpressure.disconnectLater(
+                session.ref, because: .subscriberIsolated)
         }
-        if policy.isolates { isolation.delayers.insert(SubscriberKey(session), now: now) }
+        if policy.isolates { services.isolation.delayers.insert(SubscriberKey(session), now: now) }
         let deadline = policy.acknowledgementDeadline(from: now)
-        if cleanBackpressure.delay(for: session, deadline: deadline) { checkDelays(session) }
+        if services.cleanBackpressure.delay(for: session, deadline: deadline) {
+            checkDelays(session)
+        }
     }
 
     /// Disconnects the session if its oldest delay has reached the deadline. After a stall of this
     /// worker, the client's acknowledgements may still be unread, so the deadline is deferred.
     func checkDelays(_ session: SessionHandle) {
-        if cleanBackpressure.isOverdue(session, now: now, notBefore: timeoutsDeferredUntil, &timers)
+        if services.cleanBackpressure.isOverdue(
+            session, now: now, notBefore: services.timeoutsDeferredUntil, &services.timers)
         {
             disconnectSlowConsumer(session, because: .publisherTimedOut)
         }
@@ -43,22 +48,24 @@ extension Worker {
     /// Sends the acknowledgements that are no longer delayed by any queue. Called at the end of the
     /// turn.
     func sendDueAcknowledgements() {
-        while cleanBackpressure.hasDue {
-            for acknowledgement in cleanBackpressure.takeDue() { endFanOut(acknowledgement.end) }
+        while services.cleanBackpressure.hasDue {
+            for acknowledgement in services.cleanBackpressure.takeDue() {
+                endFanOut(acknowledgement.end)
+            }
         }
     }
 
     /// Disconnects the clients that were isolated, or whose queue overflowed, in this turn.
     func endSlowConsumers() {
-        for (ref, cause) in cleanBackpressure.takeOverflowed() {
+        for (ref, cause) in services.cleanBackpressure.takeOverflowed() {
             CoverageMark.slowConsumerDisconnected.reach()
-            withSession(ref) { disconnectSlowConsumer($0, because: cause) }
+            services.withSession(ref) { disconnectSlowConsumer($0, because: cause) }
         }
     }
 
     /// Disconnects a subscriber with reason code 0x97.
     func disconnectSlowConsumer(_ session: SessionHandle, because cause: EventCause) {
-        disconnect(
+        services.disconnect(
             session, .quotaExceeded, .disconnect(.resourceThrottled(reason: "slow consumer")),
             because: cause)
     }

@@ -16,10 +16,10 @@ extension Worker {
             return
         }
         let receiver = receiver(outcome, task, index)
-        let policy = tenants.queuePolicy(task.tenant).whenFull
+        let policy = services.tenants.queuePolicy(task.tenant).whenFull
         let (loss, effect) = FullQueueRule.decide(policy, receiver, outcome)
         if loss != nil {
-            overload.tenantOverBudget = loss == .overBudget ? (task.tenant, now) : nil
+            services.overload.tenantOverBudget = loss == .overBudget ? (task.tenant, now) : nil
         }
         switch loss {
         case nil: break
@@ -31,9 +31,12 @@ extension Worker {
         if outcome == .storedCongested {
             // A client may not consume its own queue while it waits for its acknowledgement.
             let origin = trackers[tracker].pointee.origin
-            if origin.isWill || isDraining || origin.isClient(clientID, in: sessions) { return }
+            if origin.isWill || isDraining || origin.isClient(clientID, in: services.sessions) {
+                return
+            }
             if policy == .isolate {
-                isolation.delayers.insert(SubscriberKey(task.tenant, clientID: clientID), now: now)
+                services.isolation.delayers.insert(
+                    SubscriberKey(task.tenant, clientID: clientID), now: now)
             }
         }
         switch effect {
@@ -52,9 +55,10 @@ extension Worker {
     ) -> FullQueueRule.Receiver {
         if task.isForSink(index) { return .sink }
         if !outcome.isStored, outcome != .rejected, waitsForRoom(task) { return .returnToGroup }
-        let policy = tenants.queuePolicy(task.tenant)
+        let policy = services.tenants.queuePolicy(task.tenant)
         if isForEssentialGroup(task) { return .essential }
-        return isolation.treatment(of: task.receivers[index], task.tenant, policy, now: now)
+        return services.isolation.treatment(
+            of: task.receivers[index], task.tenant, policy, now: now)
     }
 
     func isForEssentialGroup(_ task: InsertTask) -> Bool {
@@ -63,7 +67,8 @@ extension Worker {
         {
             return true
         }
-        return isolation.isEssential(task.returning, task.tenant, tenants.queuePolicy(task.tenant))
+        return services.isolation.isEssential(
+            task.returning, task.tenant, services.tenants.queuePolicy(task.tenant))
     }
 
     /// Whether the message is from a source or a sink, and only one group receives it. Such a group
@@ -73,7 +78,8 @@ extension Worker {
         guard origin.isConnector, let source else { return false }
         let plan = source.plan
         return plan.groups.count == 1 && plan.stored.isEmpty && plan.ownTokens.isEmpty
-            && plan.addresses.isEmpty && tenants.queuePolicy(source.tenant).whenFull.slowsPublishers
+            && plan.addresses.isEmpty
+            && services.tenants.queuePolicy(source.tenant).whenFull.slowsPublishers
     }
 
     /// Whether a message that is being returned to its group waits for room in the group's inbox.
@@ -85,7 +91,7 @@ extension Worker {
         guard !groupReturns.isOverLimit else { return false }
         // The inbox would drop a repetition of this attempt even if it had room.
         returned.source?.sequence += 1
-        let settings = tenants[task.tenant]
+        let settings = services.tenants[task.tenant]
         return returned.record.count <= settings.pointee.settings.sessionQueueBytesMax
     }
 
@@ -95,14 +101,15 @@ extension Worker {
     ) {
         let clientID = task.receivers[index]
         let key = SubscriberKey(task.tenant, clientID: clientID)
-        let isSpent = receiver == .isolated || isolation.budgets.isSpent(key, now: now)
+        let isSpent = receiver == .isolated || services.isolation.budgets.isSpent(key, now: now)
         let isFirst = trackers.recordMiss(
             of: tracker, by: isSpent ? nil : key,
             isShared: task.isShared || task.isForGroup(index),
-            mayRefuse: tenants.queuePolicy(task.tenant).refusesWhenAllFull)
-        if isFirst, receiver == .standard { isolation.lastMiss = (key, Array(clientID)) }
-        guard tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return }
-        let name = SessionName(tenant: tenants.name(of: task.tenant), clientID: Array(clientID))
+            mayRefuse: services.tenants.queuePolicy(task.tenant).refusesWhenAllFull)
+        if isFirst, receiver == .standard { services.isolation.lastMiss = (key, Array(clientID)) }
+        guard services.tenants.queuePolicy(task.tenant).hasEssentialSubscribers else { return }
+        let name = SessionName(
+            tenant: services.tenants.name(of: task.tenant), clientID: Array(clientID))
         if task.returning.flatMap({ isEssential($0.group, task.tenant) }) == true
             || isEssential(name, task.tenant, missed: tracker) == true
         {

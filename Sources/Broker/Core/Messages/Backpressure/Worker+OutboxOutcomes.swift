@@ -17,7 +17,7 @@ extension Worker {
         guard let stored = session.pointee.stored else { return }
         stored.outcomes.add(serial: serial, sequence: sequence)
         if sequence == 0 { queryOutcome(session) }
-        stored.outcomes.armTimer(token: session.token, &timers, now: now)
+        stored.outcomes.armTimer(token: session.token, &services.timers, now: now)
     }
 
     /// Handles a QoS 2 publish that the client first sent on an earlier connection. The client may
@@ -34,7 +34,7 @@ extension Worker {
     func outcomeTimerFired(_ session: SessionHandle) {
         guard let stored = session.pointee.stored else { return }
         if stored.outcomes.timerFired() { queryOutcome(session) }
-        stored.outcomes.armTimer(token: session.token, &timers, now: now)
+        stored.outcomes.armTimer(token: session.token, &services.timers, now: now)
     }
 
     /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
@@ -44,8 +44,8 @@ extension Worker {
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
-        let name = sessionName(session)
-        stored.outcomes.isQueryInFlight = sendQuery(
+        let name = services.sessionName(session)
+        stored.outcomes.isQueryInFlight = services.sendQuery(
             .inbox, InboxKeys.routingKey(name), .outboxOutcome(session.ref, serial: serial),
             InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
     }
@@ -71,7 +71,7 @@ extension Worker {
         }
         // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
-        withSession(SessionRef(token: token)) { session in
+        services.withSession(SessionRef(token: token)) { session in
             if outcome == .willsPublished { return handleEarlierWill(outcome, session) }
             guard let stored = session.pointee.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)

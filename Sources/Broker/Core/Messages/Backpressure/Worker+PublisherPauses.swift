@@ -13,8 +13,8 @@ extension Worker {
     /// unread publishes. Two such clients could deadlock, so `resumeBlockedSubscribers` resumes
     /// reading from them.
     func pauseAtWindow(_ session: SessionHandle) {
-        pauseInput(session, for: .publishWindow)
-        pausedPublishers.add(session, &timers, now: now)
+        services.pauseInput(session, for: .publishWindow)
+        pausedPublishers.add(session, &services.timers, now: now)
     }
 
     /// Resumes reading from paused clients whose own queue may be delaying other publishers.
@@ -22,18 +22,20 @@ extension Worker {
         var paused: [SessionRef] = []
         var queried: [SessionRef] = []
         for ref in pausedPublishers.timerFired() {
-            guard let session = find(ref), session.pointee.isPausedAtWindow else { continue }
-            let tenant = tenants[session.pointee.tenant]
+            guard let session = services.find(ref), session.pointee.isPausedAtWindow else {
+                continue
+            }
+            let tenant = services.tenants[session.pointee.tenant]
             let timeout = tenant.pointee.settings.slowConsumerTimeoutSeconds
             switch PausedPublishers.step(for: session, timeoutSeconds: timeout, now: now) {
             case .readAhead: readAhead(session)
             case .queryQueue where queried.count < WorkerLimits.ownQueueQueriesMax:
-                queryProgress(sessionName(session), .ownQueueProgress(ref))
+                queryProgress(services.sessionName(session), .ownQueueProgress(ref))
                 queried.append(ref)
             case .queryQueue, .wait: paused.append(ref)
             }
         }
-        pausedPublishers.keep(paused + queried, &timers, now: now)
+        pausedPublishers.keep(paused + queried, &services.timers, now: now)
     }
 
     func handleOwnQueueResponse(_ progress: QueueProgress?, _ session: SessionHandle) {
@@ -45,7 +47,7 @@ extension Worker {
     private func readAhead(_ session: SessionHandle) {
         session.pointee.flags.insert(.readsAhead)
         CoverageMark.readAhead.reach()
-        resumeInput(session, from: .publishWindow)
+        services.resumeInput(session, from: .publishWindow)
     }
 
     // MARK: Congested ranges
@@ -54,10 +56,10 @@ extension Worker {
     /// if the range's pending commands have reached half of their limit, so that no publish has to
     /// be rejected.
     func pauseIfRangeCongested(_ batch: InsertBatches.Batch) {
-        guard let reading = input.reading,
+        guard let reading = services.input.reading,
             !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
-            beginYield(sessions[reading], for: .congestedRange)
+            services.beginYield(services.sessions[reading], for: .congestedRange)
         else { return }
-        pausedPublishers.add(sessions[reading].ref, waitingFor: batch)
+        pausedPublishers.add(services.sessions[reading].ref, waitingFor: batch)
     }
 }

@@ -15,17 +15,12 @@ import Policy
 ///     at the deadline: acknowledge, and ProgressQuery.timeout ──> disconnects the subscriber
 /// ```
 extension Worker {
-    @inline(__always)
-    func backlogAllowance(_ tenant: TenantSlot?) -> BacklogAllowance {
-        tenants.backlogAllowance(tenant, nodeLoad.queueSpace(limits))
-    }
-
     /// The insert terms for a message that no publisher waits for, such as a replayed retained
     /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
-        let allowance = backlogAllowance(tenant)
+        let allowance = services.backlogAllowance(tenant)
         return InsertTerms(
-            limits: tenants.queuePolicy(tenant).storedLimits,
+            limits: services.tenants.queuePolicy(tenant).storedLimits,
             backlogBytesMax: allowance.queueBytesMax,
             tenantLevel: allowance.level(in: sendBuffer.versions.active))
     }
@@ -37,7 +32,7 @@ extension Worker {
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
         let version = sendBuffer.versions.active
-        if version.growsQueues { tenants.queuePolicy(tenant).allowGrowth(&terms) }
+        if version.growsQueues { services.tenants.queuePolicy(tenant).allowGrowth(&terms) }
         if progress.hasSpace == false, terms.tenantLevel == .withinLimit,
             version.carriesStorageLevels
         {
@@ -45,20 +40,21 @@ extension Worker {
         }
         if progress.reserve == .granted { ignoreFreeSpace(in: &terms, tenant) }
         terms.hasStaleRoutes =
-            !progress.waits && clock.readTime >= routeLease.expiresAt
+            !progress.waits && services.clock.readTime >= routeLease.expiresAt
             && version.marksStaleRoutes
         terms.holdsWhenFull =
-            FullQueueRule.holds(tenants.queuePolicy(tenant).whenFull, .standard)
-            && progress.origin.canBeHeld(sessions)
+            FullQueueRule.holds(services.tenants.queuePolicy(tenant).whenFull, .standard)
+            && progress.origin.canBeHeld(services.sessions)
         return terms
     }
 
     /// Leaves only the tenant's quota and its share of the budget in force.
     @inline(never)
     private func ignoreFreeSpace(in terms: inout InsertTerms, _ tenant: TenantSlot) {
-        let budget = nodeLoad.queueSpace(limits).budget
-        let space = NodeLoad.QueueSpace(budget: budget, left: budget - max(nodeLoad.queuedBytes, 0))
-        let allowance = tenants.backlogAllowance(tenant, space)
+        let budget = services.nodeLoad.queueSpace(limits).budget
+        let space = NodeLoad.QueueSpace(
+            budget: budget, left: budget - max(services.nodeLoad.queuedBytes, 0))
+        let allowance = services.tenants.backlogAllowance(tenant, space)
         terms.backlogBytesMax = allowance.queueBytesMax
         terms.tenantLevel = allowance.level(in: sendBuffer.versions.active)
     }
@@ -69,13 +65,13 @@ extension Worker {
         _ task: InsertTask
     ) {
         let (publish, tenant) = (trackers[tracker], task.tenant)
-        let policy = tenants.queuePolicy(tenant)
+        let policy = services.tenants.queuePolicy(tenant)
         let isForGroup = isForEssentialGroup(task)
         let salt = UInt64(tenant.index) | (isForGroup ? 1 << 32 : 0)
-        let key = clientID.withUnsafeBytes { hash.hash($0, salt: salt) }
+        let key = clientID.withUnsafeBytes { services.hash.hash($0, salt: salt) }
         if receiver == .sink, storedBackpressure[key] == nil {
             events.report(.overflowed, tenant, client: key) {
-                record(tenant, Array(clientID), because: .sinkHoldsPublishers) {
+                services.record(tenant, Array(clientID), because: .sinkHoldsPublishers) {
                     .session(.overflowed(isOldest: false, dropCount: 0))
                 }
             }
@@ -84,29 +80,34 @@ extension Worker {
             storedBackpressure[key]
             ?? StoredQueueDelays(
                 key: key,
-                name: SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID)),
+                name: SessionName(
+                    tenant: services.tenants.name(of: tenant), clientID: Array(clientID)),
                 tenant: tenant, isForEssentialGroup: isForGroup)
         publish.pointee.remaining += 1
-        isolation.recordDelay(of: publish, queue: key, tenants, &timers, now: now)
+        services.isolation.recordDelay(
+            of: publish, queue: key, services.tenants, &services.timers, now: now)
         let waitsWhileFull =
             FullQueueRule.holds(policy.whenFull, receiver)
-            && publish.pointee.origin.canBeHeld(sessions)
+            && publish.pointee.origin.canBeHeld(services.sessions)
         let deadline = policy.acknowledgementDeadline(from: now)
         storedBackpressure.delay(
-            tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull, &timers,
+            tracker, for: delays, deadline: deadline, waitsWhileFull: waitsWhileFull,
+            &services.timers,
             now: now)
     }
 
     func storedDelaysTimerFired(_ key: UInt64) {
         guard let delays = storedBackpressure[key] else { return }
         delays.timer = .none
-        let policy = tenants.queuePolicy(delays.tenant)
+        let policy = services.tenants.queuePolicy(delays.tenant)
         if policy.isolates, !delays.isForEssentialGroup,
             isEssential(delays.name, delays.tenant) == false
         {
             delays.stopHolding()
             let key = SubscriberKey(delays.tenant, clientID: delays.name.clientID)
-            if isolation.budgets.isolation(of: key, now: now) != nil { delays.stopDelaying() }
+            if services.isolation.budgets.isolation(of: key, now: now) != nil {
+                delays.stopDelaying()
+            }
         }
         let releasesAll = isDraining || delays.isStopped
         let (expired, missed) = delays.expire(at: releasesAll ? .distantFuture : now)
@@ -118,7 +119,7 @@ extension Worker {
         {
             delays.beginQuery()
         }
-        storedBackpressure.scheduleQuery(delays, &timers, now: now)
+        storedBackpressure.scheduleQuery(delays, &services.timers, now: now)
         for tracker in expired { fanOutLegDone(tracker) }
     }
 
@@ -127,18 +128,19 @@ extension Worker {
         _ name: SessionName, timeout: ProgressQuery.Timeout? = nil, _ operation: Operation
     ) -> Bool {
         let tenant = name.tenant.withRawSpan { TenantName(bytes: $0) }
-        let allowance = backlogAllowance(tenant.flatMap { tenants.slot(of: $0) })
+        let allowance = services.backlogAllowance(tenant.flatMap { services.tenants.slot(of: $0) })
         let query = ProgressQuery(
             session: name, backlogBytesMax: allowance.queueBytesMax,
             tenantLevel: allowance.level(in: sendBuffer.versions.active), timeout: timeout)
-        return sendQuery(
+        return services.sendQuery(
             .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }
 
     func handleProgressResponse(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
-        let deadline = tenants.queuePolicy(delays.tenant).acknowledgementDeadline(from: now)
+        let deadline = services.tenants.queuePolicy(delays.tenant).acknowledgementDeadline(
+            from: now)
         let released = storedBackpressure.endQuery(
-            of: delays, progress, deadline: deadline, &timers, now: now)
+            of: delays, progress, deadline: deadline, &services.timers, now: now)
         for tracker in released { fanOutLegDone(tracker) }
     }
 
@@ -151,19 +153,6 @@ extension Worker {
         }
         if let request = ForgetSourcesCommand(requestIn: message) { return survey.add(request) }
         if let step = HandOverCommand(requestIn: message) { return returnToGroups(step) }
-        propose(message)
-    }
-
-    /// Proposes a command on behalf of an inbox leader that runs on this worker. These commands are
-    /// idempotent.
-    func propose(_ message: LeaderCommandMessage) {
-        let key = InboxKeys.bucketStart(message.bucket)
-        // Drop the command if leadership was lost: the new leader decides for itself which commands
-        // it needs.
-        guard !isDraining, host.isLeading(.inbox, at: key) else { return }
-        let isAccepted = propose(.inbox, key, .leaderCommand(message)) {
-            $0.append(message.command)
-        }
-        if !isAccepted { retryLater(.leaderCommand(message)) }
+        services.propose(message)
     }
 }

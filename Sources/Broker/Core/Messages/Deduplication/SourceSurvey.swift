@@ -16,13 +16,15 @@ final class SourceSurvey {
         var hasSeenSources = false
     }
 
-    @OwningWorker var worker: Worker
+    private let services: WorkerServices
     private var waiting = Requests()
     /// Nil between surveys.
     private var served: Requests?
     private var pending = PendingSources()
     /// The start of the next range to query; nil once all have responded.
     private var nextBucket: UInt16?
+
+    init(_ services: WorkerServices) { self.services = services }
 
     func add(_ request: ForgetSourcesCommand) {
         if waiting.names.insert(request.session).inserted { waiting.queues.append(request) }
@@ -41,17 +43,19 @@ final class SourceSurvey {
         waiting = Requests()
         pending = PendingSources()
         // Older nodes do not know the query, so only the grace period protects the marks then.
-        advance(to: worker.sendBuffer.versions.active.keepsMarksUntilDone ? 0 : nil)
+        advance(to: services.sendBuffer.versions.active.keepsMarksUntilDone ? 0 : nil)
     }
 
     private func advance(to bucket: UInt16?) {
         nextBucket = bucket
         guard let bucket else {
-            return wake(after: worker.options.fanOut.deduplication.gracePeriod)
+            return wake(after: services.options.fanOut.deduplication.gracePeriod)
         }
         let key = InboxKeys.bucketStart(bucket)
         let query = InboxQuery.pendingSources.encoded
-        if worker.isDraining || !worker.sendQuery(.inbox, key, .sourceSurvey, query) { receive([]) }
+        if services.isDraining || !services.sendQuery(.inbox, key, .sourceSurvey, query) {
+            receive([])
+        }
     }
 
     /// The pause after a failed query. A survey only frees space, so it can wait for an election.
@@ -69,7 +73,7 @@ final class SourceSurvey {
     func timerFired(_ seenSources: inout SeenSources) {
         guard nextBucket == nil else { return advance(to: nextBucket) }
         if let request = served?.queues.popLast() {
-            worker.propose(request.message(with: pending))
+            services.propose(request.message(with: pending))
             return wake(after: WorkerLimits.sliceInterval)
         }
         if served.take()?.hasSeenSources == true { seenSources.endSurvey(pending) }
@@ -77,7 +81,7 @@ final class SourceSurvey {
     }
 
     private func wake(after span: Duration) {
-        let due = worker.now + span
-        _ = worker.timers.schedule(at: due, token: 0, kind: TimerKind.sourceSurvey.rawValue)
+        let due = services.now + span
+        _ = services.timers.schedule(at: due, token: 0, kind: TimerKind.sourceSurvey.rawValue)
     }
 }

@@ -22,7 +22,9 @@ extension Worker {
         _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
-        guard let delayed = DelayedTopic(Array(whole[2...]), in: tenants[tenant], now: wallTime)
+        guard
+            let delayed = DelayedTopic(
+                Array(whole[2...]), in: services.tenants[tenant], now: wallTime)
         else {
             return refusePublish(packet, whole, .delayInvalid, session)
         }
@@ -37,7 +39,8 @@ extension Worker {
             guard let origin = origin(of: packet, topic, session) else { return }
             withMessage(packet, nil, topic, bytes, session) { message in
                 message.withStamps(
-                    tenants[tenant].pointee.settings.stamps, user: session.pointee.principal
+                    services.tenants[tenant].pointee.settings.stamps,
+                    user: session.pointee.principal
                 ) {
                     let command = delayed.command(
                         for: &$0, of: storedIdentity(session), on: address.node,
@@ -61,14 +64,15 @@ extension Worker {
     {
         if !sendBuffer.versions.active.hasDelayedMessages {
             dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
-        } else if nodeLoad.isDiskFull {
+        } else if services.nodeLoad.isDiskFull {
             dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)
-        } else if !mayGrow(tenant) {
+        } else if !services.mayGrow(tenant) {
             dropDelayed(command.envelope, tenant, .memoryPressure, .memoryShare)
-        } else if !backlogAllowance(tenant).hasRoom(
-            besidesDelayed: tenants[tenant].pointee.account[.delayed])
+        } else if !services.backlogAllowance(tenant).hasRoom(
+            besidesDelayed: services.tenants[tenant].pointee.account[.delayed])
         {
-            dropDelayed(command.envelope, tenant, .queueBudget, backlogAllowance(tenant).cause)
+            dropDelayed(
+                command.envelope, tenant, .queueBudget, services.backlogAllowance(tenant).cause)
         } else {
             return true
         }
@@ -79,7 +83,7 @@ extension Worker {
     func store(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin) {
         let weight = 1 + command.envelope.count / WorkerLimits.storedBytesPerEntry
         let charge = chargeStored(weight, to: tenant)
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(command.shard), .delay(command, tenant, origin, charge),
             InboxCommand.delay(command).encode)
         if !isAccepted { delayStored(command, tenant, origin, charge, .unavailable, nil) }
@@ -106,24 +110,26 @@ extension Worker {
 
     /// Publishes a delayed message that is due, unless its user has lost the right to.
     func startDelayed(_ task: OutboxTask, _ tenant: TenantSlot) {
-        guard let stored = task.ready?.record, port.hasCurrentAccessRules else {
+        guard let stored = task.ready?.record, services.port.hasCurrentAccessRules else {
             return putBack(task)
         }
         let envelope = MessageEnvelope(stored)
         stored[envelope.recordOffset...].withUnsafeBytes {
             var message = Message(record: $0, tenant: tenant)
-            message.publishedAt = messageTime
-            message.wallOffset = clock.wallOffset
+            message.publishedAt = services.messageTime
+            message.wallOffset = services.clock.wallOffset
             guard let verdict = verdict(onDelayed: message, envelope, task) else { return }
             if case .failed(let reason) = verdict {
                 let publisher = Array(message.publisher)
                 events.report(.accessControlError, tenant) {
-                    record(tenant, publisher) { .access(.accessControlError(cause: reason)) }
+                    services.record(tenant, publisher) {
+                        .access(.accessControlError(cause: reason))
+                    }
                 }
             }
             let isOldest = outboxQueues.postponed.isOldest(
                 task.source, of: message.publisherHash, fingerprint: BucketHash.hash(stored),
-                now: messageTime)
+                now: services.messageTime)
             switch applyErrorPolicy(to: verdict, tenant) {
             case .allowed where isOldest:
                 outboxQueues.postponed.finish(task.source, of: message.publisherHash)
@@ -144,7 +150,7 @@ extension Worker {
     private func postpone(_ message: borrowing Message, _ envelope: [UInt8], _ task: OutboxTask) {
         let dueAt = outboxQueues.postponed.postpone(
             task.source, of: message.publisherHash, fingerprint: BucketHash.hash(envelope),
-            now: messageTime)
+            now: services.messageTime)
         guard let dueAt else { return putBack(task) }
         let command = DelayCommand(
             tenant: task.publisher.tenant, topic: Array(message.topicName), dueAt: dueAt,

@@ -23,7 +23,7 @@ extension Worker {
     func deliver(_ message: inout Message, _ options: Delivery, to session: SessionHandle) {
         guard session.pointee.phase == .live else {
             if session.pointee.phase != .subscribing {
-                drop(.sessionClosed, message, session)
+                services.drop(.sessionClosed, message, session)
             } else if permitsDelivery(message, options.qos, session) {
                 enqueue(&message, options, session)
             }
@@ -31,7 +31,7 @@ extension Worker {
         }
         guard permitsDelivery(message, options.qos, session) else { return }
         if message.retainVersion != 0, wasReplayed(message, options.qos, session) { return }
-        if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
+        if session.pointee.flags.contains(.metersFanOut), services.exceedsFanOut(message, session) {
             return
         }
         if options.qos == .atMostOnce, !session.pointee.mustQueueQoS0 {
@@ -40,7 +40,7 @@ extension Worker {
         }
         let canSendNow =
             options.qos != .atMostOnce && session.pointee.windows.queue.isEmpty
-            && session.pointee.windows.hasSendQuota && !isOutputBlocked(session)
+            && session.pointee.windows.hasSendQuota && !services.isOutputBlocked(session)
         if canSendNow {
             var options = options
             options.packetID = session.pointee.windows.openOutbound(options.qos)
@@ -67,26 +67,26 @@ extension Worker {
     func isTooSlow(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
         guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
             session.pointee.pause.isFor(.outputBacklog)
-                || output.isAbove(
-                    output.memory.isFull(session.pointee.tenant)
+                || services.output.isAbove(
+                    services.output.memory.isFull(session.pointee.tenant)
                         ? OutputBacklogs.bytesMin
                         : WorkerLimits.outputQoS0Max + session.pointee.outputAllowance, session)
         else { return false }
-        reportSlowConsumer(session)
-        drop(
+        services.reportSlowConsumer(session)
+        services.drop(
             .slowConsumer, message, session,
-            because: output.memory.isFull(session.pointee.tenant)
-                ? memoryVerdict(session.pointee.tenant).cause : nil)
+            because: services.output.memory.isFull(session.pointee.tenant)
+                ? services.memoryVerdict(session.pointee.tenant).cause : nil)
         return true
     }
 
     /// Writes a PUBLISH. Returns false if the message was dropped because it has expired or exceeds
     /// the client's maximum packet size.
     func write(_ message: inout Message, _ options: Delivery, to session: SessionHandle) -> Bool {
-        let expiry = message.remainingSeconds(messageTime)
+        let expiry = message.remainingSeconds(services.messageTime)
         // A QoS 2 message that has already been sent does not expire [MQTT-4.3.3-7].
         if expiry == 0, !options.dup || options.qos != .exactlyOnce {
-            drop(.expired, message, session)
+            services.drop(.expired, message, session)
             return false
         }
         let version = session.pointee.windows.version
@@ -100,8 +100,8 @@ extension Worker {
             ? writeCopy(&message, options, variant, expiry, session)
             : writeUnshared(&message, options, expiry, version, session)
         guard isWritten else { return false }
-        recordPushed(message, options, session)
-        recordDeliveryLatency(message, options, session)
+        services.recordPushed(message, options, session)
+        services.recordDeliveryLatency(message, options, session)
         if options.qos != .atMostOnce {
             let bytes = message.topic.count &+ message.forwarded.count &+ message.payload.count
             session.pointee.windows.pacer.recordSent(bytes: bytes, now: now)
@@ -120,14 +120,14 @@ extension Worker {
             dropOversize(message, session)
             return false
         }
-        let destination = output.reserve(frame.count, session)
+        let destination = services.output.reserve(frame.count, session)
         frame.copy(to: destination)
         if options.qos != .atMostOnce {
             destination.storeBytes(
                 of: options.packetID.bigEndian, toByteOffset: frame.packetIDOffset,
                 as: UInt16.self)
         }
-        output.wrote(frame.count, messages: 1, session)
+        services.output.wrote(frame.count, messages: 1, session)
         recordOutput(session, frame.count)
         return true
     }
@@ -230,7 +230,7 @@ extension Worker {
                 return false
             }
             let inPlace = byReference ? encoding.headerSize : encoding.totalSize
-            let destination = output.reserve(inPlace, session)
+            let destination = services.output.reserve(inPlace, session)
             encoding.writeHeader(
                 to: destination, topic: topic, forwarded: message.forwarded,
                 subscriptionIDs: identifiers)
@@ -238,7 +238,7 @@ extension Worker {
                 (destination + encoding.headerSize).copyMemory(
                     from: payload, byteCount: message.payload.count)
             }
-            output.wrote(inPlace, messages: 1, session)
+            services.output.wrote(inPlace, messages: 1, session)
             if byReference { writeLargePayload(&message, session) }
             recordOutput(session, encoding.totalSize)
             return true
@@ -256,15 +256,15 @@ extension Worker {
             return beginDownload(download, payload: payload, session)
         }
         let connection = session.pointee.connection
-        output.settle(session, shared: payload, isShared: isFanOut || message.hasRecord)
+        services.output.settle(session, shared: payload, isShared: isFanOut || message.hasRecord)
         var unsent = payload.count
         if unsent >= WorkerLimits.directPayloadMin, !isFanOut, !message.hasRecord {
-            unsent -= port.sendNow(connection, payload)
+            unsent -= services.port.sendNow(connection, payload)
         }
         guard unsent > 0 else { return }
         let record = message.record()
-        output.memory.charge(record, to: session.pointee.tenant)
-        port.appendShared(connection, record, record.count - unsent..<record.count)
+        services.output.memory.charge(record, to: session.pointee.tenant)
+        services.port.appendShared(connection, record, record.count - unsent..<record.count)
     }
 
     /// The two length bytes of an empty topic, used when an alias identifies the topic.
@@ -276,16 +276,16 @@ extension Worker {
     private func recordOutput(_ session: SessionHandle, _ count: Int) {
         metrics.publishesOut &+= 1
         metrics.bytesOut &+= UInt64(count)
-        if session.pointee.flags.contains(.metersOutput) { meterOutput(count, session) }
+        if session.pointee.flags.contains(.metersOutput) { services.meterOutput(count, session) }
         checkOutput(session)
     }
 
     @inline(__always)
     func checkOutput(_ session: SessionHandle) {
         if !session.pointee.flags.contains(.outputFull),
-            output.isAbove(WorkerLimits.outputHighWatermark, session)
+            services.output.isAbove(WorkerLimits.outputHighWatermark, session)
         {
-            recordStalled(session)
+            services.recordStalled(session)
         }
     }
 
@@ -295,7 +295,7 @@ extension Worker {
         guard session.pointee.flags.contains(.hasAliases), let cold = session.pointee.cold else {
             return .none
         }
-        return cold.outboundAliases?.choose(message.topicName, hash) ?? .none
+        return cold.outboundAliases?.choose(message.topicName, services.hash) ?? .none
     }
 
     // MARK: Queue of a transient session
@@ -303,10 +303,10 @@ extension Worker {
     /// Appends a message to a transient session's queue. If the queue is full, applies the tenant's
     /// slow consumer policy.
     private func enqueue(_ message: inout Message, _ options: Delivery, _ session: SessionHandle) {
-        let settings = tenants[session.pointee.tenant]
+        let settings = services.tenants[session.pointee.tenant]
         let record = message.record()
         let policy = settings.pointee.settings.slowConsumerPolicy
-        let queue = tenants.queuePolicy(session.pointee.tenant)
+        let queue = services.tenants.queuePolicy(session.pointee.tenant)
         let isQoS0 = options.qos == .atMostOnce
         if isQoS0
             ? queue.isFullForQoS0(session, adding: record.count)
@@ -314,25 +314,26 @@ extension Worker {
         {
             switch isQoS0 && policy.slowsPublishers ? .dropNewest : policy {
             case .dropNewest:
-                recordOverflow(session, isOldest: false)
-                drop(.overflow, message, session)
+                services.recordOverflow(session, isOldest: false)
+                services.drop(.overflow, message, session)
                 return
             case .dropOldest:
                 dropOldest(session, adding: record.count)
                 guard !queue.isFull(session, adding: record.count) else {
-                    recordOverflow(session, isOldest: false)
-                    drop(.overflow, message, session)
+                    services.recordOverflow(session, isOldest: false)
+                    services.drop(.overflow, message, session)
                     return
                 }
             case .disconnect, .backpressure, .hold, .isolate:
-                recordOverflow(session, isOldest: false)
-                drop(.overflow, message, session)
-                cleanBackpressure.disconnectLater(session.ref, because: DropReason.overflow.cause)
+                services.recordOverflow(session, isOldest: false)
+                services.drop(.overflow, message, session)
+                services.cleanBackpressure.disconnectLater(
+                    session.ref, because: DropReason.overflow.cause)
                 return
             }
         }
         record.retain()
-        output.memory.recordEnqueued(record, session.pointee.tenant)
+        services.output.memory.recordEnqueued(record, session.pointee.tenant)
         session.pointee.windows.enqueue(
             QueuedMessage(
                 record: record, qos: options.qos, retain: options.retain,
@@ -343,7 +344,9 @@ extension Worker {
         {
             session.pointee.flags.insert(.reportedNearlyFull)
             let count = session.pointee.windows.queue.count
-            report(.queueNearlyFull, session) { .session(.queueNearlyFull(queuedMessages: count)) }
+            services.report(.queueNearlyFull, session) {
+                .session(.queueNearlyFull(queuedMessages: count))
+            }
         }
         if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session) }
     }
@@ -351,17 +354,20 @@ extension Worker {
     /// Drops the oldest queued messages until a new one of `size` bytes fits. Drops none if it can
     /// never fit.
     private func dropOldest(_ session: SessionHandle, adding size: Int) {
-        let settings = tenants[session.pointee.tenant]
+        let settings = services.tenants[session.pointee.tenant]
         guard size <= settings.pointee.settings.sessionQueueBytesMax else { return }
-        let queue = tenants.queuePolicy(session.pointee.tenant)
+        let queue = services.tenants.queuePolicy(session.pointee.tenant)
         while queue.isFull(session, adding: size), !session.pointee.windows.queue.isEmpty {
-            recordOverflow(session, isOldest: true)
+            services.recordOverflow(session, isOldest: true)
             let oldest = session.pointee.windows.dequeue()
-            if oldest.flight != 0 { groupAcknowledgements.discardWaiting(oldest.flight, session) }
-            output.memory.recordDequeued(bytes: oldest.record.count, session.pointee.tenant)
+            if oldest.flight != 0 {
+                services.groupAcknowledgements.discardWaiting(oldest.flight, session)
+            }
+            services.output.memory.recordDequeued(
+                bytes: oldest.record.count, session.pointee.tenant)
             let message = Message(
                 record: oldest.record.bytes, tenant: session.pointee.tenant, block: oldest.record)
-            drop(.overflow, message, session)
+            services.drop(.overflow, message, session)
             oldest.releaseAll()
         }
     }
@@ -378,7 +384,9 @@ extension Worker {
             return
         }
         guard permitsDelivery(message, queued.qos, session) else {
-            if queued.flight != 0 { groupAcknowledgements.discardWaiting(queued.flight, session) }
+            if queued.flight != 0 {
+                services.groupAcknowledgements.discardWaiting(queued.flight, session)
+            }
             return
         }
         if queued.flight != 0, let share = session.pointee.cold?.share,
@@ -396,41 +404,6 @@ extension Worker {
 
     // MARK: Dropping
 
-    /// The only way to drop a message that is addressed to a client. Counts the drop by tenant and
-    /// reason, and emits an event if a sink wants it.
-    func drop(
-        _ reason: DropReason, _ message: borrowing Message, _ session: SessionHandle,
-        because cause: @autoclosure () -> EventCause? = nil
-    ) {
-        let name = message.topicName
-        let size = message.payload.count
-        let qos = message.qos
-        let kind: EventKind =
-            qos == .atMostOnce
-            ? .qos0Dropped : qos == .atLeastOnce ? .qos1Dropped : .qos2Dropped
-        // A mosquitto ACL allows broad subscriptions and filters their messages at delivery, so
-        // such a drop is routine.
-        let isRoutine =
-            reason == .noSubPermission && session.pointee.access?.permissions?.format == .mosquitto
-        countDrop(
-            reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash,
-            isRoutine: isRoutine
-        ) {
-            let topic = String(decoding: name, as: UTF8.self)
-            let filter = filters.matchedFilter(name, session)
-            return record(session, because: cause()) {
-                switch qos {
-                case .atMostOnce:
-                    .push(.qos0Dropped(topic: topic, filter: filter, size: size, reason: reason))
-                case .atLeastOnce:
-                    .push(.qos1Dropped(topic: topic, filter: filter, size: size, reason: reason))
-                case .exactlyOnce:
-                    .push(.qos2Dropped(topic: topic, filter: filter, size: size, reason: reason))
-                }
-            }
-        }
-    }
-
     func dropOversize(_ message: borrowing Message, _ session: SessionHandle) {
         // A replay has queued it for an earlier connection, which accepted larger packets.
         if session.pointee.windows.isStored, QueueRole(message.publisher).publishesReplays {
@@ -441,10 +414,10 @@ extension Worker {
 
     func countOversize(_ message: borrowing Message, _ session: SessionHandle) {
         let size = message.payload.count
-        report(.oversizePacketDropped, session) {
+        services.report(.oversizePacketDropped, session) {
             .packet(.oversizePacketDropped(packetType: "PUBLISH", size: size))
         }
-        drop(
+        services.drop(
             .oversize, message, session,
             because: EventCause(
                 "the message is too large for the subscriber, whose Maximum Packet Size is "

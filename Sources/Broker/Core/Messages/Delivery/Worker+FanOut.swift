@@ -10,7 +10,7 @@ import Policy
 /// turn's mail, and persistent sessions get one command per range.
 extension Worker {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
-        recordDisted(&message, plan)
+        services.recordDisted(&message, plan)
         guard !plan.isEmpty else {
             if !ReservedTopics.isBrokerStatistic(message.topicName) { metrics.unmatched &+= 1 }
             if case .none = origin { return }
@@ -22,25 +22,25 @@ extension Worker {
         if case .outbox = origin { progress.waits = true }
         progress.source = PublishSource(
             plan: plan, publisher: message.publisherHash, tenant: message.tenant)
-        if isolation.plans.isObserving {
-            isolation.plans.observe(message, plan, now: now)
+        if services.isolation.plans.isObserving {
+            services.isolation.plans.observe(message, plan, now: now)
             progress.topicHash = BucketHash.hash(message.topicName)
         }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
-        let isDiskFull = mayStore && nodeLoad.isDiskFull
+        let isDiskFull = mayStore && services.nodeLoad.isDiskFull
         if isDiskFull {
             if refusesToStore(&message, plan, origin) { return }
-            progress.reserve = takeReserve(for: message, plan, origin)
+            progress.reserve = services.takeReserve(for: message, plan, origin)
         }
         let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
         if isBroadcast, refusesBroadcast(&message, plan, &progress) { return }
         var isQueued = false
-        if !plan.stored.isEmpty, isDiskFull, isDroppedOnFullDisk(message, progress) {
+        if !plan.stored.isEmpty, isDiskFull, services.isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)
         } else if !plan.stored.isEmpty {
             var receivers = StoredReceivers(
                 plan, publisherHash: message.publisherHash,
-                tenant: tenants.nameBytes(of: message.tenant)
+                tenant: services.tenants.nameBytes(of: message.tenant)
             )
             isQueued =
                 (plan.stored.count > fanOuts.stored.queueAbove
@@ -55,19 +55,20 @@ extension Worker {
             endNewestFanOut(.publish(track(&progress)))
         }
         if !plan.groups.isEmpty {
-            let most = tenants[message.tenant].pointee.settings.groupFanoutMax
+            let most = services.tenants[message.tenant].pointee.settings.groupFanoutMax
             for index in 0..<min(plan.groups.count, most) {
                 share(&message, plan, index, origin, &progress)
             }
             if plan.groups.count > most { shareBeyondLimit(most, &message, plan, &progress) }
         }
-        if let delayed = cleanBackpressure.takeCurrent() {
+        if let delayed = services.cleanBackpressure.takeCurrent() {
             if origin.isWill {
-                cleanBackpressure.seal(delayed, .nobody)
+                services.cleanBackpressure.seal(delayed, .nobody)
             } else {
                 let tracker = track(&progress)
-                isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
-                cleanBackpressure.seal(delayed, .publish(tracker))
+                services.isolation.recordDelay(
+                    of: trackers[tracker], services.tenants, &services.timers, now: now)
+                services.cleanBackpressure.seal(delayed, .publish(tracker))
             }
         }
         if progress.tracker == nil { finish(origin, .success) }
@@ -97,9 +98,9 @@ extension Worker {
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
         frames.removeAll()
-        recordDelivered(message.tenant, tokens.count)
+        services.recordDelivered(message.tenant, tokens.count)
         if tokens.count == 1 {
-            let subscribers = filters.subscribers(FilterToken(tokens[0]))
+            let subscribers = services.filters.subscribers(FilterToken(tokens[0]))
             if subscribers.count > sliceAbove {
                 let verdict = sliceIfNeeded(&message, tokens, subscribers)
                 if verdict != .now { return verdict }
@@ -121,7 +122,7 @@ extension Worker {
     ) {
         let isShared = isFanOut || message.original.variant >= 0
         let isPlain = message.expirySeconds == nil && message.retainVersion == 0
-        if isShared, isPlain, !authorizations.isReauthorizing, !tenants.isAnyDebugged {
+        if isShared, isPlain, !authorizations.isReauthorizing, !services.tenants.isAnyDebugged {
             deliverCopies(&message, subscribers)
         } else {
             for subscriber in subscribers { deliver(&message, to: subscriber) }
@@ -138,7 +139,7 @@ extension Worker {
         var copied = 0
         var copiedBytes = 0
         for subscriber in subscribers {
-            let session = sessions[subscriber.session]
+            let session = services.sessions[subscriber.session]
             let options = SubscriptionOptions(rawValue: subscriber.options)
             let qos = min(message.qos, options.maximumQoS)
             guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
@@ -160,15 +161,16 @@ extension Worker {
                 dropOversize(message, session)
                 continue
             }
-            frame.copy(to: output.reserve(frame.count, session))
-            output.wrote(frame.count, messages: 1, session)
+            frame.copy(to: services.output.reserve(frame.count, session))
+            services.output.wrote(frame.count, messages: 1, session)
             copied &+= 1
             copiedBytes &+= frame.count
             checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(copied)
         metrics.bytesOut &+= UInt64(copiedBytes)
-        metrics.latency.recordDeliveries(copied, publishedAt: message.publishedAt, now: messageTime)
+        metrics.latency.recordDeliveries(
+            copied, publishedAt: message.publishedAt, now: services.messageTime)
         events.count(.qos0Pushed, message.tenant, by: copied)
     }
 
@@ -176,7 +178,7 @@ extension Worker {
     private func deliver(_ message: inout Message, to subscriber: Subscriber) {
         let options = SubscriptionOptions(rawValue: subscriber.options)
         if options.noLocal,
-            sessions[subscriber.session].pointee.publisherHash == message.publisherHash
+            services.sessions[subscriber.session].pointee.publisherHash == message.publisherHash
         {
             return
         }
@@ -184,7 +186,7 @@ extension Worker {
             qos: min(message.qos, options.maximumQoS),
             retain: options.retainAsPublished && message.retain,
             subscriptionIDs: SubscriptionIDs(one: subscriber.subscriptionID))
-        deliver(&message, delivery, to: sessions[subscriber.session])
+        deliver(&message, delivery, to: services.sessions[subscriber.session])
     }
 
     /// Delivers a message that matches several filters. A session that subscribes to more than one
@@ -195,8 +197,8 @@ extension Worker {
     ) -> FanOutVerdict {
         merging.begin()
         for token in tokens {
-            for subscriber in filters.subscribers(FilterToken(token)) {
-                let session = sessions[subscriber.session]
+            for subscriber in services.filters.subscribers(FilterToken(token)) {
+                let session = services.sessions[subscriber.session]
                 let options = SubscriptionOptions(rawValue: subscriber.options)
                 if options.noLocal, session.pointee.publisherHash == message.publisherHash {
                     continue
@@ -217,7 +219,7 @@ extension Worker {
                 qos: min(message.qos, entry.maximumQoS),
                 retain: entry.retainAsPublished && message.retain,
                 subscriptionIDs: merging.subscriptionIDs(entry))
-            deliver(&message, delivery, to: sessions[entry.session])
+            deliver(&message, delivery, to: services.sessions[entry.session])
             delivery.subscriptionIDs.free()
         }
         return .now
@@ -233,7 +235,7 @@ extension Worker {
         _ message: inout Message, _ plan: RoutePlan, to address: PlanDestination,
         _ progress: inout FanOutProgress
     ) {
-        if cluster.isLost(address.address.node) { return }
+        if services.cluster.isLost(address.address.node) { return }
         let tokens = plan.otherTokens
         var first = Int(address.firstToken)
         let end = first + Int(address.tokenCount)
@@ -252,7 +254,7 @@ extension Worker {
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>, to address: WorkerAddress,
         isFirst: Bool, _ progress: inout FanOutProgress
     ) {
-        if !progress.waits, isCrowded(address) {
+        if !progress.waits, services.isCrowded(address) {
             dropBeforeReceivers(.mailboxFull, message, tokens.count)
             return
         }
@@ -307,7 +309,7 @@ extension Worker {
         block.bytes.patch(bigEndian: UInt32(size), at: start)
         block.hasDeliveries = true
         block.uncheckedBytesLeft &-= size
-        if block.uncheckedBytesLeft < 0 { pauseIfMailBehind(block, size: size) }
+        if block.uncheckedBytesLeft < 0 { services.pauseIfMailBehind(block, size: size) }
         guard progress.waits else { return }
         if let message {
             awaited.append(track(&progress), to: address, returning: message)
@@ -327,9 +329,9 @@ extension Worker {
         let publisher = message.publisher
         let tenant = message.tenant
         let client = message.publisherHash
-        countDrop(reason, kind: .messageDropped, tenant, count: count, client: client) {
+        services.countDrop(reason, kind: .messageDropped, tenant, count: count, client: client) {
             let topic = String(decoding: name, as: UTF8.self)
-            return record(tenant, [UInt8](publisher), because: cause) {
+            return services.record(tenant, [UInt8](publisher), because: cause) {
                 .session(.messageDropped(topic: topic, qos: qos, reason: reason))
             }
         }
@@ -339,7 +341,7 @@ extension Worker {
     /// has a subscriber left.
     func tenant(ofTokens tokens: UnsafeBufferPointer<UInt64>) -> TenantSlot? {
         for token in tokens {
-            if let tenant = filters.tenant(of: FilterToken(token)) {
+            if let tenant = services.filters.tenant(of: FilterToken(token)) {
                 return TenantSlot(Int32(bitPattern: tenant))
             }
         }
@@ -418,8 +420,8 @@ extension Worker {
     func acknowledgeDelivery(_ verdict: FanOutVerdict, to sender: WorkerAddress) {
         if verdict == .later {
             endNewestFanOut(deferResponse(to: sender))
-        } else if let delayed = cleanBackpressure.takeCurrent() {
-            cleanBackpressure.seal(delayed, deferResponse(to: sender))
+        } else if let delayed = services.cleanBackpressure.takeCurrent() {
+            services.cleanBackpressure.seal(delayed, deferResponse(to: sender))
         } else {
             awaited.countReceived(from: sender)
         }
@@ -475,10 +477,10 @@ extension Worker {
 
     func fanOutLegDone(_ tracker: TrackerRef) {
         guard let done = trackers.finishLeg(of: tracker) else { return }
-        if done.delayedPlan != 0 { isolation.plans.endDelay(done.delayedPlan, now: now) }
+        if done.delayedPlan != 0 { services.isolation.plans.endDelay(done.delayedPlan, now: now) }
         // Once others have moved on, a backlog that grew offline must not delay them on its return.
-        if done.missedBy != 0, let full = isolation.takeBypassed(by: done),
-            !isolation.budgets.isSpent(full.key, now: now)
+        if done.missedBy != 0, let full = services.isolation.takeBypassed(by: done),
+            !services.isolation.budgets.isSpent(full.key, now: now)
         {
             _ = charge(full.key, clientID: full.clientID, hasBudget: false)
         }

@@ -13,7 +13,7 @@ import Policy
 extension Worker {
     /// Truncates `receivers` to the number of persistent sessions that the tenant's limits allow.
     func limitFanOut(_ receivers: inout [StoredReceiver], _ message: borrowing Message) {
-        let settings = tenants[message.tenant]
+        let settings = services.tenants[message.tenant]
         let most = settings.pointee.settings.persistentFanoutMax
         let topic = message.topicName
         let tenant = message.tenant
@@ -59,23 +59,25 @@ extension Worker {
 
     /// Whether the stored queue with this ID is essential, or may be.
     func isExempt(_ clientID: some Sequence<UInt8>, _ tenant: TenantSlot) -> Bool {
-        let policy = tenants.queuePolicy(tenant)
+        let policy = services.tenants.queuePolicy(tenant)
         guard policy.isolates, policy.hasEssentialSubscribers else { return false }
-        let name = SessionName(tenant: tenants.name(of: tenant), clientID: Array(clientID))
+        let name = SessionName(tenant: services.tenants.name(of: tenant), clientID: Array(clientID))
         return isEssential(name, tenant) != false
     }
 
     /// Meters a copy for a persistent session. If the tenant has exhausted its fan-out budget for
     /// this second, counts the drop and returns true.
     func exceedsStoredFanOut(_ size: Int, _ message: borrowing Message) -> Bool {
-        if take(.totalPersistentFanOutBytesPerSeconds, size, message.tenant) { return false }
+        if services.take(.totalPersistentFanOutBytesPerSeconds, size, message.tenant) {
+            return false
+        }
         let tenant = message.tenant
         let publisher = message.publisher
         let resource = ResourceType.totalPersistentFanOutBytesPerSeconds
-        countDrop(
+        services.countDrop(
             .resourceExhausted, kind: .outOfTenantResource, tenant, client: message.publisherHash
         ) {
-            record(tenant, [UInt8](publisher), because: resource.cause) {
+            services.record(tenant, [UInt8](publisher), because: resource.cause) {
                 .session(.outOfTenantResource(resource: resource))
             }
         }
@@ -89,9 +91,11 @@ extension Worker {
     ) {
         let tenant = message.tenant
         let publisher = message.publisher
-        countDrop(.fanoutLimit, kind: kind, tenant, count: count, client: message.publisherHash) {
+        services.countDrop(
+            .fanoutLimit, kind: kind, tenant, count: count, client: message.publisherHash
+        ) {
             let cause = EventCause(DropReason.fanoutLimit.cause.text, setting)
-            return record(tenant, [UInt8](publisher), because: cause) { .dist(event()) }
+            return services.record(tenant, [UInt8](publisher), because: cause) { .dist(event()) }
         }
     }
 }

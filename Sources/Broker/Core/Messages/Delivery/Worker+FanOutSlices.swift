@@ -32,19 +32,22 @@ extension Worker {
         let key = laneKey(message)
         let lane = fanOuts.lane(key)
         let mustWait = lane != nil || followsRetained(&message)
-        guard mustWait || subscribers.count > options.fanOut.receiversAtOnce else { return .now }
+        guard mustWait || subscribers.count > services.options.fanOut.receiversAtOnce else {
+            return .now
+        }
         if let last = lane?.tasks.last?.receivers,
             last.isSame(
-                subscribers, tokens, unsubscriptions: unsubscriptions,
-                { sessions.generation(at: $0) })
+                subscribers, tokens, unsubscriptions: services.unsubscriptions,
+                { services.sessions.generation(at: $0) })
         {
             return take(&message, key, last, sharing: true)
         }
         let receivers = FanOutReceivers(
-            tokens: tokens, count: subscribers.count, unsubscriptions: unsubscriptions)
+            tokens: tokens, count: subscribers.count, unsubscriptions: services.unsubscriptions)
         for (position, subscriber) in subscribers.enumerated() {
             receivers.set(
-                position, subscriber, generation: sessions.generation(at: subscriber.session))
+                position, subscriber,
+                generation: services.sessions.generation(at: subscriber.session))
         }
         return take(&message, key, receivers, sharing: false)
     }
@@ -57,9 +60,11 @@ extension Worker {
     ) -> FanOutVerdict {
         let key = laneKey(message)
         let mustWait = fanOuts.lane(key) != nil || followsRetained(&message)
-        guard mustWait || merging.count > options.fanOut.receiversAtOnce else { return .now }
+        guard mustWait || merging.count > services.options.fanOut.receiversAtOnce else {
+            return .now
+        }
         let receivers = FanOutReceivers(
-            tokens: tokens, count: merging.count, unsubscriptions: unsubscriptions)
+            tokens: tokens, count: merging.count, unsubscriptions: services.unsubscriptions)
         for position in 0..<merging.count {
             let entry = merging[position]
             let options = SubscriptionOptions(
@@ -70,20 +75,21 @@ extension Worker {
                 Subscriber(
                     session: entry.session, options: options.rawValue,
                     subscriptionID: entry.identifiers.0),
-                generation: sessions.generation(at: entry.session),
+                generation: services.sessions.generation(at: entry.session),
                 identifiers: entry.identifierCount > 1 ? merging.subscriptionIDs(entry) : nil)
         }
         return take(&message, key, receivers, sharing: false)
     }
 
     private func followsRetained(_ message: inout Message) -> Bool {
-        fanOuts.retained.contains(QueuedRetained.topic(of: &message, hash))
+        fanOuts.retained.contains(QueuedRetained.topic(of: &message, services.hash))
     }
 
     /// A hash collision is harmless: the colliding topics only wait for each other.
     private func laneKey(_ message: borrowing Message) -> UInt64 {
         if let earlier = fanOuts.publishers.queue(before: message) { return earlier }
-        return hash.hash(message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
+        return services.hash.hash(
+            message.topicName, salt: UInt64(UInt32(bitPattern: message.tenant.index)))
     }
 
     private func take(
@@ -92,19 +98,21 @@ extension Worker {
         let record = message.record()
         let size =
             record.count + WorkerLimits.fanOutTaskBytes + (sharing ? 0 : receivers.byteCount)
-        if fanOuts.byteCount + size > options.fanOut.bytesMax {
+        if fanOuts.byteCount + size > services.options.fanOut.bytesMax {
             if message.qos == .atMostOnce {
                 dropBeforeReceivers(.loopLate, message, receivers.count)
                 return .dropped
             }
-            while fanOuts.byteCount + size > options.fanOut.bytesMax, let lane = fanOuts.first {
+            while fanOuts.byteCount + size > services.options.fanOut.bytesMax,
+                let lane = fanOuts.first
+            {
                 metrics.fanOutsRushed &+= 1
                 while !lane.isEmpty { advance(lane, upTo: .max) }
             }
         }
         metrics.fanOutsSliced &+= 1
         let task = FanOutTask(&message, receivers: receivers, byteCount: size)
-        let retainedTopic = QueuedRetained.topic(of: &message, hash)
+        let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
         let lane = fanOuts.append(task, key, retainedTopic: retainedTopic)
         sliceAbove = 0
         if lane.tasks.count >= WorkerLimits.fanOutAheadMax { pauseCurrentPublisher(lane) }
@@ -113,10 +121,10 @@ extension Worker {
 
     /// Pauses the publisher whose packets are being read, because it is far ahead of its receivers.
     private func pauseCurrentPublisher(_ lane: FanOutQueue) {
-        guard let reading = input.reading else { return }
-        let session = sessions[reading]
+        guard let reading = services.input.reading else { return }
+        let session = services.sessions[reading]
         guard session.pointee.phase == .live else { return }
-        pauseInput(session, for: .fanOutQueue)
+        services.pauseInput(session, for: .fanOutQueue)
         let publisher = session.ref
         if !lane.held.contains(publisher) { lane.held.append(publisher) }
     }
@@ -131,10 +139,10 @@ extension Worker {
     /// work remains.
     func advanceFanOuts() -> Bool {
         guard !fanOuts.isEmpty else { return false }
-        var left = options.fanOut.slice
+        var left = services.options.fanOut.slice
         let part = max(
-            options.fanOut.slice / fanOuts.count,
-            min(options.fanOut.slice, WorkerLimits.fanOutPartMin))
+            services.options.fanOut.slice / fanOuts.count,
+            min(services.options.fanOut.slice, WorkerLimits.fanOutPartMin))
         var turns = fanOuts.count
         while left > 0, turns > 0, let lane = fanOuts.next() {
             left -= advance(lane, upTo: min(left, part))
@@ -163,19 +171,22 @@ extension Worker {
     private func finishTrain(_ lane: FanOutQueue) {
         // These have waited only for the batch. With one in each turn, they would never catch up.
         let following = lane.tasks[lane.batchMessageCount...]
-            .prefix { $0.receivers.count <= options.fanOut.receiversAtOnce && !$0.isBlocked }.count
+            .prefix {
+                $0.receivers.count <= services.options.fanOut.receiversAtOnce && !$0.isBlocked
+            }.count
         for task in lane.tasks[lane.batchMessageCount...].prefix(following) {
             deliverSlice(task, 0..<task.receivers.count)
         }
         let done = lane.takeCompletedBatch(following: following)
         fanOuts.finished(done, of: lane)
-        if fanOuts.isEmpty { sliceAbove = options.fanOut.receiversAtOnce }
+        if fanOuts.isEmpty { sliceAbove = services.options.fanOut.receiversAtOnce }
         for task in done {
             if task.delayed != nil, case .publish(let tracker) = task.end {
-                isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+                services.isolation.recordDelay(
+                    of: trackers[tracker], services.tenants, &services.timers, now: now)
             }
             if let delayed = task.delayed {
-                cleanBackpressure.seal(delayed, task.end)
+                services.cleanBackpressure.seal(delayed, task.end)
             } else {
                 endFanOut(task.end)
             }
@@ -188,9 +199,9 @@ extension Worker {
     private func resumePublishers(of lane: FanOutQueue) {
         let isShort = lane.tasks.count < WorkerLimits.fanOutAheadMax
         for publisher in exchange(&lane.held, with: []) {
-            guard let session = find(publisher) else { continue }
+            guard let session = services.find(publisher) else { continue }
             if isShort || fanOuts.publishers.queue(of: session.pointee.publisherHash) == nil {
-                resumeInput(session, from: .fanOutQueue)
+                services.resumeInput(session, from: .fanOutQueue)
             } else {
                 lane.held.append(publisher)
             }
@@ -209,16 +220,16 @@ extension Worker {
     private func deliverSlice(_ task: FanOutTask, _ range: Range<Int>) {
         var message = Message(
             record: task.record.bytes, tenant: task.tenant, block: task.record)
-        cleanBackpressure.swapCurrent(with: &task.delayed)
-        defer { cleanBackpressure.swapCurrent(with: &task.delayed) }
+        services.cleanBackpressure.swapCurrent(with: &task.delayed)
+        defer { services.cleanBackpressure.swapCurrent(with: &task.delayed) }
         frames.removeAll()
         isFanOut = true
         let receivers = task.receivers
-        let mayHaveLeft = receivers.unsubscriptions != unsubscriptions
+        let mayHaveLeft = receivers.unsubscriptions != services.unsubscriptions
         var start = range.lowerBound
         for position in range {
             let isHere = receivers.isStillSubscribed(
-                at: position, mayHaveLeft: mayHaveLeft, sessions, filters)
+                at: position, mayHaveLeft: mayHaveLeft, services.sessions, services.filters)
             let identifiers = isHere ? receivers.identifiers(at: position) : nil
             if isHere, identifiers == nil { continue }
             deliverAll(&message, receivers.subscribers(start..<position))
@@ -236,7 +247,7 @@ extension Worker {
         let delivery = Delivery(
             qos: min(message.qos, options.maximumQoS),
             retain: options.retainAsPublished && message.retain, subscriptionIDs: identifiers)
-        deliver(&message, delivery, to: sessions[subscriber.session])
+        deliver(&message, delivery, to: services.sessions[subscriber.session])
     }
 
     // MARK: Between workers
@@ -268,7 +279,8 @@ extension Worker {
         let message = awaited.firstReturn(from: sender)
         if let tracker = awaited.removeFirst(from: sender) {
             if trackers[tracker].pointee.origin.isWill { return fanOutLegDone(tracker) }
-            isolation.recordDelay(of: trackers[tracker], tenants, &timers, now: now)
+            services.isolation.recordDelay(
+                of: trackers[tracker], services.tenants, &services.timers, now: now)
             deferred.add(LostDelivery(tracker: tracker, message: message), at: sender, number)
         }
     }

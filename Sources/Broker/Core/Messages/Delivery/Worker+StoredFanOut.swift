@@ -40,18 +40,22 @@ extension Worker {
             }
             guard SinkQueueID.takes(id, topic: message.topicName, publisher: message.publisher)
             else { continue }
-            guard progress.waits || !nodeLoad.isDiskFull else {
+            guard progress.waits || !services.nodeLoad.isDiskFull else {
                 dropBeforeReceivers(.diskFull, message, 1)
                 continue
             }
             metrics.storedOut &+= 1
-            inserts.begin(
-                tenant: tenants.name(of: message.tenant), source: progress.origin.outboxSource,
-                expiry: message.remainingSeconds(messageTime),
+            services.inserts.begin(
+                tenant: services.tenants.name(of: message.tenant),
+                source: progress.origin.outboxSource,
+                expiry: message.remainingSeconds(services.messageTime),
                 terms: insertTerms(message.tenant, progress)
-                    .forSink(receiver, canHoldPublisher: progress.origin.canBeHeld(sessions)))
-            inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
-            inserts.forEach { propose($0, message.tenant, &progress, returning: nil, round: nil) }
+                    .forSink(
+                        receiver, canHoldPublisher: progress.origin.canBeHeld(services.sessions)))
+            services.inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
+            services.inserts.forEach {
+                propose($0, message.tenant, &progress, returning: nil, round: nil)
+            }
         }
         let count = list.count
         if count > 1, progress.hasSpace == nil {
@@ -68,7 +72,7 @@ extension Worker {
         let commands =
             client.map[.inbox].count * (receivers / slice + 1) + receivers
             / InboxLimits.receiversPerCommandMax
-        return backlogAllowance(message.tenant).fits(
+        return services.backlogAllowance(message.tenant).fits(
             size: message.recordSize, receivers: receivers, commands: commands)
     }
 
@@ -81,13 +85,13 @@ extension Worker {
     ) -> Bool {
         // Before `ClusterVersion.isolation`, the next connection could overtake a queued will.
         if progress.origin.isWill { return false }
-        let key = fanOuts.stored.key(for: message, hash)
+        let key = fanOuts.stored.key(for: message, services.hash)
         let size = message.payload.count
         let routes = plan.stored.count
         let isLarge =
             fanOuts.stored.isLarge(size: size, routes: routes, ranges: client.map[.inbox].count)
-            && isLogged(message, progress)
-        let retainedTopic = QueuedRetained.topic(of: &message, hash)
+            && services.isLogged(message, progress)
+        let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
         guard
             fanOuts.stored.mustQueue(key, routes: routes, payloadBytes: size, isLarge: isLarge)
                 || fanOuts.stored.retained.contains(retainedTopic)
@@ -97,8 +101,10 @@ extension Worker {
         plan.retain()
         if progress.waits { _ = track(&progress) }
         let task = StoredFanOut(&message, plan, receivers, progress, isLarge: isLarge)
-        if let reading = input.reading, beginYield(sessions[reading], for: .storedFanOut) {
-            task.publisher = sessions[reading].ref
+        if let reading = services.input.reading,
+            services.beginYield(services.sessions[reading], for: .storedFanOut)
+        {
+            task.publisher = services.sessions[reading].ref
         }
         let queue = fanOuts.stored.append(task, key, retainedTopic: retainedTopic, now: now)
         // Messages whose publishers cannot be paused have filled the queues.
@@ -111,21 +117,21 @@ extension Worker {
     /// Resumes publishers and proposes slices, for the tenants whose windows have room. Returns
     /// true if more could be done at once.
     func advanceStoredFanOuts() -> Bool {
-        var receiversLeft = options.fanOut.storedSlice
+        var receiversLeft = services.options.fanOut.storedSlice
         var publishersLeft = WorkerLimits.windowResumedPerTurn
         while receiversLeft > 0, publishersLeft > 0 {
             switch fanOuts.stored.windows.next(now: now) {
             case nil: return false
             case .publisher(let publisher):
                 publishersLeft -= 1
-                input.waitForTurn(publisher)
+                services.input.waitForTurn(publisher)
             case .topic(let queue):
                 if fanOuts.stored.suspendIfBlocked(queue) { continue }
                 let slice = storeSlice(of: queue)
                 receiversLeft -= max(slice.count, 1)
                 guard queue.first != nil else { continue }
                 fanOuts.stored.wait(queue, for: slice.ranges, now: now)
-                if fanOuts.stored.hasCommitting { largePackets.requestReview(now: now) }
+                if fanOuts.stored.hasCommitting { services.largePackets.requestReview(now: now) }
             }
         }
         return true
@@ -138,7 +144,7 @@ extension Worker {
         guard let task = queue.first else { return (0, []) }
         let record = task.record
         var message = Message(record: record.bytes, tenant: queue.tenant, block: record)
-        let settings = tenants[queue.tenant]
+        let settings = services.tenants[queue.tenant]
         let routes = task.plan.stored.count
         // The tenant's fan-out limits apply to the whole list of receivers.
         let mayBeLimited =
@@ -157,7 +163,7 @@ extension Worker {
         }
         fanOuts.stored.removeFirst(of: queue, now: now)
         task.plan.release()
-        if let publisher = task.publisher { input.waitForTurn(publisher) }
+        if let publisher = task.publisher { services.input.waitForTurn(publisher) }
         publishesRouted(of: task.orderKey)
         if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
         return slice
@@ -172,8 +178,9 @@ extension Worker {
             let count = collect(
                 sliceSize, of: &task.receivers, into: &list, &message, &task.progress)
             task.isLastSlice = count < sliceSize
-            task.steps = InsertSteps(list, tenant: tenants.nameBytes(of: message.tenant), client)
-            task.queueBytesMax = backlogAllowance(message.tenant).queueBytesMax
+            task.steps = InsertSteps(
+                list, tenant: services.tenants.nameBytes(of: message.tenant), client)
+            task.queueBytesMax = services.backlogAllowance(message.tenant).queueBytesMax
         }
         let step = task.steps.take(fanOuts.stored.commandsPerStep(size: task.record.count))
         store(

@@ -23,12 +23,13 @@ extension Worker {
     func reviewDelays(of id: UInt32) {
         let due =
             id == 0
-            ? isolation.plans.review(&timers, now: now) : [isolation.plans[id]].compactMap { $0 }
+            ? services.isolation.plans.review(&services.timers, now: now)
+            : [services.isolation.plans[id]].compactMap { $0 }
         for entry in due {
             if id == 0, entry.isHarmful(at: now) { chargeDelayers(of: entry) }
-            let name = tenants.name(of: entry.tenant)
+            let name = services.tenants.name(of: entry.tenant)
             let probes = entry.nextProbes(
-                own: address, tenantName: name, &isolation.delayers, now: now)
+                own: address, tenantName: name, &services.isolation.delayers, now: now)
             for probe in probes { send(probe, for: entry) }
         }
     }
@@ -36,14 +37,15 @@ extension Worker {
     private func send(_ probe: DelayedPlan.Probe, for entry: DelayedPlan) {
         switch probe {
         case .sessions(let worker, let tokens, let sample):
-            guard !cluster.isLost(worker.node) else { return }
+            guard !services.cluster.isLost(worker.node) else { return }
             IsolationMessage.probe(plan: entry.id, tokens: tokens, sample)
                 .send(from: address, to: worker, sendBuffer)
         case .queue(let clientID, let place):
-            let name = SessionName(tenant: tenants.name(of: entry.tenant), clientID: clientID)
+            let name = SessionName(
+                tenant: services.tenants.name(of: entry.tenant), clientID: clientID)
             let isGroup = QueueRole(clientID).hasMembers
             let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
-            _ = sendQuery(
+            _ = services.sendQuery(
                 .inbox, InboxKeys.routingKey(name),
                 .isolation(.probe(plan: entry.id, place, isGroup: isGroup)), query.encoded)
         }
@@ -52,15 +54,15 @@ extension Worker {
     // MARK: Charging
 
     private func recordWitness(_ id: UInt32, at place: DelayedPlan.Place?) {
-        if let entry = isolation.plans[id], entry.recordWitness(at: place, now: now) {
+        if let entry = services.isolation.plans[id], entry.recordWitness(at: place, now: now) {
             chargeDelayers(of: entry)
         }
     }
 
     private func chargeDelayers(of entry: DelayedPlan) {
-        let names = tenants[entry.tenant].pointee.settings.essentialSubscribers
+        let names = services.tenants[entry.tenant].pointee.settings.essentialSubscribers
         for (worker, tokens) in entry.suspects(own: address, names)
-        where !cluster.isLost(worker.node) {
+        where !services.cluster.isLost(worker.node) {
             IsolationMessage.charge(tokens: tokens, hasBudget: true)
                 .send(from: address, to: worker, sendBuffer)
         }
@@ -75,10 +77,11 @@ extension Worker {
     }
 
     private func chargeSessions(with tokens: [UInt64], hasBudget: Bool) {
-        let sharing = cleanBackpressure.delayingSessions(with: tokens, filters, sessions)
+        let sharing = services.cleanBackpressure.delayingSessions(
+            with: tokens, services.filters, services.sessions)
         for ref in sharing {
-            guard let session = find(ref) else { continue }
-            let policy = tenants.queuePolicy(session.pointee.tenant)
+            guard let session = services.find(ref) else { continue }
+            let policy = services.tenants.queuePolicy(session.pointee.tenant)
             guard policy.isolates, !policy.isEssential(session) else { continue }
             // A client that takes a new ID for each connection must not get a new budget.
             let origin = SubscriberKey(originOf: session)
@@ -86,7 +89,7 @@ extension Worker {
             if charge(
                 key, origin: origin, clientID: clientID, hasBudget: hasBudget)
             {
-                cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
+                services.cleanBackpressure.disconnectLater(ref, because: .subscriberIsolated)
             }
         }
     }
@@ -97,11 +100,12 @@ extension Worker {
         _ key: SubscriberKey, origin: SubscriberKey? = nil, clientID: [UInt8],
         hasBudget: Bool = true
     ) -> Bool {
-        let tenant = tenants[key.tenant]
+        let tenant = services.tenants[key.tenant]
         func debit(_ key: SubscriberKey, _ budgets: Int) -> DelayBudgets.Balance? {
             let budget = Duration.seconds(
                 budgets * tenant.pointee.settings.slowConsumerBudgetSeconds)
-            guard let balance = isolation.budgets.charge(key, budget: budget, now: now) else {
+            guard let balance = services.isolation.budgets.charge(key, budget: budget, now: now)
+            else {
                 return nil
             }
             let message = IsolationMessage.balance(
@@ -112,21 +116,23 @@ extension Worker {
             }
             return balance
         }
-        let wasSpent = isolation.budgets.isSpent(key, now: now)
+        let wasSpent = services.isolation.budgets.isSpent(key, now: now)
         var hasBudget = hasBudget && !wasSpent
         for case (let common?, let budgets) in [
             (SubscriberKey(allOf: key.tenant), IsolationLimits.commonBudgets), (origin, 1),
         ] where hasBudget {
             _ = debit(common, budgets)
-            hasBudget = !isolation.budgets.isSpent(common, now: now)
+            hasBudget = !services.isolation.budgets.isSpent(common, now: now)
         }
         guard let balance = debit(key, hasBudget ? 1 : 0) else {
-            return isolation.budgets.isolation(of: key, now: now) != nil
+            return services.isolation.budgets.isolation(of: key, now: now) != nil
         }
         guard balance.isIsolated, !wasSpent else { return balance.isIsolated }
         let seconds = Int(IsolationLimits.window.components.seconds)
         events.report(.subscriberIsolated, key.tenant, client: key.hash) {
-            record(key.tenant, clientID) { .session(.subscriberIsolated(seconds: seconds)) }
+            services.record(key.tenant, clientID) {
+                .session(.subscriberIsolated(seconds: seconds))
+            }
         }
         return true
     }
@@ -138,16 +144,16 @@ extension Worker {
     func isEssential(
         _ name: SessionName, _ tenant: TenantSlot, missed: TrackerRef? = nil
     ) -> Bool? {
-        let known = tenants.queuePolicy(tenant).isEssential(
-            name.clientID, tenant, isolation.essential)
+        let known = services.tenants.queuePolicy(tenant).isEssential(
+            name.clientID, tenant, services.isolation.essential)
         let key = SubscriberKey(tenant, clientID: name.clientID)
-        if let known, isolation.essential.isOutdated(key, now: now) {
-            isolation.essential.record(key, isEssential: known, now: now)
+        if let known, services.isolation.essential.isOutdated(key, now: now) {
+            services.isolation.essential.record(key, isEssential: known, now: now)
         } else if known != nil {
             return known
         }
         let waiting = known == nil ? missed : nil
-        let isSent = sendQuery(
+        let isSent = services.sendQuery(
             .inbox, InboxKeys.routingKey(name), .isolation(.user(key, missed: waiting)),
             InboxQuery.show(name).encoded)
         if isSent, let waiting { trackers.addLegs(1, to: waiting) }
@@ -161,11 +167,13 @@ extension Worker {
     func handleIsolationResponse(_ query: IsolationQuery, _ result: [UInt8]?) {
         switch query {
         case .probe(let id, let place, let isGroup):
-            guard let entry = isolation.plans[id], let result,
-                tenants.queuePolicy(entry.tenant).keepsUp(response: result, isGroup: isGroup)
+            guard let entry = services.isolation.plans[id], let result,
+                services.tenants.queuePolicy(entry.tenant).keepsUp(
+                    response: result, isGroup: isGroup)
             else { return }
             if isGroup,
-                let probe = entry.memberProbe(at: place, turn: random.below(1 << 30), now: now)
+                let probe = entry.memberProbe(
+                    at: place, turn: services.random.below(1 << 30), now: now)
             {
                 return send(probe, for: entry)
             }
@@ -176,17 +184,19 @@ extension Worker {
             let key = SubscriberKey(entry.tenant, clientID: session.clientID)
             let topics = entry.topics(at: place, now: now)
             // Its range tells the publisher's worker what the rules keep out of the queue.
-            if isolation.isDenied(topics, to: key, now: now) { return }
+            if services.isolation.isDenied(topics, to: key, now: now) { return }
             IsolationMessage.confirm(
                 plan: id, place: UInt32(clamping: place.position),
-                tenants[entry.tenant].pointee.name,
+                services.tenants[entry.tenant].pointee.name,
                 subscriber: key.hash, topics: topics
             ).send(from: address, to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal
-            let isEssential = user.map { tenants.queuePolicy(key.tenant).isEssential(user: $0) }
+            let isEssential = user.map {
+                services.tenants.queuePolicy(key.tenant).isEssential(user: $0)
+            }
             if result != nil {
-                isolation.essential.record(key, isEssential: isEssential == true, now: now)
+                services.isolation.essential.record(key, isEssential: isEssential == true, now: now)
             }
             guard let missed else { return }
             if isEssential ?? (result == nil) { trackers.recordEssentialMiss(of: missed) }
@@ -201,13 +211,16 @@ extension Worker {
         }
         switch message {
         case .probe(let plan, let tokens, let sample):
-            guard isolation.anyKeepsUp(tokens, sample, filters, sessions, now: now) else { return }
+            guard
+                services.isolation.anyKeepsUp(
+                    tokens, sample, services.filters, services.sessions, now: now)
+            else { return }
             IsolationMessage.keepsUp(plan: plan, place: nil)
                 .send(from: address, to: sender, sendBuffer)
         case .confirm(let plan, let place, let name, let subscriber, let topics):
-            guard let tenant = tenants.slot(of: name) else { return }
+            guard let tenant = services.tenants.slot(of: name) else { return }
             let key = SubscriberKey(tenant: tenant, hash: subscriber)
-            guard !isolation.isDenied(topics, to: key, now: now) else { return }
+            guard !services.isolation.isDenied(topics, to: key, now: now) else { return }
             IsolationMessage.keepsUp(plan: plan, place: place)
                 .send(from: address, to: sender, sendBuffer)
         case .keepsUp(let plan, let position):
@@ -215,9 +228,9 @@ extension Worker {
             recordWitness(plan, at: place)
         case .charge(let tokens, let hasBudget): chargeSessions(with: tokens, hasBudget: hasBudget)
         case .balance(let name, let subscriber, let balance):
-            if let tenant = tenants.register(name) {
+            if let tenant = services.tenants.register(name) {
                 let key = SubscriberKey(tenant: tenant, hash: subscriber)
-                isolation.budgets.merge(balance, of: key, now: now)
+                services.isolation.budgets.merge(balance, of: key, now: now)
             }
             guard address.worker == WorkerIndex(0) else { return }
             for number in 1..<max(host.workers, 1) {

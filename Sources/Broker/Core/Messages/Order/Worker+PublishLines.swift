@@ -19,15 +19,15 @@ extension Worker {
     @inline(never)
     func join(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
         let publish = lines.append(&message, origin)
-        guard let reading = input.reading,
-            sessions[reading].pointee.publisherHash == publish.line.key
+        guard let reading = services.input.reading,
+            services.sessions[reading].pointee.publisherHash == publish.line.key
         else { return publish }
-        let session = sessions[reading]
+        let session = services.sessions[reading]
         publish.line.connection = session.ref
         if message.retain {
             session.pointee.flags.insert(.publishedRetained)
         } else if isRouteBacklogHigh {
-            yieldToRoutes(session)
+            services.yieldToRoutes(session)
         }
         if !lines.hasRoom(publish.line) { pause(session, at: publish.line) }
         return publish
@@ -37,11 +37,11 @@ extension Worker {
     /// one, so the other is resumed.
     @inline(never)
     private func pause(_ session: SessionHandle, at line: PublishLine) {
-        pauseInput(session, for: .publishLine)
+        services.pauseInput(session, for: .publishLine)
         guard let other = line.replacePaused(with: session.ref), other != session.ref else {
             return
         }
-        withSession(other) { resumeInput($0, from: .publishLine) }
+        services.withSession(other) { services.resumeInput($0, from: .publishLine) }
     }
 
     /// Ends the wait of a publish, and fans out those of its line that no longer have to wait.
@@ -56,12 +56,12 @@ extension Worker {
     private func advance(_ line: PublishLine) {
         guard !line.isEmpty else { return }
         // Receivers that are behind pause the connection as if it were being read.
-        let reading = input.reading
-        input.setReading(line.connection.flatMap { find($0)?.index })
+        let reading = services.input.reading
+        services.input.setReading(line.connection.flatMap { services.find($0)?.index })
         while let first = line.first, release(first) { lines.removeFirst(of: line) }
-        input.setReading(reading)
+        services.input.setReading(reading)
         if let paused = lines.takeResumable(of: line) {
-            withSession(paused) { resumeInput($0, from: .publishLine) }
+            services.withSession(paused) { services.resumeInput($0, from: .publishLine) }
         }
         if line.isEmpty { publishesRouted(of: line.key) }
     }
@@ -82,7 +82,7 @@ extension Worker {
             defer { found.release() }
             guard !cancel(message, publish.origin) else { return true }
             // An earlier message may have found a subscriber that came after this lookup.
-            if changes != routing.changes, clock.readTime < routeLease.checkAt,
+            if changes != routing.changes, services.clock.readTime < routeLease.checkAt,
                 case .hit(let current) = routing.lookup(message)
             {
                 fanOut(&message, current, publish.origin)
@@ -90,7 +90,7 @@ extension Worker {
                 fanOut(&message, found, publish.origin)
             }
             // A refused insert must stop its publisher before the next message overtakes it.
-            if !operations.refusedInserts.isEmpty { failRefusedInserts() }
+            if !services.operations.refusedInserts.isEmpty { failRefusedInserts() }
             return true
         }
     }
@@ -113,7 +113,8 @@ extension Worker {
             finish(origin, .refused(.implementationSpecificError))
             return true
         }
-        let failure = departures.failure(before: origin) ?? failedBatches.failure(before: origin)
+        let failure =
+            departures.failure(before: origin) ?? services.failedBatches.failure(before: origin)
         guard let reason = failure else { return false }
         CoverageMark.waitingPublishCancelled.reach()
         refuseUnrouted(message, origin, reason)
@@ -125,8 +126,8 @@ extension Worker {
     func failure(of outcome: PublishOutcome, _ tenant: TenantSlot? = nil) -> DropReason? {
         guard outcome.isRepeatedByClient else { return nil }
         guard outcome.reasonCode == .quotaExceeded else { return .storeError }
-        if nodeLoad.isDiskFull { return .diskFull }
-        let stopped = tenant.map { tenants[$0].pointee.account.stopped }
+        if services.nodeLoad.isDiskFull { return .diskFull }
+        let stopped = tenant.map { services.tenants[$0].pointee.account.stopped }
         return stopped?.contains(.broadcasts) == true ? .memoryPressure : .overflow
     }
 

@@ -7,7 +7,7 @@ extension Worker {
     /// Call it before the client's acknowledgements change its window.
     @inline(__always)
     func recordWindow(_ session: SessionHandle) {
-        input.wakeUps.recordWindow(
+        services.input.wakeUps.recordWindow(
             of: session.index, open: session.pointee.windows.openCount,
             limit: session.pointee.windows.receiveMaximum, at: now)
     }
@@ -35,7 +35,7 @@ extension Worker {
         switch verdict {
         case .finished(let sequence, let isRefused):
             session.pointee.windows.recordFinished(1, now: now)
-            recordConfirmed(type, packetID, isRefused: isRefused, session)
+            services.recordConfirmed(type, packetID, isRefused: isRefused, session)
             var wasLeased = false
             if session.pointee.windows.isStored {
                 acknowledgeStored(sequence, type == .puback ? .puback : .finished, session)
@@ -43,48 +43,26 @@ extension Worker {
                 wasLeased = finishFlight(sequence, isRefused: isRefused, share, session)
             }
             if isRefused, !wasLeased {
-                countRefused(type == .puback ? .atLeastOnce : .exactlyOnce, nil, session)
+                services.countRefused(type == .puback ? .atLeastOnce : .exactlyOnce, nil, session)
             }
             sendQueued(session)
         case .release(let sequence):
             if let share = session.pointee.cold?.share { finishFlight(sequence, share, session) }
-            recordPubrec(packetID, session)
-            sendAcknowledgement(
+            services.recordPubrec(packetID, session)
+            services.sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)
         case .commitReceived(let sequence):
-            recordPubrec(packetID, session)
+            services.recordPubrec(packetID, session)
             acknowledgeStored(sequence, .received, session)
         case .releaseUnknown:
-            sendAcknowledgement(
+            services.sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
         case .ignore: metrics.strayAcknowledgements &+= 1
         case .wrongKind:
-            disconnect(
+            services.disconnect(
                 session, .protocolError,
                 .disconnect(.protocolViolation(statement: "\(type) does not match the QoS")))
-        }
-    }
-
-    /// Counts a message that the receiver acknowledged with a failure code. The message is not
-    /// redelivered to another receiver. `block` is its record, if this worker has kept that.
-    func countRefused(_ qos: QoS, _ block: SharedBlock?, _ session: SessionHandle) {
-        let reason = DropReason.receiverRefused
-        let isAtLeastOnce = qos == .atLeastOnce
-        let topic =
-            block.map {
-                let message = Message(record: $0.bytes, tenant: session.pointee.tenant)
-                return String(decoding: message.topicName, as: UTF8.self)
-            } ?? ""
-        countDrop(
-            reason, kind: isAtLeastOnce ? .qos1Dropped : .qos2Dropped, session.pointee.tenant
-        ) {
-            record(session) {
-                .push(
-                    isAtLeastOnce
-                        ? .qos1Dropped(topic: topic, filter: "", size: 0, reason: reason)
-                        : .qos2Dropped(topic: topic, filter: "", size: 0, reason: reason))
-            }
         }
     }
 
@@ -94,7 +72,8 @@ extension Worker {
         } else {
             // An unknown ID is that of a client that has missed its PUBCOMP. The standard allows
             // 0x92, but libraries then report a delivered message as failed [MQTT-4.3.3-11].
-            sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: .success)
+            services.sendAcknowledgement(
+                .pubcomp, session, packetID: packetID, reasonCode: .success)
         }
     }
 
@@ -107,7 +86,7 @@ extension Worker {
         if case .unknown = outcome {
             metrics.outcomesUnknown &+= 1
             CoverageMark.publishOutcomeUnknown.reach()
-            disconnect(
+            services.disconnect(
                 session, .serverBusy,
                 .disconnect(.serverBusy(reason: "the outcome of a publish is unknown")))
         } else if case .queueFull = outcome, !refusesWhenFull(session) {
@@ -115,15 +94,15 @@ extension Worker {
         } else if outcome.reasonCode.isFailure, session.pointee.windows.version != .v5 {
             closeConnection(
                 session, .disconnect(.serverBusy(reason: "\(outcome.reasonCode)")),
-                because: publishFailureCause(outcome.reasonCode, session.pointee.tenant))
+                because: services.publishFailureCause(outcome.reasonCode, session.pointee.tenant))
         } else if case .refused(.implementationSpecificError) = outcome,
             session.pointee.windows.inbound.waitingCount > Int(count)
         {
             // The client would learn of the failure too late to keep its messages in order.
-            disconnect(
+            services.disconnect(
                 session, .serverBusy,
                 .disconnect(.serverBusy(reason: "a publish has failed while others are in flight")),
-                because: publishFailureCause(outcome.reasonCode, session.pointee.tenant))
+                because: services.publishFailureCause(outcome.reasonCode, session.pointee.tenant))
         } else {
             return completePublish(serial, count: count, outcome.reasonCode, session)
         }
@@ -135,7 +114,7 @@ extension Worker {
     /// the drop.
     func refusesWhenFull(_ session: SessionHandle) -> Bool {
         session.pointee.windows.version == .v5
-            || tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
+            || services.tenants[session.pointee.tenant].pointee.settings.slowConsumerPolicy == .hold
     }
 
     /// Records the outcome of one publish, or of a batch of `count`. Then sends, in order, every
@@ -153,13 +132,13 @@ extension Worker {
                 closeConnection(
                     session,
                     .disconnect(.resourceThrottled(reason: "publish: \(entry.reasonCode)")),
-                    because: publishFailureCause(entry.reasonCode, session.pointee.tenant))
+                    because: services.publishFailureCause(entry.reasonCode, session.pointee.tenant))
                 return
             }
-            sendAcknowledgement(
+            services.sendAcknowledgement(
                 entry.qos == .atLeastOnce ? .puback : .pubrec, session, packetID: entry.packetID,
                 reasonCode: entry.reasonCode)
-            recordAcknowledged(entry, session)
+            services.recordAcknowledged(entry, session)
             metrics.latency.recordAcknowledgement(readAt: entry.readAt, now: now)
         }
         // Time that the client spends waiting for the broker does not count towards keep alive.
@@ -171,9 +150,9 @@ extension Worker {
                 < Int(session.pointee.agreed.receiveMaximum)
         {
             session.pointee.flags.remove(.readsAhead)
-            resumeInput(session, from: .publishWindow)
+            services.resumeInput(session, from: .publishWindow)
         } else if session.pointee.windows.inbound.waitingCount < session.pointee.receiveLimit {
-            resumeInput(session, from: .publishWindow)
+            services.resumeInput(session, from: .publishWindow)
         }
     }
 
@@ -184,8 +163,8 @@ extension Worker {
         let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {
-                cleanBackpressure.recordDequeued(
-                    queuedBefore - session.pointee.windows.queue.count, session, &timers)
+                services.cleanBackpressure.recordDequeued(
+                    queuedBefore - session.pointee.windows.queue.count, session, &services.timers)
             }
             resumeReplays(session)
         }
@@ -200,11 +179,12 @@ extension Worker {
         while !session.pointee.windows.queue.isEmpty {
             let first = session.pointee.windows.queue.first
             let isQoS0 = first.qos == .atMostOnce
-            if isQoS0 ? session.pointee.isOutputFull : isOutputBlocked(session) { return }
+            if isQoS0 ? session.pointee.isOutputFull : services.isOutputBlocked(session) { return }
             if !isQoS0, !session.pointee.windows.hasSendQuota { return }
             if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
             let queued = session.pointee.windows.dequeue()
-            output.memory.recordDequeued(bytes: queued.record.count, session.pointee.tenant)
+            services.output.memory.recordDequeued(
+                bytes: queued.record.count, session.pointee.tenant)
             deliverQueued(queued, session)
             queued.releaseAll()
         }

@@ -28,7 +28,7 @@ extension Worker {
     private func takeAcknowledgements(
         _ type: PacketType, _ start: Int, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
-        guard session.pointee.phase == .live, !tenants.isAnyDebugged,
+        guard session.pointee.phase == .live, !services.tenants.isAnyDebugged,
             !session.pointee.windows.isStored || type == .puback && !session.pointee.usesGroups,
             !session.pointee.flags.contains(.metersInput), !holdsLeases(session)
         else { return nil }
@@ -127,7 +127,7 @@ extension Worker {
         _ session: SessionHandle
     ) {
         guard count > 0 else { return }
-        sendAcknowledgements(type, count, session) { packetID(packets, $0) }
+        services.sendAcknowledgements(type, count, session) { packetID(packets, $0) }
     }
 
     /// The packet id in network byte order, as it appears in the packet.

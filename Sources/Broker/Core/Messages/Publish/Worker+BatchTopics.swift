@@ -13,8 +13,9 @@ extension Worker {
     func batchTopic(
         of header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) -> ByteRange? {
-        guard run.mixesTopics, let plan = run.plan, input.reading != nil,
-            clock.readTime < routeLease.checkAt, !(session.pointee.access?.isAsked ?? false),
+        guard run.mixesTopics, let plan = run.plan, services.input.reading != nil,
+            services.clock.readTime < routeLease.checkAt,
+            !(session.pointee.access?.isAsked ?? false),
             let topic = Self.validTopic(of: header, bytes)
         else { return nil }
         let isAccepted = bytes.withUnsafeBytes {

@@ -21,13 +21,13 @@ extension Worker {
         if session.pointee.flags.contains(.awaitsEarlierWill),
             packet.qos != .exactlyOnce || !session.pointee.windows.isStored
         {
-            pauseInput(session, for: .earlierWill)
+            services.pauseInput(session, for: .earlierWill)
             return queryEarlierWill(session)
         }
         if packet.qos == .atMostOnce { session.pointee.flags.insert(.publishedQoS0) }
         metrics.publishesIn &+= 1
         run.end()
-        let tenant = tenants[session.pointee.tenant]
+        let tenant = services.tenants[session.pointee.tenant]
         if tenant.pointee.settings.publishesPerSecond != 0,
             exceedsRate(packet, bytes, session)
         {
@@ -39,7 +39,7 @@ extension Worker {
         {
             return
         }
-        if overload.isShedding, shed(packet, topic, session) { return }
+        if services.overload.isShedding, shed(packet, topic, session) { return }
         if let refusal = refusal(of: packet, topic, bytes, session) {
             if refusal == .isDelayed { return handleDelayed(packet, topic, bytes, session) }
             return refusePublish(packet, topic, refusal, session)
@@ -62,7 +62,7 @@ extension Worker {
         _ session: SessionHandle
     ) {
         run.end()
-        let stamps = tenants[session.pointee.tenant].pointee.settings.stamps
+        let stamps = services.tenants[session.pointee.tenant].pointee.settings.stamps
         message.withStamps(stamps, user: session.pointee.principal) {
             accept(&$0, packet, origin, session)
         }
@@ -108,7 +108,7 @@ extension Worker {
 
     /// Whether later packets in this read that match this one can skip the checks.
     private func mayRepeat(_ packet: PublishPacket, _ session: SessionHandle) -> Bool {
-        tenants[session.pointee.tenant].pointee.settings.publishesPerSecond == 0
+        services.tenants[session.pointee.tenant].pointee.settings.publishesPerSecond == 0
             && !(session.pointee.access?.isAsked ?? false)
             && !(packet.qos == .exactlyOnce && session.pointee.windows.isStored)
     }
@@ -121,7 +121,7 @@ extension Worker {
     ) -> PublishOrigin? {
         if packet.qos == .atMostOnce { return PublishOrigin.none }
         guard let serial = openPublish(packet, session) else { return nil }
-        if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
+        if services.tenants.isAnyDebugged { services.recordOpened(packet, topic, session) }
         return .session(session.ref, serial: serial)
     }
 
@@ -157,8 +157,8 @@ extension Worker {
             topic: topic, forwarded: forwarded,
             payload: UnsafeRawBufferPointer(rebasing: buffer[packet.payload.range]),
             qos: packet.qos, retain: packet.retain, tenant: session.pointee.tenant,
-            publisherHash: session.pointee.publisherHash, publishedAt: messageTime,
-            wallOffset: clock.wallOffset,
+            publisherHash: session.pointee.publisherHash, publishedAt: services.messageTime,
+            wallOffset: services.clock.wallOffset,
             expirySeconds: packet.messageExpiry, tenantName: publisherNames.tenant,
             publisher: publisherNames.clientID)
         message.original = .of(packet, header, buffer, session)
@@ -170,7 +170,7 @@ extension Worker {
     private func names(of session: SessionHandle) -> PublisherNames {
         PublisherNames(
             session: session,
-            tenant: tenants.nameBytes(of: session.pointee.tenant),
+            tenant: services.tenants.nameBytes(of: session.pointee.tenant),
             clientID: session.pointee.names.clientID)
     }
 
@@ -185,11 +185,11 @@ extension Worker {
         guard packet.topicAlias != 0 else { return named }
         let maximum = Int(session.pointee.agreed.topicAliasMax)
         let alias = Int(packet.topicAlias)
-        let cold = coldState(session)
+        let cold = services.coldState(session)
         guard alias <= maximum, !packet.topic.isEmpty || !cold.inboundAliases[alias].isEmpty else {
             // An alias that is within the allowed range but was never set is a protocol error
             // [MQTT-3.3.2-7].
-            disconnect(
+            services.disconnect(
                 session, alias <= maximum ? .protocolError : .topicAliasInvalid,
                 .disconnect(.protocolViolation(statement: "invalid topic alias [MQTT-3.3.2-9]")),
                 because: EventCause("the topic alias is unknown or too high", "MaxTopicAlias"))
@@ -211,7 +211,7 @@ extension Worker {
         of packet: PublishPacket, _ topic: UnsafeRawBufferPointer, _ bytes: RawSpan,
         _ session: SessionHandle
     ) -> PublishRefusal? {
-        let settings = tenants[session.pointee.tenant]
+        let settings = services.tenants[session.pointee.tenant]
         if Int(packet.qos.rawValue) > settings.pointee.settings.maximumQoS {
             return .qosNotSupported
         }
@@ -247,7 +247,7 @@ extension Worker {
             decoding: UnsafeRawBufferPointer(rebasing: topic[2...]), as: UTF8.self)
         let qos = Int(packet.qos.rawValue)
         if refusal == .notAuthorized {
-            report(.pubActionDisallow, session) {
+            services.report(.pubActionDisallow, session) {
                 .access(
                     .pubActionDisallow(
                         topic: name, qos: qos, isWill: false, isRetain: packet.retain))
@@ -264,7 +264,7 @@ extension Worker {
         let is5 = session.pointee.windows.version == .v5
         if packet.qos != .atMostOnce, is5 && !announced || staysConnected {
             guard let serial = openPublish(packet, session) else { return }
-            if tenants.isAnyDebugged { recordOpened(packet, topic, session) }
+            if services.tenants.isAnyDebugged { services.recordOpened(packet, topic, session) }
             completePublish(serial, is5 ? refusal.reasonCode : .success, session)
             return
         }
@@ -279,7 +279,7 @@ extension Worker {
             }
         var cause = refusal.cause
         if refusal == .notAuthorized { cause.options.append("authorisation.deniedPublish") }
-        disconnect(session, refusal.reasonCode, .disconnect(event), because: cause)
+        services.disconnect(session, refusal.reasonCode, .disconnect(event), because: cause)
     }
 
     /// Counts and reports, by tenant and reason, an incoming message that is dropped.
@@ -292,10 +292,10 @@ extension Worker {
             packet.qos == .atMostOnce
             ? .qos0DistError : packet.qos == .atLeastOnce ? .qos1DistError : .qos2DistError
         let qos = packet.qos
-        countDrop(
+        services.countDrop(
             reason, kind: kind, session.pointee.tenant, client: session.pointee.publisherHash
         ) {
-            record(session, because: cause()) {
+            services.record(session, because: cause()) {
                 switch qos {
                 case .atMostOnce:
                     .publish(.qos0DistError(topic: topic(), size: size, reason: reason.name))
@@ -311,15 +311,16 @@ extension Worker {
     private func exceedsRate(
         _ packet: PublishPacket, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Bool {
-        let limit = tenants[session.pointee.tenant].pointee.settings.publishesPerSecond
-        let cold = coldState(session)
+        let limit = services.tenants[session.pointee.tenant].pointee.settings.publishesPerSecond
+        let cold = services.coldState(session)
         // The packet was counted when it first arrived. It is now being handled again with its
         // verdict.
         if cold.authorization != nil { return false }
         if cold.publishBucket.take(1, TokenRate(perSecond: limit), now: now) { return false }
         discard(packet, bytes, limit, session)
         if session.pointee.windows.version == .v5 {
-            disconnect(session, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
+            services.disconnect(
+                session, .messageRateTooHigh, .disconnect(.exceedPubRate(limit: limit)))
         } else {
             // MQTT 3.x cannot report this error. Close the connection without an acknowledgement,
             // so that no message is lost silently.
@@ -333,8 +334,8 @@ extension Worker {
         _ packet: PublishPacket, _ bytes: RawSpan, _ limit: Int, _ session: SessionHandle
     ) {
         let topic = bytes.array(packet.topic)
-        countDrop(.publishRate, kind: .discard, session.pointee.tenant) {
-            record(session) {
+        services.countDrop(.publishRate, kind: .discard, session.pointee.tenant) {
+            services.record(session) {
                 .publish(
                     .discard(
                         rateLimit: limit, topic: String(decoding: topic, as: UTF8.self),
@@ -360,11 +361,12 @@ extension Worker {
             if isLast { pauseAtWindow(session) }
             return serial
         case .respondToRepeat:
-            sendAcknowledgement(.pubrec, session, packetID: packet.packetID, reasonCode: .success)
+            services.sendAcknowledgement(
+                .pubrec, session, packetID: packet.packetID, reasonCode: .success)
         case .ignoreRepeat: break
         case .identifierInUse(let serial): refuseIdentifier(serial, session)
         case .exceedsReceiveMaximum:
-            disconnect(
+            services.disconnect(
                 session, .receiveMaximumExceeded,
                 .disconnect(.exceedReceivingLimit(limit: limit)))
         }
@@ -390,10 +392,12 @@ extension Worker {
         switch origin {
         case .none: break
         case .session(let ref, let serial):
-            guard let session = find(ref) else { return finishClosed(ref, outcome) }
+            guard let session = services.find(ref) else { return finishClosed(ref, outcome) }
             finishPublish(serial, outcome, session)
         case .batch(let ref, let serial, let count):
-            guard let session = find(ref) else { return finishClosed(ref, count: count, outcome) }
+            guard let session = services.find(ref) else {
+                return finishClosed(ref, count: count, outcome)
+            }
             finishPublish(serial, count: count, outcome, session)
         case .outbox(let task): finishOutbox(task, outcome)
         case .group(let task): finishReturn(task, outcome)
@@ -402,11 +406,11 @@ extension Worker {
     }
 
     private func finishAdmin(_ ticket: UInt64, _ outcome: PublishOutcome) {
-        if let reason = failure(of: outcome) { failedBatches.insert(ticket, reason) }
+        if let reason = failure(of: outcome) { services.failedBatches.insert(ticket, reason) }
         switch outcome {
         case .success: respondToAdmin(ticket, .published(.delivered))
         case .noMatchingSubscribers: respondToAdmin(ticket, .published(.noMatchingSubscribers))
-        case .refused(.quotaExceeded) where nodeLoad.isDiskFull:
+        case .refused(.quotaExceeded) where services.nodeLoad.isDiskFull:
             respondToAdmin(ticket, .refused(.storageFull))
         case .queueFull where ConnectorTicket.matches(ticket):
             // A source that retried for an ordinary subscriber would repeat it for all others.

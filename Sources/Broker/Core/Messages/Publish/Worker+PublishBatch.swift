@@ -31,7 +31,7 @@ extension Worker {
     ) -> Int? {
         guard let plan = run.plan, run.changes == routing.changes, allowsBatching,
             !lines.contains(session.pointee.publisherHash),
-            !tenants.isAnyObserved || !tenants.isObserved(session.pointee.tenant),
+            !services.tenants.isAnyObserved || !services.tenants.isObserved(session.pointee.tenant),
             session.pointee.phase == .live, !session.pointee.flags.contains(.metersInput)
         else { return nil }
         guard run.mixesTopics || repeatsTopic(start.header, bytes, session) else { return nil }
@@ -58,7 +58,7 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan, _ session: SessionHandle
     ) -> Int? {
         let receivers =
-            plan.ownTokens.first.map { filters.subscribers(FilterToken($0)) }
+            plan.ownTokens.first.map { services.filters.subscribers(FilterToken($0)) }
             ?? UnsafeBufferPointer(start: nil, count: 0)
         guard receivers.count <= sliceAbove else { return nil }
         let serial = session.pointee.windows.inbound.nextSerial
@@ -84,7 +84,7 @@ extension Worker {
 
     /// Whether nothing is in progress that requires every message to be inspected.
     private var allowsBatching: Bool {
-        !overload.isShedding && !authorizations.isReauthorizing
+        !services.overload.isShedding && !authorizations.isReauthorizing
     }
 
     /// Collects up to `countMax` packets that match `run.first` and that these receivers can take
@@ -177,7 +177,7 @@ extension Worker {
     ) -> BatchCopyLimits? {
         var terms = BatchCopyLimits()
         for receiver in receivers {
-            let session = sessions[receiver.session]
+            let session = services.sessions[receiver.session]
             let options = SubscriptionOptions(rawValue: receiver.options)
             guard session.pointee.acceptsPlainCopies, receiver.subscriptionID == 0,
                 !options.noLocal,
@@ -199,8 +199,8 @@ extension Worker {
     ) {
         guard let bytes = packets.baseAddress else { return }
         for receiver in receivers {
-            let session = sessions[receiver.session]
-            let destination = output.reserve(packets.count, session)
+            let session = services.sessions[receiver.session]
+            let destination = services.output.reserve(packets.count, session)
             destination.copyMemory(from: bytes, byteCount: packets.count)
             if qos != .atMostOnce {
                 var packetID = session.pointee.windows.openOutbound(qos, count: count)
@@ -212,7 +212,7 @@ extension Worker {
                 }
                 session.pointee.windows.pacer.recordSent(bytes: packets.count, now: now)
             }
-            output.wrote(packets.count, messages: count, session)
+            services.output.wrote(packets.count, messages: count, session)
             checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(count &* receivers.count)
@@ -226,7 +226,7 @@ extension Worker {
         // If earlier publishes are pending, these were entered into the window behind them and are
         // acknowledged in order later.
         guard qos != .atMostOnce, session.pointee.windows.inbound.isEmpty else { return }
-        sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
+        services.sendAcknowledgements(qos == .atLeastOnce ? .puback : .pubrec, count, session) {
             packets.loadUnaligned(fromByteOffset: packetIDOffsets[$0], as: UInt16.self)
         }
         metrics.latency.countImmediateAcknowledgements(count)
@@ -240,8 +240,8 @@ extension Worker {
         // backlog.
         let mayDrop = run.first.qos == .atMostOnce
         return addresses.allSatisfy {
-            !cluster.isLost($0.address.node) && $0.tokenCount <= UInt16.max
-                && !(mayDrop && isCrowded($0.address))
+            !services.cluster.isLost($0.address.node) && $0.tokenCount <= UInt16.max
+                && !(mayDrop && services.isCrowded($0.address))
         }
     }
 
@@ -308,8 +308,8 @@ extension Worker {
     private func copyBatch(
         _ batch: EncodedPublishBatch, _ tenant: TenantSlot, _ token: FilterToken
     ) -> Bool {
-        let receivers = filters.subscribers(token)
-        guard !authorizations.isReauthorizing, !tenants.isAnyDebugged,
+        let receivers = services.filters.subscribers(token)
+        guard !authorizations.isReauthorizing, !services.tenants.isAnyDebugged,
             receivers.count <= sliceAbove,
             let terms = copyTerms(receivers, batch.version, batch.qos),
             terms.count >= batch.count, terms.packetSize >= batch.packetSize
@@ -326,7 +326,8 @@ extension Worker {
         events.count(.delivered, tenant, by: batch.count)
         copy(batch.packets, batch.count, batch.qos, tenant, to: receivers)
         metrics.latency.recordDeliveries(
-            batch.count &* receivers.count, publishedAt: batch.publishedAt, now: messageTime)
+            batch.count &* receivers.count, publishedAt: batch.publishedAt,
+            now: services.messageTime)
         return true
     }
 }

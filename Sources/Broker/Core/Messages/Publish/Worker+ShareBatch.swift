@@ -23,8 +23,8 @@ extension Worker {
             let member = nextMember(qos, tenant, plan, 0)
         else { return nil }
         let token = FilterToken(member.token)
-        guard let index = filters.subscribers(token).first?.session,
-            let share = sessions[index].pointee.cold?.share,
+        guard let index = services.filters.subscribers(token).first?.session,
+            let share = services.sessions[index].pointee.cold?.share,
             let membership = share.membership(slot: token.slot)
         else { return nil }
         var subscriber = Subscriber(
@@ -37,7 +37,7 @@ extension Worker {
                 waits: false, session)
             guard let batch else { return nil }
             plan.groups[0].turn.giveMore(batch.count - 1)
-            let first = sessions[index].pointee.windows.outbound.next
+            let first = services.sessions[index].pointee.windows.outbound.next
             bytes.withUnsafeBytes {
                 let packets = UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end])
                 copy(packets, batch.count, qos, session.pointee.tenant, to: receiver)
@@ -46,7 +46,7 @@ extension Worker {
                     keep(
                         SharedInFlightBatch(
                             membership: membership, first: first, count: batch.count, block: block,
-                            isRecord: false), share, sessions[index])
+                            isRecord: false), share, services.sessions[index])
                 }
                 acknowledge(packets, batch.count, session)
             }

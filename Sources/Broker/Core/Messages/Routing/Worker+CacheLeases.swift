@@ -12,7 +12,7 @@ extension Worker {
             guard let leader = range.leader else { continue }
             let request = LeaseRequest(
                 range: range.id, boundaryVersion: range.boundaryVersion, holder: address,
-                epoch: epoch, number: now.nanoseconds, appliedIndex: 0)
+                epoch: services.epoch, number: now.nanoseconds, appliedIndex: 0)
             sendBuffer.send(.cacheLeaseRequest, to: leader) { request.encode(into: &$0) }
         }
     }
@@ -22,7 +22,7 @@ extension Worker {
             metrics.damagedFrames &+= 1
             return
         }
-        guard grant.epoch == epoch, client.queriesLeadersForRoutes else { return }
+        guard grant.epoch == services.epoch, client.queriesLeadersForRoutes else { return }
         client.grantors.record(grantor, of: grant.range, until: grant.until)
         if !routing.record(grant, from: grantor) {
             acknowledgeEntry(grant.index, of: grant.range, to: grantor)
@@ -42,12 +42,12 @@ extension Worker {
     /// Drops the plans from other nodes if their leases have ended, and sets the next check.
     func reviewCacheLeases() {
         let ranges = client.queriesLeadersForRoutes ? routeLease.ranges : nil
-        routeLease.limitCache(until: routing.reviewLeases(of: ranges, at: clock.readTime))
+        routeLease.limitCache(until: routing.reviewLeases(of: ranges, at: services.clock.readTime))
     }
 
     private func acknowledgeEntry(_ index: UInt64, of range: RangeID, to grantor: WorkerAddress) {
         let request = LeaseRequest(
-            range: range, boundaryVersion: 0, holder: address, epoch: epoch, number: 0,
+            range: range, boundaryVersion: 0, holder: address, epoch: services.epoch, number: 0,
             appliedIndex: index)
         sendBuffer.send(.cacheLeaseRequest, to: grantor) { request.encode(into: &$0) }
     }

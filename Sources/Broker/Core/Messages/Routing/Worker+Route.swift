@@ -11,7 +11,7 @@ import Policy
 extension Worker {
     /// Routes a message whose publisher has no line.
     func route(_ message: inout Message, _ origin: PublishOrigin) {
-        guard clock.readTime < routeLease.checkAt else {
+        guard services.clock.readTime < routeLease.checkAt else {
             return route(&message, origin, after: searchRoutes(&message))
         }
         route(&message, origin, by: routing.lookup(message))
@@ -19,7 +19,7 @@ extension Worker {
 
     /// Routes a packet and caches its plan in `run` for the matching packets that follow.
     func routeRun(_ message: inout Message, _ origin: PublishOrigin) {
-        if clock.readTime >= routeLease.checkAt { return route(&message, origin) }
+        if services.clock.readTime >= routeLease.checkAt { return route(&message, origin) }
         let known = routing.lookup(message)
         if case .hit(let plan) = known { run.remember(plan, at: routing.changes) }
         route(&message, origin, by: known)
@@ -51,7 +51,7 @@ extension Worker {
     @inline(never)
     func findRoutes(of publish: WaitingPublish, _ message: inout Message) {
         // Routes without a lease must not be used once the lease is back; see `hasStaleRoutes`.
-        if message.qos == .atMostOnce, clock.readTime >= routeLease.expiresAt {
+        if message.qos == .atMostOnce, services.clock.readTime >= routeLease.expiresAt {
             return settle(publish, as: .unrouted)
         }
         settle(publish, as: state(of: publish, after: searchRoutes(&message)))
@@ -59,7 +59,7 @@ extension Worker {
 
     @inline(never)
     func searchRoutes(_ message: inout Message) -> RouteSearch {
-        if clock.readTime >= routeLease.checkAt, lacksLease(&message) { return .unleased }
+        if services.clock.readTime >= routeLease.checkAt, lacksLease(&message) { return .unleased }
         recordRouted(&message)
         return searchRoutes(&message, routing.lookup(message))
     }
@@ -72,18 +72,19 @@ extension Worker {
             return .found(plan)
         case .pending(let id): return .queried(id)
         case .miss:
-            let name = tenants.nameBytes(of: message.tenant)
+            let name = services.tenants.nameBytes(of: message.tenant)
             if let plan = routing.resolveLocally(message, tenantName: name, host, client) {
                 return .found(plan)
             }
-            return routing.openQuery(message, tenants, client).map { .queried($0) } ?? .exhausted
+            return routing.openQuery(message, services.tenants, client).map { .queried($0) }
+                ?? .exhausted
         }
     }
 
     @inline(__always)
     private func recordRouted(_ message: inout Message) {
         if message.payload.count > LargePacketGate.smallBytesMax {
-            largePackets.recordRouted(size: message.payload.count, now: now)
+            services.largePackets.recordRouted(size: message.payload.count, now: now)
         }
     }
 
@@ -91,7 +92,8 @@ extension Worker {
     func state(of publish: WaitingPublish, after search: RouteSearch) -> WaitingPublish.State {
         switch search {
         case .found(let plan): return .routed(plan, changes: routing.changes)
-        case .unleased where !lines.isOverLimit: routeLease.hold(publish, &timers, now: now)
+        case .unleased where !lines.isOverLimit:
+            routeLease.hold(publish, &services.timers, now: now)
         case .queried(let id) where !lines.isOverLimit: routing.park(publish, behind: id)
         case .unleased, .queried, .exhausted:
             refuseUnrouted(publish.message(), publish.origin, .resourceExhausted)
@@ -116,8 +118,8 @@ extension Worker {
         let tenant = message.tenant
         let topic = message.topicText
         let publisher = message.publisher
-        countDrop(reason, kind: .distError, tenant, client: message.publisherHash) {
-            record(tenant, [UInt8](publisher)) {
+        services.countDrop(reason, kind: .distError, tenant, client: message.publisherHash) {
+            services.record(tenant, [UInt8](publisher)) {
                 .dist(.distError(topic: topic, messages: 1, code: reason.name))
             }
         }
@@ -136,7 +138,9 @@ extension Worker {
     }
 
     func unpark(_ id: QueryID) {
-        guard let (plan, released) = routing.finish(id, tenants, client, readTime: clock.readTime)
+        guard
+            let (plan, released) = routing.finish(
+                id, services.tenants, client, readTime: services.clock.readTime)
         else { return }
         let changes = routing.changes
         for publish in released {

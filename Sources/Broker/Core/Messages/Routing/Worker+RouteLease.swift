@@ -5,13 +5,12 @@ import Policy
 
 /// The publishes that wait for the route lease; see `RouteLease`.
 extension Worker {
-
     /// Handles a lease update for one range.
     func receiveRouteLease(_ body: RawSpan) {
         guard let update = try? LeaseUpdate(body) else { return }
         if update.range == .system, update.until != .zero {
-            clock.synchronize(with: update)
-            cluster.quorum.recordLease()
+            services.clock.synchronize(with: update)
+            services.cluster.quorum.recordLease()
             host.serviceGaps.recordLease(at: now)
             if host.isClustered, !host.isOver {
                 for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
@@ -36,9 +35,10 @@ extension Worker {
         if routeLease.isOutdated(client) {
             _ = routeLease.reviewRepair(client.map, host)
         }
-        let queriesLeaders = routeLease.review(client, node: address.node, readTime: clock.readTime)
+        let queriesLeaders = routeLease.review(
+            client, node: address.node, readTime: services.clock.readTime)
         routing.setQueriesLeaders(queriesLeaders, client)
-        if draining.lacksRoutes, now < routeLease.expiresAt { setLacksRoutes(false) }
+        if services.draining.lacksRoutes, now < routeLease.expiresAt { setLacksRoutes(false) }
         reviewCacheLeases()
         releaseLeased()
     }
@@ -50,7 +50,7 @@ extension Worker {
     }
 
     private func releaseLeased() {
-        for publish in routeLease.takeReleased(at: clock.readTime) {
+        for publish in routeLease.takeReleased(at: services.clock.readTime) {
             var message = publish.message()
             findRoutes(of: publish, &message)
         }
@@ -59,7 +59,7 @@ extension Worker {
     /// Whether a message must wait for the route lease. Returns false for QoS 0, which is delivered
     /// to the known subscribers, and if only a cache lease has expired.
     func lacksLease(_ message: inout Message) -> Bool {
-        if clock.readTime < routeLease.expiresAt {
+        if services.clock.readTime < routeLease.expiresAt {
             reviewCacheLeases()
             return false
         }
@@ -67,7 +67,7 @@ extension Worker {
             metrics.publishesStale &+= 1
             return false
         }
-        return !routeLease.covers(message, at: clock.readTime)
+        return !routeLease.covers(message, at: services.clock.readTime)
     }
 
     /// Rejects the publishes that have waited for `unleasedTimeMax`. Their messages were not
@@ -75,15 +75,17 @@ extension Worker {
     func refuseUnleased() {
         let late = routeLease.takeTimedOut(now: now)
         for publish in late { giveUp(publish) }
-        routeLease.armTimer(&timers)
+        routeLease.armTimer(&services.timers)
         // The clients gain from moving only if this node is the one that is behind.
-        if !late.isEmpty, host.clusterView.lagging == [address.node], draining.service == .serving {
+        if !late.isEmpty, host.clusterView.lagging == [address.node],
+            services.draining.service == .serving
+        {
             setLacksRoutes(true)
         }
     }
 
     private func setLacksRoutes(_ lacks: Bool) {
-        draining.lacksRoutes = lacks
-        updateDrainState()
+        services.draining.lacksRoutes = lacks
+        services.updateDrainState()
     }
 }

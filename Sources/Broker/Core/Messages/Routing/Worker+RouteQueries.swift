@@ -12,7 +12,6 @@ import Policy
 ///                                    wildcards of a, b, c  -> each range of the tenant
 /// ```
 extension Worker {
-
     /// Called at the end of the turn. Sends one query to each range that may hold matching routes.
     func queryNewTopics() {
         guard routing.hasNewTopics else { return }
@@ -26,11 +25,12 @@ extension Worker {
     }
 
     private func queryRange(_ batch: TopicBatch) -> Bool {
-        sendQuery(.dist, batch.key, .match(batch), routing.encodeQuery(batch, part: batch.part))
+        services.sendQuery(
+            .dist, batch.key, .match(batch), routing.encodeQuery(batch, part: batch.part))
     }
 
     private func queryWildcards(_ batch: TopicBatch) -> Bool {
-        submit(.match(batch)) { token in
+        services.submit(.match(batch)) { token in
             let query = routing.encodeQuery(batch, part: 1)
             return client.queryOverlapping(
                 .dist, DistKeys.wildcardBounds(tenant: batch.key), token: token, now: now
@@ -62,5 +62,4 @@ extension Worker {
             giveUp(asked.id)
         }
     }
-
 }

@@ -6,7 +6,7 @@ import Policy
 extension AdminHandler {
     func changeConfiguration(_ batch: [StoredChange], _ ticket: UInt64) {
         let task = AdminTask(ticket: ticket, step: .configuration)
-        let isProposed = worker.propose(.system, NodeRegistryCommand.key, .admin(task)) {
+        let isProposed = services.propose(.system, NodeRegistryCommand.key, .admin(task)) {
             SystemMachine.encode(batch, into: &$0)
         }
         if !isProposed { respond(ticket, .refused(.busy)) }

@@ -11,7 +11,8 @@ extension AdminHandler {
         var page = AdminSessionPage()
         var bytes = 0
         let listsStored = list.search.network != nil
-        let hasCandidates = listsStored || worker.metrics.sessionsLive > worker.metrics.storedLive
+        let hasCandidates =
+            listsStored || services.metrics.sessionsLive > services.metrics.storedLive
         let cursor = scan(list, hasCandidates: hasCandidates) { session, cost in
             let isStored = session.pointee.windows.isStored
             guard listsStored || !isStored else { return true }
@@ -21,7 +22,7 @@ extension AdminHandler {
                 selected = subscriptions(session, selector)
                 if selected.isEmpty { return true }
             }
-            var found = AdminSession(session, at: worker.address)
+            var found = AdminSession(session, at: services.address)
             found.subscriptionCount += UInt32(replays(of: session).count)
             if list.search.listsSubscriptions { found.subscriptions = selected }
             page.sessions.append(found)
@@ -48,12 +49,12 @@ extension AdminHandler {
 
     func disconnect(_ session: SessionHandle, _ redirect: AdminRedirect?) {
         guard let redirect else {
-            return worker.disconnect(
+            return services.disconnect(
                 session, .administrativeAction, .disconnect(.kicked(kicker: "administrator"))
             )
         }
         let reference = redirect.reference
-        worker.disconnect(
+        services.disconnect(
             session, redirect.isPermanent ? .serverMoved : .useAnotherServer,
             .disconnect(
                 .serverRedirected(isPermanent: redirect.isPermanent, serverReference: reference)),
@@ -66,18 +67,19 @@ extension AdminHandler {
     private func scan(
         _ list: AdminList, hasCandidates: Bool, _ visit: (SessionHandle, _ cost: inout Int) -> Bool
     ) -> [UInt8]? {
-        let own = worker.address
+        let own = services.address
         guard let cursor = AdminWorkerCursor(list.cursor),
             cursor.worker == own.worker || list.cursor.isEmpty
         else { return nil }
         guard list.presence != .offline, list.search.node ?? own.node == own.node else { return [] }
-        if hasCandidates, let tenant = worker.tenants.slot(of: list.tenant) {
+        if hasCandidates, let tenant = services.tenants.slot(of: list.tenant) {
             var (index, cost, goesOn) = (Int(cursor.cell), 0, true)
-            while index < worker.sessions.cellCount {
+            while index < services.sessions.cellCount {
                 guard goesOn, cost < NodeRequestLimits.scanMax else {
                     return AdminWorkerCursor(worker: own.worker, cell: UInt32(index)).bytes
                 }
-                if let session = worker.sessions.session(at: index), session.pointee.phase == .live,
+                if let session = services.sessions.session(at: index),
+                    session.pointee.phase == .live,
                     session.pointee.tenant == tenant, list.admits(session)
                 {
                     goesOn = visit(session, &cost)
@@ -87,7 +89,7 @@ extension AdminHandler {
             }
         }
         let next = WorkerIndex(own.worker.rawValue + 1)
-        let isLast = Int(next.rawValue) >= worker.host.workers
+        let isLast = Int(next.rawValue) >= services.host.workers
         return isLast ? [] : AdminWorkerCursor(worker: next, cell: 0).bytes
     }
 
@@ -96,9 +98,9 @@ extension AdminHandler {
     ) -> [AdminSubscription] {
         var selected: [AdminSubscription] = []
         for slot in session.pointee.filters.array where selected.count < NodeRequestLimits.pageMax {
-            guard let filter = worker.filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
+            guard let filter = services.filters.filter(slot: slot).map({ [UInt8]($0.filter) }),
                 selector.selects(filter),
-                let subscriber = worker.filters.subscriber(session: session.index, slot: slot)
+                let subscriber = services.filters.subscriber(session: session.index, slot: slot)
             else { continue }
             selected.append(
                 AdminSubscription(

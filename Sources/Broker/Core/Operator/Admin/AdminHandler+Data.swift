@@ -27,7 +27,7 @@ extension AdminHandler {
         case .prepare(let session): prepare(session, ticket)
         case .inboxQuery(let key, let query):
             let task = AdminTask(ticket: ticket, step: .data(.connector))
-            if !worker.sendQuery(.inbox, key, .admin(task), query) {
+            if !services.sendQuery(.inbox, key, .admin(task), query) {
                 respond(ticket, .refused(.busy))
             }
         case .storedQueue(let list): peekStored(list, isGroup: false, ticket)
@@ -68,14 +68,14 @@ extension AdminHandler {
 
     func sendQuery(_ query: InboxQuery, at key: [UInt8], _ step: DataStep, _ ticket: UInt64) {
         let task = AdminTask(ticket: ticket, step: .data(step))
-        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
+        if !services.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(ticket, .refused(.busy))
         }
     }
 
     func propose(_ command: InboxCommand, at key: [UInt8], _ step: DataStep, _ ticket: UInt64) {
         let task = AdminTask(ticket: ticket, step: .data(step))
-        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+        if !services.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
             respond(ticket, .refused(.busy))
         }
     }

@@ -55,7 +55,7 @@ extension AdminHandler {
         let key = RetainKeys.routingKey(tenant: list.tenant.bytes, topic: first.topic)
         let step = DataStep.retainedExpired(cursor: position.encoded, next: page.cursor)
         let task = AdminTask(ticket: ticket, step: .data(step))
-        if !worker.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
+        if !services.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
             respond(ticket, .refused(.busy))
         }
     }

@@ -11,20 +11,20 @@ import NodeAPI
 extension AdminHandler {
     func passOn(_ bytes: UnsafeRawBufferPointer, _ envelope: NodeRequest.Envelope) {
         let node = envelope.address.node
-        guard node != worker.address.node, worker.host.nodeRegistry[node]?.isOver == false,
-            !worker.cluster.isLost(node)
+        guard node != services.address.node, services.host.nodeRegistry[node]?.isOver == false,
+            !services.cluster.isLost(node)
         else {
             return respond(envelope.ticket, .refused(.moved))
         }
         if case .sendRetained? = envelope.request,
-            !worker.sendBuffer.versions.active.forwardsSendRetained
+            !services.sendBuffer.versions.active.forwardsSendRetained
         {
             return respond(envelope.ticket, .done)
         }
-        guard forwarded.add(envelope.ticket, to: node, now: worker.now) else {
+        guard forwarded.add(envelope.ticket, to: node, now: services.now) else {
             return respond(envelope.ticket, .refused(.busy))
         }
-        worker.sendBuffer.send(.adminRequest, to: envelope.address) { $0.append(bytes) }
+        services.sendBuffer.send(.adminRequest, to: envelope.address) { $0.append(bytes) }
     }
 
     /// Fails the requests that were forwarded to a node whose process has stopped.
@@ -36,12 +36,12 @@ extension AdminHandler {
 
     func receiveRequest(_ body: RawSpan, from sender: WorkerAddress) {
         guard let envelope = NodeRequest.decode(envelope: body) else {
-            worker.metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
-        worker.metrics.adminRequests &+= 1
+        services.metrics.adminRequests &+= 1
         let requester = RemoteRequestTable.Requester(address: sender, ticket: envelope.ticket)
-        guard let request = envelope.request, envelope.address == worker.address else {
+        guard let request = envelope.request, envelope.address == services.address else {
             return sendResponse(.refused(.malformed), to: requester)
         }
         guard let ticket = remoteRequests.add(requester) else {
@@ -55,7 +55,7 @@ extension AdminHandler {
     }
 
     private func send(_ bytes: [UInt8], to requester: RemoteRequestTable.Requester) {
-        worker.sendBuffer.send(.adminResponse, to: requester.address) {
+        services.sendBuffer.send(.adminResponse, to: requester.address) {
             $0.append(bigEndian: requester.ticket)
             $0.append(bytes)
         }
@@ -64,13 +64,13 @@ extension AdminHandler {
     func receiveResponse(_ body: RawSpan) {
         var reader = ByteReader(body)
         guard let ticket = try? reader.readUInt64(body) else {
-            worker.metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         guard forwarded.remove(ticket) else { return }
         let bytes = body.withUnsafeBytes { [UInt8]($0[reader.offset...]) }
         // Another node may have sent the request that this worker has passed on.
         if let requester = remoteRequests.take(ticket) { return send(bytes, to: requester) }
-        worker.port.sendAdminResponse(ticket, bytes)
+        services.port.sendAdminResponse(ticket, bytes)
     }
 }

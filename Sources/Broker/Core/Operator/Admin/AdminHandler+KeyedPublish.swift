@@ -15,7 +15,7 @@ extension AdminHandler {
         _ publish: AdminPublish, key: [UInt8], fingerprint: UInt64, _ ticket: UInt64
     ) {
         guard let tenant = admit(publish, ticket) else { return }
-        guard !worker.nodeLoad.isDiskFull else { return respond(ticket, .refused(.storageFull)) }
+        guard !services.nodeLoad.isDiskFull else { return respond(ticket, .refused(.storageFull)) }
         var record: [UInt8] = []
         if let delayed = delayCommand(publish.message, tenant) {
             guard worker.admitsDelayed(delayed, tenant, .none) else {

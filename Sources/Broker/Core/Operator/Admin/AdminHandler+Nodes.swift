@@ -8,43 +8,44 @@ extension AdminHandler {
     var nodeList: [AdminNode] {
         // A standalone node may have a registry on disk from a time when it was clustered.
         var nodeRegistry =
-            worker.host.isClustered
-            ? worker.host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
+            services.host.isClustered
+            ? services.host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
         if nodeRegistry.isEmpty {
             var own = NodeRegistry.Node()
-            own.epoch = worker.epoch
+            own.epoch = services.epoch
             own.isOver = false
-            nodeRegistry[worker.address.node] = own
+            nodeRegistry[services.address.node] = own
         }
-        let ranges = worker.client.map.all
-        var itself = worker.options.peerDirectory[worker.address.node] ?? .init()
-        itself.clients = UInt32(clamping: worker.nodeLoad.clients)
-        itself.isDiskFull = worker.nodeLoad.isOwnDiskFull
+        let ranges = services.client.map.all
+        var itself = services.options.peerDirectory[services.address.node] ?? .init()
+        itself.clients = UInt32(clamping: services.nodeLoad.clients)
+        itself.isDiskFull = services.nodeLoad.isOwnDiskFull
         return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
             AdminNode(
-                node: node, name: node == worker.address.node ? worker.options.name : known.name,
+                node: node,
+                name: node == services.address.node ? services.options.name : known.name,
                 address: known.address?.description ?? "", epoch: known.epoch,
                 state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
-                isAnswering: node == worker.address.node, isDrained: known.isDrained,
+                isAnswering: node == services.address.node, isDrained: known.isDrained,
                 isReachable: isReachable(node),
                 rangesLed: UInt32(ranges.count { $0.leader?.node == node }),
                 rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
                 rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),
-                itself: node == worker.address.node
-                    ? itself : worker.options.peerDirectory[node] ?? .init(),
+                itself: node == services.address.node
+                    ? itself : services.options.peerDirectory[node] ?? .init(),
                 role: known.role)
         }
     }
 
     func changeNode(_ command: NodeRegistryCommand, _ ticket: UInt64) {
-        guard worker.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+        guard services.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
         if !worker.change(command, .admin(ticket)) { respond(ticket, .refused(.busy)) }
     }
 
     /// Evicts a dead node. If a range has no quorum without the node, eviction requires `isForced`,
     /// because the node may come back.
     func removeNode(_ node: NodeID, isForced: Bool, _ ticket: UInt64) {
-        if worker.host.isClustered, let known = worker.host.nodeRegistry[node],
+        if services.host.isClustered, let known = services.host.nodeRegistry[node],
             known.standing != .gone
         {
             // Reject a live node here instead of when the command is applied: the node could die in
@@ -57,16 +58,16 @@ extension AdminHandler {
 
     /// Whether some range has no quorum without this dead node, as far as the local node knows.
     private func isNeeded(_ node: NodeID) -> Bool {
-        worker.client.map.all.contains { range in
-            let alive = range.voters.count { worker.host.nodeRegistry[$0]?.isOver == false }
+        services.client.map.all.contains { range in
+            let alive = range.voters.count { services.host.nodeRegistry[$0]?.isOver == false }
             return range.voters.contains(node) && 2 * alive <= range.voters.count
         }
     }
 
     func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
-        guard worker.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
-        worker.sendBuffer.send(
-            .recovery, to: WorkerAddress(node: worker.address.node, worker: .consensus)
+        guard services.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+        services.sendBuffer.send(
+            .recovery, to: WorkerAddress(node: services.address.node, worker: .consensus)
         ) {
             RecoveryMessage.request(ticket, request).encode(into: &$0)
         }

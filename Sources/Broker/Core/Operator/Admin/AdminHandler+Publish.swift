@@ -7,7 +7,7 @@ import Policy
 /// Messages that are published through the HTTP API.
 extension AdminHandler {
     func publish(_ publish: AdminPublish, _ ticket: UInt64) {
-        guard worker.failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
+        guard services.failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
         guard let tenant = admit(publish, ticket) else { return }
         if let command = delayCommand(publish.message, tenant) {
             guard worker.admitsDelayed(command, tenant, .admin(ticket)) else { return }
@@ -23,7 +23,7 @@ extension AdminHandler {
     func admit(_ publish: AdminPublish, _ ticket: UInt64) -> TenantSlot? {
         func refuse(_ failure: AdminFailure) -> TenantSlot? {
             if failure == .busy || failure == .tenantUnknown || failure == .qosNotSupported {
-                worker.failedBatches.insert(
+                services.failedBatches.insert(
                     ticket, failure == .busy ? .memoryPressure : .storeError)
             }
             respond(ticket, .refused(failure))
@@ -31,21 +31,22 @@ extension AdminHandler {
         }
         // The node publishes its $SYS topics from the start.
         if !publish.isSystem {
-            worker.clock.settleDowntime()
-            let now = worker.now
-            worker.input.wakeUps.recordRoundTrip(of: WakeUpPolicy.apiIndex, at: now)
+            services.clock.settleDowntime()
+            let now = services.now
+            services.input.wakeUps.recordRoundTrip(of: WakeUpPolicy.apiIndex, at: now)
         }
-        guard worker.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
+        guard services.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
-        if worker.isDraining, !publish.isSystem { return refuse(.stopped) }
-        guard let tenant = worker.tenants.register(publish.tenant),
-            worker.memoryVerdict(tenant).pressure != .over
+        if services.isDraining, !publish.isSystem { return refuse(.stopped) }
+        guard let tenant = services.tenants.register(publish.tenant),
+            services.memoryVerdict(tenant).pressure != .over
         else { return refuse(.busy) }
-        let settings = worker.tenants[tenant].pointee.settings
+        let settings = services.tenants[tenant].pointee.settings
         var message = publish.message
         if settings.extendedTopics, TopicPrefix(of: message.topic) == .delayed {
             message.topic =
-                DelayedTopic(message.topic, in: worker.tenants[tenant], now: worker.wallTime)?.topic
+                DelayedTopic(message.topic, in: services.tenants[tenant], now: services.wallTime)?
+                .topic
                 ?? []
         }
         if let fault = message.fault(settings, isSystem: publish.isSystem) { return refuse(fault) }
@@ -56,15 +57,15 @@ extension AdminHandler {
     func delayCommand(_ source: AdminMessage, _ tenant: TenantSlot) -> DelayCommand? {
         guard
             let delayed = DelayedTopic(
-                source.topic, in: worker.tenants[tenant], now: worker.wallTime)
+                source.topic, in: services.tenants[tenant], now: services.wallTime)
         else { return nil }
         var source = source
         var command = DelayCommand?.none
         source.topic = delayed.topic
         withMessage(source, tenant) {
             command = delayed.command(
-                for: &$0, of: nil, on: worker.address.node,
-                version: worker.sendBuffer.versions.active)
+                for: &$0, of: nil, on: services.address.node,
+                version: services.sendBuffer.versions.active)
         }
         return command
     }
@@ -74,20 +75,21 @@ extension AdminHandler {
         _ body: (inout Message) -> Void
     ) {
         let isStamped = keepsStamps && Message.hasStamps(source.properties)
-        let stamps: PropertyStamps = isStamped ? [] : worker.tenants[tenant].pointee.settings.stamps
+        let stamps: PropertyStamps =
+            isStamped ? [] : services.tenants[tenant].pointee.settings.stamps
         var topic = ByteWriter(capacity: source.topic.count + 2)
         topic.append(lengthPrefixed16: source.topic)
         let hash = MessageRecord.publisherHash(
-            tenant: worker.tenants.name(of: tenant), clientID: source.publisher)
+            tenant: services.tenants.name(of: tenant), clientID: source.publisher)
         source.properties.encoded.withUnsafeBytes { properties in
             source.payload.withUnsafeBytes { payload in
-                worker.tenants.name(of: tenant).withUnsafeBytes { tenantName in
+                services.tenants.name(of: tenant).withUnsafeBytes { tenantName in
                     source.publisher.withUnsafeBytes { publisher in
                         var message = Message(
                             topic: topic.bytes, forwarded: properties, payload: payload,
                             qos: source.qos, retain: source.retain, tenant: tenant,
-                            publisherHash: hash, publishedAt: worker.messageTime,
-                            wallOffset: worker.clock.wallOffset,
+                            publisherHash: hash, publishedAt: services.messageTime,
+                            wallOffset: services.clock.wallOffset,
                             expirySeconds: source.expirySeconds, tenantName: tenantName,
                             publisher: publisher)
                         message.withStamps(stamps, user: nil, body)

@@ -11,7 +11,7 @@ extension AdminHandler {
         case .status: return respond(ticket, .bytes(repairStatus.encoded))
         case .audit(let command):
             let task = AdminTask(ticket: ticket, step: .data(.connector))
-            isSent = worker.propose(.inbox, command.routingKey, .admin(task)) {
+            isSent = services.propose(.inbox, command.routingKey, .admin(task)) {
                 InboxCommand.audit(command).encode(into: &$0)
             }
         case .finish(let generation):
@@ -21,15 +21,15 @@ extension AdminHandler {
     }
 
     private var repairStatus: RepairStatus {
-        let registry = worker.host.nodeRegistry
-        let map = worker.client.map
+        let registry = services.host.nodeRegistry
+        let map = services.client.map
         let first = registry.alive.first { registry[$0]?.role.storesData == true }
         var status = RepairStatus()
         status.isSupervisor =
-            (!worker.host.isClustered || first == worker.address.node)
+            (!services.host.isClustered || first == services.address.node)
             && StoreKind.allCases.allSatisfy { map.tiling($0, .all) != nil }
         status.isReady = worker.isReady
-        status.canAudit = worker.sendBuffer.versions.active.repairsAfterRecovery
+        status.canAudit = services.sendBuffer.versions.active.repairsAfterRecovery
         if status.canAudit, map.recoveryGeneration > registry.repairedGeneration {
             status.pending = map.recoveryGeneration
             // Only a restore leaves a registry without other nodes, and it has built the routes.

@@ -33,7 +33,7 @@ extension AdminHandler {
                 messagesMax: limit, into: &query)
         }
         let task = AdminTask(ticket: ticket, step: step(position, isWildcard))
-        if !worker.sendQuery(.retain, position.key, .admin(task), query.array) {
+        if !services.sendQuery(.retain, position.key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -56,7 +56,7 @@ extension AdminHandler {
         page.items = response.items.map {
             AdminRetainedPage.Item(
                 topic: result.array($0.topic), byteCount: $0.recordBytes,
-                expiresAt: worker.clock.shown($0.expiry))
+                expiresAt: services.clock.shown($0.expiry))
         }
         if isWildcard { page.cursor = Self.cursor(after: asked, response) }
         return .retainedPage(page)
@@ -71,7 +71,7 @@ extension AdminHandler {
         for item in response.items {
             let preview = RetainedPreview(
                 record: result.extracting(item.record.range),
-                expiresAt: worker.clock.shown(item.expiry))
+                expiresAt: services.clock.shown(item.expiry))
             guard let preview else { return .refused(.unavailable) }
             previews.append(preview)
         }
@@ -95,7 +95,7 @@ extension AdminHandler {
             tenant: tenant.bytes, filter: topic, messagesMax: 1, into: &query)
         let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
         let task = AdminTask(ticket: ticket, step: .retainedShow)
-        if !worker.sendQuery(.retain, key, .admin(task), query.array) {
+        if !services.sendQuery(.retain, key, .admin(task), query.array) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -111,7 +111,7 @@ extension AdminHandler {
         guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
             return respond(ticket, .refused(.unavailable))
         }
-        respond(ticket, .message(message, expiresAt: worker.clock.shown(item.expiry)))
+        respond(ticket, .message(message, expiresAt: services.clock.shown(item.expiry)))
     }
 
     /// Deletes a retained message without notifying subscribers.
@@ -124,7 +124,7 @@ extension AdminHandler {
         let bytes = command.writer.array
         let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
         let task = AdminTask(ticket: ticket, step: .retainedClear)
-        if !worker.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
+        if !services.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
             respond(ticket, .refused(.busy))
         }
     }

@@ -12,19 +12,19 @@ extension AdminHandler {
         let ticket = RangeChangeTicket(.admin, ticket)
         switch change {
         case .split(let key, let version):
-            worker.host.requestSplit(
+            services.host.requestSplit(
                 range, near: key, expectedBoundaryVersion: version, ticket: ticket)
-        case .transfer(let node): worker.host.requestTransfer(range, to: node, ticket: ticket)
+        case .transfer(let node): services.host.requestTransfer(range, to: node, ticket: ticket)
         }
     }
 
     /// Responds to the changes that have an outcome. Called after the host's turn.
     func respondToRangeChanges() {
-        for result in worker.host.takeOutcomes(for: .admin) {
+        for result in services.host.takeOutcomes(for: .admin) {
             var outcome = result.outcome
             // The range map keeps naming a dead leader until a new one is elected.
             if case .notLeader(let leader?) = outcome,
-                !isReachable(leader.node) || worker.cluster.isLost(leader.node)
+                !isReachable(leader.node) || services.cluster.isLost(leader.node)
             {
                 outcome = .notLeader(leader: nil)
             }
@@ -35,9 +35,9 @@ extension AdminHandler {
     // MARK: Balancer
 
     var balancerStatus: AdminBalancerStatus {
-        let load = worker.host.clusterLoad
+        let load = services.host.clusterLoad
         return AdminBalancerStatus(
-            isPaused: worker.host.nodeRegistry.isBalancerPaused,
+            isPaused: services.host.nodeRegistry.isBalancerPaused,
             loops: load.loops.map {
                 AdminBalancerStatus.Loop(
                     address: $0.loop, utilization: $0.utilization,
@@ -48,7 +48,7 @@ extension AdminHandler {
 
     func pauseBalancer(_ isPaused: Bool, _ ticket: UInt64) {
         // A standalone node keeps a node registry only if it stores its data on disk.
-        guard worker.host.isClustered || worker.host.isReplicated else {
+        guard services.host.isClustered || services.host.isReplicated else {
             return respond(ticket, isPaused ? .refused(.memoryStorage) : .done)
         }
         if !worker.change(.setBalancerPaused(isPaused), .admin(ticket)) {
@@ -59,11 +59,11 @@ extension AdminHandler {
     // MARK: Voters
 
     var replicaCounts: AdminReplicaCounts {
-        let registry = worker.host.nodeRegistry
-        let isClustered = worker.host.isClustered
+        let registry = services.host.nodeRegistry
+        let isClustered = services.host.isClustered
         let stores = StoreKind.allCases.map { store in
             let voters = isClustered ? registry.voters(of: store) : 1
-            let ranges = worker.client.map[store]
+            let ranges = services.client.map[store]
             // A cluster with fewer nodes than voters is complete with as many as it can have.
             let possible = Placement.voterCount(
                 max(registry.storing(.stays).count, 1), votersMax: voters)
@@ -78,7 +78,7 @@ extension AdminHandler {
     /// Fails with `nodeLast` if the cluster has too few nodes, and with `malformed` if no cluster
     /// could have that number of voters.
     func setVoters(of store: StoreKind, to count: Int, _ ticket: UInt64) {
-        if !worker.host.isClustered, count == 1 { return respond(ticket, .done) }
+        if !services.host.isClustered, count == 1 { return respond(ticket, .done) }
         changeNode(.setVoters(store, count), ticket)
     }
 }

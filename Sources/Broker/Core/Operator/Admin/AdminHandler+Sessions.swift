@@ -21,7 +21,7 @@ extension AdminHandler {
         let name = SessionName(tenant: page.tenant, clientID: list.pattern)
         let key = list.search.isExactID ? InboxKeys.routingKey(name) : cursor.position
         let task = AdminTask(ticket: ticket, step: .storedSessions)
-        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
+        if !services.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -32,7 +32,7 @@ extension AdminHandler {
         }
         var page = AdminSessionPage()
         for match in response.matches {
-            var session = AdminSession(match.summary, worker.clock)
+            var session = AdminSession(match.summary, services.clock)
             session.subscriptions = match.subscriptions.map(AdminSubscription.init)
             page.sessions.append(session)
         }
@@ -46,7 +46,7 @@ extension AdminHandler {
 
     func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
         let summary = SessionSummary.decode(result.array)
-        var record = summary.flatMap { $0.isStored ? AdminSession($0, worker.clock) : nil }
+        var record = summary.flatMap { $0.isStored ? AdminSession($0, services.clock) : nil }
         // Of a clean session, the range knows only the will.
         if record == nil, let summary, summary.isAttached, summary.hasWill {
             record = AdminSession(clientID: name.clientID)
@@ -89,15 +89,15 @@ extension AdminHandler {
         _ name: AdminConnectionName, _ ticket: UInt64, _ body: (SessionHandle) -> Void
     ) {
         let ref = SessionRef(token: name.token)
-        guard let session = worker.find(ref), session.pointee.phase == .live,
+        guard let session = services.find(ref), session.pointee.phase == .live,
             session.pointee.clientID == name.session.clientID,
-            worker.tenants.name(of: session.pointee.tenant) == name.session.tenant.bytes
+            services.tenants.name(of: session.pointee.tenant) == name.session.tenant.bytes
         else { return respond(ticket, .refused(.moved)) }
         body(session)
     }
 
     func describe(_ session: SessionHandle) -> AdminConnection {
-        let outside = worker.port.describe(
+        let outside = services.port.describe(
             session.pointee.connection, listener: session.pointee.listener)
         var connection = AdminConnection()
         connection.peer = session.pointee.cold?.peer?.text ?? outside.peer
@@ -126,8 +126,8 @@ extension AdminHandler {
         let slots = session.pointee.filters.page(
             from: min(skip, total), limit: NodeRequestLimits.pageMax)
         let items = slots.compactMap { slot -> AdminSubscription? in
-            guard let filter = worker.filters.filter(slot: slot),
-                let subscriber = worker.filters.subscriber(session: session.index, slot: slot)
+            guard let filter = services.filters.filter(slot: slot),
+                let subscriber = services.filters.subscriber(session: session.index, slot: slot)
             else { return nil }
             return AdminSubscription(
                 filter: [UInt8](filter.filter),
@@ -152,7 +152,7 @@ extension AdminHandler {
         let command = InboxCommand.terminate(
             TerminateCommand(session: name.inboxName, publishesWill: publishesWill))
         let key = InboxKeys.routingKey(name.inboxName)
-        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+        if !services.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -167,7 +167,7 @@ extension AdminHandler {
             let message = OwnerEvictMessage(
                 session: name.inboxName, ownerEpoch: owner.ownerEpoch,
                 connectionToken: owner.connectionToken, reason: .terminated)
-            worker.sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
+            services.sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
         }
         let isDone = owner != nil || InboxResult.status(of: result.array) == .ok
         respond(ticket, isDone ? .done : .refused(.notFound))

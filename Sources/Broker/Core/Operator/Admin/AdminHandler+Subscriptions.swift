@@ -60,21 +60,23 @@ extension AdminHandler {
 
     /// Both commands go through one lane, so the inbox applies them in order.
     func prepare(_ session: SessionPreparation, _ ticket: UInt64) {
-        worker.clock.settleDowntime()
+        services.clock.settleDowntime()
         let name = session.name.tenant
         let key = InboxKeys.routingKey(session.name.inboxName)
-        guard worker.tenants.admits(name) else { return respond(ticket, .refused(.tenantUnknown)) }
-        guard let tenant = worker.tenants.register(name) else {
+        guard services.tenants.admits(name) else {
+            return respond(ticket, .refused(.tenantUnknown))
+        }
+        guard let tenant = services.tenants.register(name) else {
             return respond(ticket, .refused(.busy))
         }
         var quota = SessionReservation()
-        let hasRoom = quota.reserve(for: tenant, in: worker.tenants, now: worker.now)
-        quota.release(for: tenant, in: worker.tenants)
+        let hasRoom = quota.reserve(for: tenant, in: services.tenants, now: services.now)
+        quota.release(for: tenant, in: services.tenants)
         let attach = session.attach(
-            at: worker.address, worker.tenants.settings(for: name),
-            worker.tenants.queuePolicy(tenant).storedLimits, hasRoom: hasRoom)
+            at: services.address, services.tenants.settings(for: name),
+            services.tenants.queuePolicy(tenant).storedLimits, hasRoom: hasRoom)
         propose(attach, at: key, .connector, ticket)
-        _ = worker.propose(.inbox, key, .detach) { session.detach.encode(into: &$0) }
+        _ = services.propose(.inbox, key, .detach) { session.detach.encode(into: &$0) }
     }
 
     /// Runs the same steps as a SUBSCRIBE, whether the session is connected or not: the inbox
@@ -93,7 +95,7 @@ extension AdminHandler {
         guard SharedName(filter) == nil else {
             return respond(ticket, .refused(.sharesNotSupported))
         }
-        let settings = worker.tenants.settings(for: name.tenant)
+        let settings = services.tenants.settings(for: name.tenant)
         var kind = kind
         let command: InboxCommand
         switch kind {
@@ -102,7 +104,7 @@ extension AdminHandler {
                 return respond(ticket, .refused(.filterInvalid))
             }
             if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
-            guard worker.hasDiskSpace(nameBytes: name.clientID.count + filter.count) else {
+            guard services.hasDiskSpace(nameBytes: name.clientID.count + filter.count) else {
                 return respond(ticket, .refused(.storageFull))
             }
             switch subscription.granted(by: settings) {
@@ -121,20 +123,20 @@ extension AdminHandler {
                         StoredSubscription(
                             filter: subscription.filter, options: subscription.options.rawValue,
                             subscriptionID: subscription.subscriptionID)
-                    ], carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
+                    ], carrier: IntentCarrier(node: services.address.node, epoch: services.epoch)))
         case .remove(let filter):
             command = .unsubscribe(
                 UnsubscribeCommand(
                     session: name.inboxName, ownerEpoch: .none, filters: [filter],
-                    carrier: IntentCarrier(node: worker.address.node, epoch: worker.epoch)))
+                    carrier: IntentCarrier(node: services.address.node, epoch: services.epoch)))
         }
         let change = AdminStoredChange(
             ticket: ticket, name: name, kind: kind,
             membersMax: UInt32(clamping: settings.sharedGroupMembersMax),
-            deadline: deadline ?? worker.now + NodeRequestLimits.changeWaitsMax)
+            deadline: deadline ?? services.now + NodeRequestLimits.changeWaitsMax)
         let task = AdminTask(ticket: ticket, step: .subscribe(change))
         let key = InboxKeys.routingKey(name.inboxName)
-        if !worker.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
+        if !services.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
             respond(ticket, .refused(.busy))
         }
     }
@@ -155,7 +157,7 @@ extension AdminHandler {
         case .quotaExceeded: return respond(change.ticket, .refused(.sessionFiltersFull))
         case .absent: return respond(change.ticket, .refused(.notFound))
         case .busy:
-            if worker.now >= change.deadline || !worker.isRetried(.storedChange(change)) {
+            if services.now >= change.deadline || !services.isRetried(.storedChange(change)) {
                 respond(change.ticket, .refused(.busy))
             }
             return
@@ -180,7 +182,7 @@ extension AdminHandler {
             accepted = worker.changeRoute(route, .admin(task)) { $0.remove(route) }
         }
         if !accepted {
-            worker.retryIntentsLater(change.intents)
+            services.retryIntentsLater(change.intents)
             respond(change.ticket, .refused(.unknown))
         }
     }
@@ -188,11 +190,11 @@ extension AdminHandler {
     func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
         let code = RouteResultDecoder.codes(result)?.first
         guard code?.isDone == true else {
-            worker.retryIntentsLater(change.intents)
+            services.retryIntentsLater(change.intents)
             return respond(
                 change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
         }
-        worker.complete(IntentTask(change.intents, isOwn: true))
+        services.complete(IntentTask(change.intents, isOwn: true))
         respondToChanged(change)
     }
 
@@ -212,7 +214,7 @@ extension AdminHandler {
         _ name: AdminConnectionName, _ subscription: AdminSubscription, _ ticket: UInt64
     ) {
         withConnection(name, ticket) { session in
-            let settings = worker.tenants[session.pointee.tenant].pointee.settings
+            let settings = services.tenants[session.pointee.tenant].pointee.settings
             guard !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }

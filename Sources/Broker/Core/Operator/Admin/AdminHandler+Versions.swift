@@ -4,9 +4,9 @@ import NodeAPI
 /// Shows and raises the active cluster version.
 extension AdminHandler {
     var versions: AdminVersions {
-        let own = worker.sendBuffer.versions
+        let own = services.sendBuffer.versions
         let nodes = nodeList.map { node in
-            let known = worker.host.nodeRegistry[node.node]
+            let known = services.host.nodeRegistry[node.node]
             return AdminVersions.Node(
                 node: node.node, name: node.name, release: node.itself.version,
                 versions: node.isAnswering ? own.supported : known?.versions,
@@ -17,10 +17,10 @@ extension AdminHandler {
 
     /// Fails with `nodeNeeded` if a member is down or does not work with `version`.
     func finalize(_ version: ClusterVersion, _ ticket: UInt64) {
-        let own = worker.sendBuffer.versions
+        let own = services.sendBuffer.versions
         guard version > own.active else { return respond(ticket, .done) }
         guard own.supported.contains(version) else { return respond(ticket, .refused(.nodeNeeded)) }
-        if !worker.change(.finalize(version, by: worker.address.node), .admin(ticket)) {
+        if !worker.change(.finalize(version, by: services.address.node), .admin(ticket)) {
             respond(ticket, .refused(.busy))
         }
     }

@@ -14,20 +14,23 @@ import Retain
 /// Owned by the worker, and confined to its loop. It is not on the message path, so it is a class
 /// that may call the worker. `AdminGateway` bounds the requests of this node.
 final class AdminHandler {
+    let services: WorkerServices
     @OwningWorker var worker: Worker
     var remoteRequests = RemoteRequestTable()
     var forwarded = ForwardedRequestTable()
+
+    init(_ services: WorkerServices) { self.services = services }
 
     /// Handles a request envelope from a thread outside the loops. An empty one only wakes the loop
     /// for a turn.
     func receiveLocal(_ bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
         guard let envelope = NodeRequest.decode(envelope: RawSpan(_unsafeBytes: bytes)) else {
-            worker.metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
-        worker.metrics.adminRequests &+= 1
-        if envelope.address != worker.address { return passOn(bytes, envelope) }
+        services.metrics.adminRequests &+= 1
+        if envelope.address != services.address { return passOn(bytes, envelope) }
         guard let request = envelope.request else {
             return respond(envelope.ticket, .refused(.malformed))
         }
@@ -38,7 +41,7 @@ final class AdminHandler {
         if let requester = remoteRequests.take(ticket) {
             return sendResponse(response, to: requester)
         }
-        worker.port.sendAdminResponse(ticket, response.encoded)
+        services.port.sendAdminResponse(ticket, response.encoded)
     }
 
     func carryOut(_ request: NodeRequest, _ ticket: UInt64) {
@@ -113,7 +116,7 @@ final class AdminHandler {
 
     func queryInbox(_ query: InboxQuery, _ name: AdminSessionName, _ task: AdminTask) {
         let key = InboxKeys.routingKey(name.inboxName)
-        if !worker.sendQuery(.inbox, key, .admin(task), query.encoded) {
+        if !services.sendQuery(.inbox, key, .admin(task), query.encoded) {
             respond(task.ticket, .refused(.busy))
         }
     }
@@ -121,7 +124,7 @@ final class AdminHandler {
     /// Handles a range's response to the query or command of an admin request.
     func rangeResponded(_ task: AdminTask, _ completion: Completion, _ result: RawSpan) {
         if completion.status != .done, case .route(let change) = task.step {
-            worker.retryIntentsLater(change.intents)
+            services.retryIntentsLater(change.intents)
         }
         switch completion.status {
         case .done: break

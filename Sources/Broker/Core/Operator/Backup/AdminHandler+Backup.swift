@@ -15,20 +15,20 @@ extension AdminHandler {
     private func openExport(
         _ store: StoreKind, _ start: [UInt8], _ barrier: ReadBarrier?, _ ticket: UInt64
     ) {
-        switch worker.host.advance(barrier, of: store, at: start) {
+        switch services.host.advance(barrier, of: store, at: start) {
         case .notLeader(let leader):
             // The range map keeps naming a dead leader until a new one is elected.
             let reachable = leader.flatMap { isReachable($0.node) ? $0 : nil }
             respond(ticket, .backup(.notLeader(reachable)))
         case .notBoundary: respond(ticket, .backup(.refused(.notBoundary)))
         case .advanced(let barrier) where barrier.index == nil:
-            respond(ticket, .backup(.waiting(worker.address, barrier)))
+            respond(ticket, .backup(.waiting(services.address, barrier)))
         case .advanced(let barrier): export(.open(store, start: start, barrier), ticket)
         }
     }
 
     private func export(_ request: BackupRequest, _ ticket: UInt64) {
-        if let refusal = worker.port.export(request, ticket: ticket) {
+        if let refusal = services.port.export(request, ticket: ticket) {
             respond(ticket, .backup(.refused(refusal)))
         }
     }

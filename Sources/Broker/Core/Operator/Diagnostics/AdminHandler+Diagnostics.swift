@@ -7,10 +7,10 @@ import Policy
 extension AdminHandler {
     func carryOut(_ request: DiagnosticRequest, _ ticket: UInt64) {
         func finish(_ outcome: DiagnosticResponse.Outcome) {
-            let workers = UInt16(clamping: worker.host.workers)
+            let workers = UInt16(clamping: services.host.workers)
             respond(ticket, .diagnostic(DiagnosticResponse(workers: workers, outcome)))
         }
-        let (rules, tenants) = (worker.port.accessInspector, worker.options.tenants)
+        let (rules, tenants) = (services.port.accessInspector, services.options.tenants)
         switch request {
         case .check(let check):
             guard let token = check.token else {
@@ -20,34 +20,34 @@ extension AdminHandler {
                 session in finish(.findings(findings(check, session)))
             }
         case .drops(let name, let topic, let publisher):
-            let drops = worker.events.history.drops(
+            let drops = services.events.history.drops(
                 for: name, topic: topic, publisher: publisher, rules: rules,
-                worker.tenants.settings(for: name.tenant))
+                services.tenants.settings(for: name.tenant))
             finish(.drops(drops))
         case .tenants:
-            let slots = 0..<min(worker.tenants.count, DiagnosticLimits.tenantsSearched)
-            finish(.tenants(slots.map { worker.tenants[TenantSlot(Int32($0))].pointee.name }))
-        case .startTrace(let name, let options): finish(worker.startTracer().start(name, options))
-        case .readTrace(let name): finish(worker.output.tracer?.read(name) ?? .noTrace)
-        case .stopTrace(let name): finish(worker.output.tracer?.stop(name) ?? .noTrace)
+            let slots = 0..<min(services.tenants.count, DiagnosticLimits.tenantsSearched)
+            finish(.tenants(slots.map { services.tenants[TenantSlot(Int32($0))].pointee.name }))
+        case .startTrace(let name, let options): finish(services.startTracer().start(name, options))
+        case .readTrace(let name): finish(services.output.tracer?.read(name) ?? .noTrace)
+        case .stopTrace(let name): finish(services.output.tracer?.stop(name) ?? .noTrace)
         case .startWatch(let name, let options):
-            finish(worker.startTracer().start(name, options, isWatch: true))
-            worker.advanceTracer()
+            finish(services.startTracer().start(name, options, isWatch: true))
+            services.advanceTracer()
         case .recentDrops(let query):
             finish(
-                .recentDrops(worker.events.history.drops(query, rules: rules, tenants.settings)))
+                .recentDrops(services.events.history.drops(query, rules: rules, tenants.settings)))
         case .refusals(let query):
             finish(
-                .refusals(worker.events.refusals.refusals(query, rules: rules, tenants.settings)))
+                .refusals(services.events.refusals.refusals(query, rules: rules, tenants.settings)))
         case .lastSeen(let name):
             let hash = MessageRecord.publisherHash(
                 tenant: name.tenant.bytes, clientID: name.clientID)
-            finish(.time(worker.events.lastSeen.time(of: hash)))
+            finish(.time(services.events.lastSeen.time(of: hash)))
         case .usage(let start, let limit):
-            finish(.usage(TenantUsage.list(worker.options.accounts, from: start, limit: limit)))
+            finish(.usage(TenantUsage.list(services.options.accounts, from: start, limit: limit)))
         case .will(let name):
             withConnection(name, ticket) { session in
-                finish(.will(worker.sessions.wills.message(of: session).map { WillSummary($0) }))
+                finish(.will(services.sessions.wills.message(of: session).map { WillSummary($0) }))
             }
         case .traffic(let name):
             withConnection(name, ticket) { finish(.traffic($0.pointee.traffic)) }
@@ -57,10 +57,10 @@ extension AdminHandler {
         case .backlogs(let query): finish(backlogs(query))
         case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
         case .tenantHistory(let name, let time):
-            let journal = worker.port.journal(.tenantSamples)
+            let journal = services.port.journal(.tenantSamples)
             finish(.entries(TenantSample.history(of: name, from: time, in: journal)))
         case .journal(let topic, let time):
-            guard let journal = worker.port.journal(topic) else {
+            guard let journal = services.port.journal(topic) else {
                 return respond(ticket, .refused(.starting))
             }
             finish(.entries(journal.entries(from: time)))
@@ -68,53 +68,56 @@ extension AdminHandler {
     }
 
     private func tablePart(from cell: UInt32, of tenant: TenantName?) -> SessionTablePart {
-        SessionTablePart(from: cell, of: tenant, worker.sessions, worker.tenants)
+        SessionTablePart(from: cell, of: tenant, services.sessions, services.tenants)
     }
 
     private func ranking(_ query: RankingQuery) -> DiagnosticResponse.Outcome {
         let part = tablePart(from: query.cell, of: query.tenant)
-        let own = worker.address.worker
-        return .ranking(RankingPage(query, of: own, part, worker.tenants))
+        let own = services.address.worker
+        return .ranking(RankingPage(query, of: own, part, services.tenants))
     }
 
     private func baseline(_ query: RankingQuery) -> DiagnosticResponse.Outcome {
         let part = tablePart(from: query.cell, of: query.tenant)
-        return .baseline(TrafficBaseline(query, of: worker.address.worker, now: worker.now, part))
+        return .baseline(
+            TrafficBaseline(query, of: services.address.worker, now: services.now, part))
     }
 
     private func rates(_ query: RankingQuery, since baseline: TrafficBaseline)
         -> DiagnosticResponse.Outcome
     {
         let part = tablePart(from: baseline.cell, of: query.tenant)
-        let now = worker.now
-        let ranked = RankingPage.ranking(query, since: baseline, now: now, part, worker.tenants)
+        let now = services.now
+        let ranked = RankingPage.ranking(query, since: baseline, now: now, part, services.tenants)
         return .rates(ranked.page, ranked.rates)
     }
 
     private func backlogs(_ query: ConnectionBacklogs.Query) -> DiagnosticResponse.Outcome {
         let part = tablePart(from: query.cell, of: query.tenant)
-        let own = worker.address.worker
-        return .backlogs(ConnectionBacklogs(query, of: own, part, worker.tenants))
+        let own = services.address.worker
+        return .backlogs(ConnectionBacklogs(query, of: own, part, services.tenants))
     }
 
     private func findings(_ check: DeliveryCheck, _ session: SessionHandle?) -> [Finding] {
-        let settings = worker.tenants.settings(for: check.name.tenant)
+        let settings = services.tenants.settings(for: check.name.tenant)
         let key =
             session.map { SubscriberKey($0) }
-            ?? worker.tenants.slot(of: check.name.tenant).map {
+            ?? services.tenants.slot(of: check.name.tenant).map {
                 SubscriberKey($0, clientID: check.name.clientID)
             }
         let names = settings.essentialSubscribers
         let replays = session.flatMap { worker.streams?.subscriptions(of: $0.ref) } ?? []
         return DeliveryForecast(
             check: check, settings: settings, syntax: worker.syntax(of: check.name.tenant),
-            replays: replays.map(\.filter.parsed), nodeLoad: worker.nodeLoad,
-            isLoopLate: worker.overload.isLate(at: worker.now),
-            unsentBytes: session.map { worker.output.unsentCount($0) } ?? 0,
-            isolation: key.flatMap { worker.isolation.budgets.isolation(of: $0, now: worker.now) },
+            replays: replays.map(\.filter.parsed), nodeLoad: services.nodeLoad,
+            isLoopLate: services.overload.isLate(at: services.now),
+            unsentBytes: session.map { services.output.unsentCount($0) } ?? 0,
+            isolation: key.flatMap {
+                services.isolation.budgets.isolation(of: $0, now: services.now)
+            },
             isEssential: names.contains(check.name.clientID, as: .client)
                 || session.map { names.contains($0.pointee.principal, as: .user) } == true,
-            version: worker.sendBuffer.versions.active
+            version: services.sendBuffer.versions.active
         ).findings(session)
     }
 }

@@ -10,7 +10,7 @@ extension Worker {
     func receiveDropped(_ body: RawSpan) {
         guard let dropped = body.withUnsafeBytes({ InboxDroppedMessage.decode($0) }),
             let name = dropped.session.tenant.withRawSpan({ TenantName(bytes: $0) }),
-            let tenant = tenants.register(name)
+            let tenant = services.tenants.register(name)
         else {
             metrics.damagedFrames &+= 1
             return
@@ -43,8 +43,8 @@ extension Worker {
             report(event, dropped, tenant, dropping: reason)
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
-            let limits = tenants.queuePolicy(tenant).storedLimits
-            let allowance = backlogAllowance(tenant)
+            let limits = services.tenants.queuePolicy(tenant).storedLimits
+            let allowance = services.backlogAllowance(tenant)
             let isBudget =
                 dropped.count <= limits.messagesMax / 2 && allowance.queueBytesMax < limits.bytesMax
             report(event, dropped, tenant, dropping: nil, because: isBudget ? allowance.cause : nil)
@@ -56,9 +56,9 @@ extension Worker {
                 .storedDropped(reason: reason), dropped, tenant, dropping: reason, because: cause)
         case .nodeLost:
             let detail = "the client's node has died or restarted"
-            raise(.disconnected(reason: "NODE_LOST", detail: detail), dropped, tenant)
+            services.raise(.disconnected(reason: "NODE_LOST", detail: detail), dropped, tenant)
         case .sessionExpired:
-            raise(.sessionExpired, dropped, tenant)
+            services.raise(.sessionExpired, dropped, tenant)
             report(.expired(sessionID: sessionID), dropped, tenant, dropping: reason)
             report(stop, dropped, tenant, dropping: nil)
         case .sessionEnded:
@@ -82,14 +82,16 @@ extension Worker {
         let event = Event.session(sessionEvent)
         let name = dropped.session.clientID
         func build() -> EventRecord {
-            record(tenant, name, user: dropped.principal, because: cause ?? event.standardCause) {
+            services.record(
+                tenant, name, user: dropped.principal, because: cause ?? event.standardCause
+            ) {
                 event
             }
         }
         guard let reason, dropped.count > 0 else {
             return events.report(event.kind, tenant, build)
         }
-        countDrop(
+        services.countDrop(
             reason, kind: event.kind, tenant, count: Int(dropped.count),
             client: BucketHash.hash(name), build)
     }

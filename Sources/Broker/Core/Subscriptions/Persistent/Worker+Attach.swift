@@ -15,18 +15,19 @@ extension Worker {
     func attach(_ session: SessionHandle, sentThrough: UInt64) {
         guard let cold = session.pointee.cold else { return }
         session.pointee.transition(.attachProposed)
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         var command = AttachCommand(
             session: name, principal: session.pointee.principal,
             ownerEpoch: session.pointee.ownerEpoch, address: address,
             connectionToken: session.token,
             cleanStart: session.pointee.flags.contains(.cleanStart),
             expirySeconds: cold.handshake.expirySeconds,
-            limits: tenants.queuePolicy(session.pointee.tenant).storedLimits,
+            limits: services.tenants.queuePolicy(session.pointee.tenant).storedLimits,
             sentThrough: sentThrough,
-            will: sessions.wills.stored(of: session, tenant: name.tenant, at: messageTime))
+            will: services.sessions.wills.stored(
+                of: session, tenant: name.tenant, at: services.messageTime))
         if sendBuffer.versions.active.tracksCleanSessions {
-            command.isTracked = isWanted(.disconnected, session.pointee.tenant)
+            command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
                 MessageEnvelope.wrap(&will.record, of: storedIdentity(session), on: address.node)
                 command.will = will
@@ -35,16 +36,16 @@ extension Worker {
         if command.expirySeconds > 0 {
             command.login = sessionLogin(session)
             command.isNewRefused = !cold.reservation.reserve(
-                for: session.pointee.tenant, in: tenants, now: now)
+                for: session.pointee.tenant, in: services.tenants, now: now)
         }
         cold.handshake.queueLimits = command.limits
         var charge = connecting.charge(session.pointee.tenant)
-        let accepted = propose(
+        let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .attach(session.ref, charge)
         ) { InboxCommand.attach(command).encode(into: &$0) }
         guard accepted else {
             connecting.release(&charge)
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "attach refused")))
             return
@@ -53,7 +54,7 @@ extension Worker {
     }
 
     func attached(_ result: AttachResult, _ session: SessionHandle) {
-        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: tenants)
+        session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: services.tenants)
         guard let cold = session.pointee.cold else { return }
         if result.isStored {
             cold.queueState = StoredState(

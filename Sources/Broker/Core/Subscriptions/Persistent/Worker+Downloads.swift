@@ -17,15 +17,15 @@ extension Worker {
     {
         guard entry.flags.qos > 0, !Download.isCheap(block),
             sendBuffer.versions.active.downloadsInSlices,
-            block.count + output.unsentCount(session)
+            block.count + services.output.unsentCount(session)
                 > session.pointee.windows.pacer.windowBytes(at: now),
             Message(record: entry.record, tenant: session.pointee.tenant).payload.count
                 >= WorkerLimits.sharedPayloadMin
         else { return nil }
         block.retain()
-        output.memory.charge(block, to: session.pointee.tenant)
+        services.output.memory.charge(block, to: session.pointee.tenant)
         let download = Download(
-            HeldRecord(block), key: SharedRecords.key(of: block.bytes, hash),
+            HeldRecord(block), key: SharedRecords.key(of: block.bytes, services.hash),
             sequence: entry.sequence, session: session.ref)
         list(download)
         return download
@@ -39,9 +39,9 @@ extension Worker {
     func beginDownload(
         _ download: Download, payload: UnsafeRawBufferPointer, _ session: SessionHandle
     ) {
-        output.settle(session, shared: payload, isShared: false)
-        port.openGap(session.pointee.connection, count: payload.count)
-        output.memory.charge(Download.smallPieceBytes, to: session.pointee.tenant)
+        services.output.settle(session, shared: payload, isShared: false)
+        services.port.openGap(session.pointee.connection, count: payload.count)
+        services.output.memory.charge(Download.smallPieceBytes, to: session.pointee.tenant)
         download.advance(by: download.size - payload.count)
         writePiece(of: download, bufferedMax: download.pieceBytes, session)
     }
@@ -49,8 +49,8 @@ extension Worker {
     /// Writes or reads the next bytes if the socket has room.
     func continueDownload(_ download: Download, _ session: SessionHandle) {
         guard !download.isReading else { return }
-        if !port.isGapNext(session.pointee.connection) {
-            port.watchOutput(session.pointee.connection)
+        if !services.port.isGapNext(session.pointee.connection) {
+            services.port.watchOutput(session.pointee.connection)
         } else if download.cachedRecord == nil {
             readSlice(of: download, session)
         } else {
@@ -60,18 +60,18 @@ extension Worker {
 
     private func writePiece(of download: Download, bufferedMax: Int, _ session: SessionHandle) {
         guard let bytes = download.cachedBytes else { return }
-        output.settle(session)
-        output.stopWatching(session)
+        services.output.settle(session)
+        services.output.stopWatching(session)
         download.advance(
-            by: port.fillGap(session.pointee.connection, bytes, bufferedMax: bufferedMax))
-        port.watchOutput(session.pointee.connection)
+            by: services.port.fillGap(session.pointee.connection, bytes, bufferedMax: bufferedMax))
+        services.port.watchOutput(session.pointee.connection)
         if download.isComplete { endDownload(session) }
     }
 
     private func endDownload(_ session: SessionHandle) {
         guard let download = session.pointee.stored?.download.take() else { return }
         if download.hasStalled { session.pointee.windows.pacer.forget(bytes: download.size) }
-        output.memory.charge(-Download.smallPieceBytes, to: session.pointee.tenant)
+        services.output.memory.charge(-Download.smallPieceBytes, to: session.pointee.tenant)
         if let kind = download.earlyAcknowledgement {
             acknowledgeStored(download.sequence, kind, session)
         }
@@ -98,10 +98,10 @@ extension Worker {
     /// has room.
     func reviewDownloads() {
         guard !downloads.isEmpty || !pinnedRecords.isEmpty else { return }
-        let shares = nodeLoad.shares(limits)
+        let shares = services.nodeLoad.shares(limits)
         var freed = 0
         for download in downloads.reversed() {
-            if let session = find(download.session) {
+            if let session = services.find(download.session) {
                 let hasRoom = mayCache(-freed, session.pointee.tenant, shares)
                 freed += review(download, hasRoom: hasRoom, session)
             } else {
@@ -111,7 +111,7 @@ extension Worker {
         }
         downloads = downloads.filter(\.isListed)
         for key in pinnedRecords.unneeded(hasRoom: { mayCache($0, $1, shares) }) {
-            pinnedRecords.remove(key, &output.memory)
+            pinnedRecords.remove(key, &services.output.memory)
         }
     }
 
@@ -119,23 +119,26 @@ extension Worker {
 
     /// Returns the bytes that become free.
     private func review(_ download: Download, hasRoom: Bool, _ session: SessionHandle) -> Int {
-        let isFull = output.memory.isFull(session.pointee.tenant)
+        let isFull = services.output.memory.isFull(session.pointee.tenant)
         // A message that leaves its queue cannot be read again.
         guard isFull || session.pointee.stored?.limits.policy != .dropOldest else { return 0 }
-        output.settle(session)
-        guard download.position == 0 || port.stalledOutputBytes(session.pointee.connection) != nil
+        services.output.settle(session)
+        guard
+            download.position == 0
+                || services.port.stalledOutputBytes(session.pointee.connection) != nil
         else { return 0 }
         let mayKeep =
             hasRoom
             || pinnedRecords.admit(
                 download, of: session.pointee.tenant,
-                bytesMax: limits.memory / PinnedRecords.limitDivisor / host.workers, &output.memory)
+                bytesMax: limits.memory / PinnedRecords.limitDivisor / host.workers,
+                &services.output.memory)
         return download.recordIdle(isMemoryFull: isFull, hasRoom: mayKeep)
     }
 
     private func mayCache(_ bytes: Int, _ tenant: TenantSlot, _ shares: MemoryShares) -> Bool {
-        let record = tenants[tenant]
-        return !output.memory.isFull(tenant)
+        let record = services.tenants[tenant]
+        return !services.output.memory.isFull(tenant)
             && shares.hasRoom(
                 forCache: bytes, used: record.pointee.account.used(.totalSessionMemoryBytes),
                 quota: record.pointee.settings.totalSessionMemoryBytes)
@@ -145,21 +148,23 @@ extension Worker {
     /// copy needs a quarter more, so that the next review does not drop it.
     private func partToRead(of download: Download, _ session: SessionHandle) -> Range<Int> {
         if pinnedRecords.contains(download.key) { return 0..<download.size }
-        let added = sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
-        return mayCache(added, session.pointee.tenant, nodeLoad.shares(limits))
+        let added =
+            services.sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
+        return mayCache(added, session.pointee.tenant, services.nodeLoad.shares(limits))
             ? 0..<download.size : download.nextRead
     }
 
     // MARK: Reading
 
     func readSlice(of download: Download, _ session: SessionHandle) {
-        guard !download.isReading, storageReads.begin(download.size, session, now: now) else {
+        guard !download.isReading, services.storageReads.begin(download.size, session, now: now)
+        else {
             return
         }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let mayReadAll =
             pinnedRecords.contains(download.key)
-            || nodeLoad.shares(limits).hasRoom(forResponse: download.size)
+            || services.nodeLoad.shares(limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
             sendBuffer.versions.active.hasSliceQueries
@@ -168,17 +173,18 @@ extension Worker {
                 count: UInt32(part.count))
             : .records(name, from: download.sequence, limit: 1)
         download.isReading = true
-        if !sendQuery(.inbox, InboxKeys.routingKey(name), .slice(download), query.encoded) {
+        if !services.sendQuery(.inbox, InboxKeys.routingKey(name), .slice(download), query.encoded)
+        {
             sliceRead(download, [])
         }
     }
 
     func sliceRead(_ download: Download, _ response: [UInt8]) {
-        guard let session = find(download.session) else { return }
-        storageReads.end(session)
+        guard let session = services.find(download.session) else { return }
+        services.storageReads.end(session)
         let page = RecordsResponse.decode(response)
         guard page != nil || InboxResult.status(of: response) == .noSession else {
-            return retryLater(.slice(download))
+            return services.retryLater(.slice(download))
         }
         guard let (sequence, bytes) = page?.entries.first, sequence == download.sequence else {
             return messageLeftQueue(download, session)
@@ -186,9 +192,9 @@ extension Worker {
         let tenant = session.pointee.tenant
         let part = bytes.count == download.size ? partToRead(of: download, session) : bytes.indices
         let block = bytes[part].withUnsafeBytes {
-            $0.count == download.size ? share($0, tenant).block : SharedBlock.copy(of: $0)
+            $0.count == download.size ? services.share($0, tenant).block : SharedBlock.copy(of: $0)
         }
-        output.memory.charge(block, to: tenant)
+        services.output.memory.charge(block, to: tenant)
         download.keep(HeldRecord(block))
         list(download)
         resume(download)
@@ -196,7 +202,7 @@ extension Worker {
 
     func resume(_ download: Download) {
         download.isReading = false
-        withSession(download.session) { resumeStoredOutput($0) }
+        services.withSession(download.session) { resumeStoredOutput($0) }
     }
 
     /// The queue has counted the message as dropped. A packet that has begun cannot be ended.

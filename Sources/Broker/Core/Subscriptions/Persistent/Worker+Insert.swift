@@ -14,28 +14,30 @@ extension Worker {
         _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil, grantedBytes: UInt64 = 0
     ) {
-        let policy = tenants.queuePolicy(message.tenant)
+        let policy = services.tenants.queuePolicy(message.tenant)
         var terms = insertTerms(message.tenant, progress)
         terms.backlogBytesMax = max(terms.backlogBytesMax, grantedBytes)
         let isOnlyGroup = waitsForOnlyGroup(progress.origin, progress.source)
         let treatsAlike =
             !isOnlyGroup && !policy.hasEssentialSubscribers
-            && !isolation.budgets.hasIsolated(in: message.tenant, now: now)
+            && !services.isolation.budgets.hasIsolated(in: message.tenant, now: now)
         if treatsAlike || !terms.isAwaited {
             return store(
                 &message, receivers, source, terms, &progress, returning: returned, round: round)
         }
         let tenant = message.tenant
-        let isForGroup = isOnlyGroup || isolation.isEssential(returned, tenant, policy)
+        let isForGroup = isOnlyGroup || services.isolation.isEssential(returned, tenant, policy)
         let treatments = receivers.map {
-            isForGroup ? .essential : isolation.treatment(of: $0.clientID, tenant, policy, now: now)
+            isForGroup
+                ? .essential
+                : services.isolation.treatment(of: $0.clientID, tenant, policy, now: now)
         }
         for treatment in FullQueueRule.Receiver.allCases
         where treatments.contains(treatment) {
             terms.isAwaited = treatment != .isolated
             terms.holdsWhenFull =
                 FullQueueRule.holds(policy.whenFull, treatment)
-                && progress.origin.canBeHeld(sessions)
+                && progress.origin.canBeHeld(services.sessions)
             let chosen = zip(receivers, treatments).filter { $1 == treatment }.map(\.0)
             store(&message, chosen, source, terms, &progress, returning: returned, round: round)
         }
@@ -47,13 +49,13 @@ extension Worker {
         _ terms: InsertTerms, _ progress: inout FanOutProgress, returning returned: GroupReturn?,
         round: GroupDiversion.Round?
     ) {
-        let isLogged = isLogged(message, progress)
-        inserts.begin(
-            tenant: tenants.name(of: message.tenant), source: source,
-            expiry: message.remainingSeconds(messageTime), terms: terms,
+        let isLogged = services.isLogged(message, progress)
+        services.inserts.begin(
+            tenant: services.tenants.name(of: message.tenant), source: source,
+            expiry: message.remainingSeconds(services.messageTime), terms: terms,
             omitsRecord: isLogged && message.payload.count >= WorkerLimits.keptBatchBytesMax)
         // Use a pointer, to avoid copying the tenant's many settings.
-        let tenant = tenants[message.tenant]
+        let tenant = services.tenants[message.tenant]
         for receiver in receivers {
             if tenant.pointee.settings.totalPersistentFanOutBytesPerSecond != 0,
                 !isExempt(receiver.clientID, message.tenant),
@@ -65,9 +67,9 @@ extension Worker {
                 qos: min(message.qos, receiver.maximumQoS).rawValue,
                 retain: receiver.retainAsPublished && message.retain,
                 queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
-            inserts.add(receiver, options, message, by: client)
+            services.inserts.add(receiver, options, message, by: client)
         }
-        inserts.forEach { batch in
+        services.inserts.forEach { batch in
             if isLogged {
                 propose(batch, message.tenant, &progress, returning: returned, round: round) {
                     message.appendRecord(into: &$0)
@@ -76,12 +78,6 @@ extension Worker {
                 pushUnlogged(batch, message)
             }
         }
-    }
-
-    /// Whether the message reaches persistent sessions through the Raft log. If not, only connected
-    /// sessions receive it.
-    func isLogged(_ message: borrowing Message, _ progress: FanOutProgress) -> Bool {
-        progress.waits || tenants[message.tenant].pointee.settings.queueQoS0Offline
     }
 
     func propose(
@@ -103,12 +99,12 @@ extension Worker {
         task.isShared = returned != nil
         // An outbox or a source has a window, and would repeat a refused insert behind later ones.
         let isBounded =
-            input.reading != nil || progress.origin.outboxSource != nil
+            services.input.reading != nil || progress.origin.outboxSource != nil
             || progress.origin.isConnector
         guard propose(batch, task, mayExceedLimits: isBounded, writeRecord: writeRecord) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.
-            return operations.refusedInserts.append(task)
+            return services.operations.refusedInserts.append(task)
         }
         if !progress.waits { departures.recordUntrackedInsert(of: tenant) }
         task.diversionRound = round
@@ -118,9 +114,9 @@ extension Worker {
 
     /// Fails the inserts that could not be proposed, and notifies their publishers.
     func failRefusedInserts() {
-        while !operations.refusedInserts.isEmpty {
-            let refused = operations.refusedInserts
-            operations.refusedInserts = []
+        while !services.operations.refusedInserts.isEmpty {
+            let refused = services.operations.refusedInserts
+            services.operations.refusedInserts = []
             for task in refused {
                 for copy in task.replay ?? [] { replayInserted(copy, nil) }
                 insertFailed(task, .refused(.implementationSpecificError))
@@ -140,7 +136,7 @@ extension Worker {
             leader = InboxKeys.withRoutingKey(batch.bucket) { client.leader(.inbox, key: $0) }
         }
         let tenant = message.tenant.index
-        if let leader, isCrowded(leader) {
+        if let leader, services.isCrowded(leader) {
             return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
         }
         let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
@@ -157,7 +153,7 @@ extension Worker {
         let block = sendBuffer.block(to: leader)
         block.uncheckedBytesLeft &-= batch.encoder.bytes.count
         if block.uncheckedBytesLeft < 0 {
-            pauseIfMailBehind(block, size: batch.encoder.bytes.count)
+            services.pauseIfMailBehind(block, size: batch.encoder.bytes.count)
         }
     }
 
@@ -168,7 +164,7 @@ extension Worker {
             for one in command.messages where one.record.withRawSpan({ Message.isRecord($0) }) {
                 one.record.withUnsafeBytes { record in
                     var message = Message(record: record, tenant: TenantSlot(0))
-                    guard let tenant = tenants.register(tenantOf: message) else { return }
+                    guard let tenant = services.tenants.register(tenantOf: message) else { return }
                     message.tenant = tenant
                     dropBeforeReceivers(.storeError, message, one.receivers.count)
                 }
@@ -182,7 +178,7 @@ extension Worker {
         guard let tracker = task.tracker else { return }
         // The connection must stop publishing now, and not only when the other legs have ended.
         let origin = trackers[tracker].pointee.origin
-        if case .admin(let ticket) = origin { failedBatches.insert(ticket, .storeError) }
+        if case .admin(let ticket) = origin { services.failedBatches.insert(ticket, .storeError) }
         if trackers[tracker].pointee.remaining > 1, origin.connection != nil {
             finish(origin, .unknown)
         }
@@ -250,7 +246,7 @@ extension Worker {
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
-        if storedCount > 0 { recordDelivered(task.tenant, storedCount) }
+        if storedCount > 0 { services.recordDelivered(task.tenant, storedCount) }
         if isTaken || storedCount > 0, let tracker = task.tracker {
             trackers[tracker].pointee.isStored = true
         }
@@ -261,7 +257,7 @@ extension Worker {
     private func countDenied(_ task: InsertTask, _ receiver: Int, isRoutine: Bool) {
         if task.topicHash != 0 {
             let key = SubscriberKey(task.tenant, clientID: task.receivers[receiver])
-            isolation.recordDenial(ofTopic: task.topicHash, to: key, now: now)
+            services.isolation.recordDenial(ofTopic: task.topicHash, to: key, now: now)
         }
         let reason = DropReason.noSubPermission
         dropStored(
@@ -295,19 +291,19 @@ extension Worker {
         _ event: SessionEvent, isRoutine: Bool = false
     ) {
         let name = receiver < task.receivers.count ? Array(task.receivers[receiver]) : []
-        countDrop(
+        services.countDrop(
             reason, kind: kind, task.tenant, count: count, client: BucketHash.hash(name),
             isRoutine: isRoutine, isClientMessage: trackers.isFromClient(task.tracker)
         ) {
-            let cause = reason == .queueBudget ? backlogAllowance(task.tenant).cause : nil
-            return record(task.tenant, name, because: cause) { .session(event) }
+            let cause = reason == .queueBudget ? services.backlogAllowance(task.tenant).cause : nil
+            return services.record(task.tenant, name, because: cause) { .session(event) }
         }
     }
 
     /// Reports that a range rejected a message for its receivers, or that the outcome is unknown.
     private func reportUndelivered(_ task: InsertTask, _ outcome: PublishOutcome) {
         events.report(.deliverError, task.tenant) {
-            record(task.tenant, []) {
+            services.record(task.tenant, []) {
                 .dist(
                     .deliverError(
                         receiver: String(decoding: task.receivers[0], as: UTF8.self),

@@ -40,7 +40,8 @@ extension Worker {
         var first: InsertTask?
         let hasJoined = InboxKeys.withRoutingKey(batch.bucket) { key in
             client.extendLastCommand(.inbox, key: key, now: now) { token, offset, bytes in
-                guard case .insert(let task) = operations.operation(token), task.isJoinable,
+                guard case .insert(let task) = services.operations.operation(token),
+                    task.isJoinable,
                     task.tenant == tenant, task.joined.count < Self.joinedMax,
                     task.receivers.isSingle(like: batch.receivers)
                 else { return false }
@@ -68,7 +69,7 @@ extension Worker {
             fanOuts.stored.windows.release(&publish.charge)
             if isAllStored {
                 publish.diversionRound?.openInserts -= 1
-                recordDelivered(task.tenant, 1)
+                services.recordDelivered(task.tenant, 1)
                 trackers[publish.tracker].pointee.isStored = true
                 fanOutLegDone(publish.tracker)
                 continue

@@ -66,21 +66,21 @@ extension Worker {
         }
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
         task.ready = ready
-        clock.settleDowntime()
+        services.clock.settleDowntime()
         // An earlier process may have begun this fan-out. The rules of an older version would
         // choose other receivers, which cannot recognize the repetition.
         guard knowsActiveVersion else {
             CoverageMark.outboxAwaitsVersion.reach()
             return putBack(task)
         }
-        guard let tenant = tenants.register(name) else { return putBack(task) }
+        guard let tenant = services.tenants.register(name) else { return putBack(task) }
         if let command = DelayCommand(outboxEntry: ready.record) {
             return store(command, tenant, for: task)
         }
         // The message is acknowledged and stored, so it waits for space instead of being dropped. A
         // will must not wait, because the publishes of its client's next connection follow it.
-        if !ready.isWill, nodeLoad.isDiskFull,
-            nodeLoad.reserve.isSpent || !backlogAllowance(tenant).admitsEveryQueue
+        if !ready.isWill, services.nodeLoad.isDiskFull,
+            services.nodeLoad.reserve.isSpent || !services.backlogAllowance(tenant).admitsEveryQueue
         {
             return putBack(task)
         }
@@ -88,7 +88,7 @@ extension Worker {
             return startDelayed(task, tenant)
         }
         let will = ready.isWill ? MessageEnvelope(ready.record) : nil
-        if will?.hasIdentity == true, !port.hasCurrentAccessRules { return putBack(task) }
+        if will?.hasIdentity == true, !services.port.hasCurrentAccessRules { return putBack(task) }
         if let node = will?.node, !wills.announceFence(of: node, ready.willCause, host, sendBuffer)
         {
             return putBack(task)
@@ -99,17 +99,19 @@ extension Worker {
             if let will {
                 if sendBuffer.versions.active.storesWillContext {
                     // The stored will has the time of its CONNECT.
-                    let end = wills.endTime(on: will.node, ready.willCause, host, now: messageTime)
+                    let end = wills.endTime(
+                        on: will.node, ready.willCause, host, now: services.messageTime)
                     task.connectionEndedAt = max(end, message.publishedAt)
                 }
-                message.publishedAt = messageTime
-                message.wallOffset = clock.wallOffset
+                message.publishedAt = services.messageTime
+                message.wallOffset = services.clock.wallOffset
                 guard admitWill(message, will, of: ready.publisher.clientID) else {
                     finishOutbox(task, .noMatchingSubscribers)
                     return outboxFannedOut(task)
                 }
-                return message.withStamps(tenants[tenant].pointee.settings.stamps, user: will.user)
-                { publish(&$0, .outbox(task)) }
+                return message.withStamps(
+                    services.tenants[tenant].pointee.settings.stamps, user: will.user
+                ) { publish(&$0, .outbox(task)) }
             }
             publish(&message, .outbox(task))
         }
@@ -123,18 +125,21 @@ extension Worker {
         let qos = Int(message.qos.rawValue)
         switch verdict(onWill: message, will) {
         case .allowed: break
-        case .failed where tenants[tenant].pointee.settings.bypassPermissionCheckError: break
+        case .failed where services.tenants[tenant].pointee.settings.bypassPermissionCheckError:
+            break
         case .denied(let cause), .failed(let cause):
             let reason = DropReason.noPubPermission
-            countDrop(reason, kind: .willDistError, tenant) {
-                record(tenant, clientID, because: EventCause(cause)) {
+            services.countDrop(reason, kind: .willDistError, tenant) {
+                services.record(tenant, clientID, because: EventCause(cause)) {
                     .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
                 }
             }
             return false
         }
         events.report(.willDisted, tenant) {
-            record(tenant, clientID) { .publish(.willDisted(topic: topic, qos: qos, size: size)) }
+            services.record(tenant, clientID) {
+                .publish(.willDisted(topic: topic, qos: qos, size: size))
+            }
         }
         return true
     }
@@ -176,7 +181,7 @@ extension Worker {
         guard let ready = task.ready, outboxQueues[identity]?.origin == task.source.origin,
             outboxQueues[identity]?.putBack(ready) == true
         else { return }
-        outboxQueues.retries.append(identity, &timers, now: now)
+        outboxQueues.retries.append(identity, &services.timers, now: now)
     }
 
     /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
@@ -186,7 +191,7 @@ extension Worker {
     }
 
     func retryOutboxes() {
-        let retries = outboxQueues.retries.takeDue(&timers, now: now)
+        let retries = outboxQueues.retries.takeDue(&services.timers, now: now)
         for identity in retries {
             outboxQueues[identity]?.resume()
             advanceOutbox(identity)
@@ -203,15 +208,15 @@ extension Worker {
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
             ], isQueueFull: task.isQueueFull,
             origin: sendBuffer.versions.active.namesOutboxOrigins ? task.source.origin : nil)
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }
-        if !isAccepted { retryLater(.outboxDone(task)) }
+        if !isAccepted { services.retryLater(.outboxDone(task)) }
     }
 
     func outboxDoneCompleted(_ task: OutboxTask, _ status: CompletionStatus) {
         // A command that was proposed still reaches its range, so it needs no retry.
-        if status == .unavailable { retryLater(.outboxDone(task)) }
+        if status == .unavailable { services.retryLater(.outboxDone(task)) }
         if status == .done, task.isQueueFull {
             outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
         }

@@ -10,10 +10,10 @@ extension Worker {
         _ record: [UInt8], _ packet: PublishPacket, _ fingerprint: MessageFingerprint,
         serial: UInt32, _ session: SessionHandle
     ) {
-        if nodeLoad.isDiskFull {
+        if services.nodeLoad.isDiskFull {
             return finishPublish(serial, .refused(.quotaExceeded), session)
         }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         var options: OutboxPutCommand.Options = packet.dup ? .isRedelivery : []
         if session.pointee.windows.version == .v5, session.pointee.awaitsOutcomes {
             options.insert(.isRefusable)
@@ -27,7 +27,7 @@ extension Worker {
                     fingerprint: sendBuffer.versions.active.hasFingerprints
                         ? fingerprint : .unknown)
             ], options: options)
-        let accepted = propose(
+        let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)
         ) { InboxCommand.outboxPut(command).encode(into: &$0) }
         if !accepted { finishPublish(serial, .refused(.quotaExceeded), session) }
@@ -48,7 +48,8 @@ extension Worker {
             // It is unknown whether the message was stored. Disconnect without an acknowledgement,
             // so that the client reconnects and resends it.
             metrics.outcomesUnknown &+= 1
-            disconnect(session, .serverBusy, .disconnect(.inboxTransientError(reason: "outbox")))
+            services.disconnect(
+                session, .serverBusy, .disconnect(.inboxTransientError(reason: "outbox")))
         }
     }
 
@@ -56,12 +57,12 @@ extension Worker {
     /// own window slows it down and its outbox drains. Acknowledges at once if many retries are
     /// already pending.
     func acknowledgeLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
-        if pause > 0, operations.hasRoomForOptionalRetry,
-            isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
+        if pause > 0, services.operations.hasRoomForOptionalRetry,
+            services.isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
         {
             return
         }
-        withSession(ref) { completePublish(serial, .success, $0) }
+        services.withSession(ref) { completePublish(serial, .success, $0) }
     }
 
     /// Handles PUBREL for a persistent session: deletes the stored packet ID, and only then sends
@@ -78,7 +79,7 @@ extension Worker {
     private func proposeRelease(
         _ packetID: UInt16, _ operation: Operation, _ session: SessionHandle
     ) -> Bool {
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let command = PubrelReceivedCommand(
             tenant: name.tenant,
             items: [
@@ -86,7 +87,7 @@ extension Worker {
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     packetIDs: [packetID])
             ])
-        return propose(.inbox, InboxKeys.routingKey(name), operation) {
+        return services.propose(.inbox, InboxKeys.routingKey(name), operation) {
             InboxCommand.pubrelReceived(command).encode(into: &$0)
         }
     }
@@ -135,7 +136,7 @@ extension Worker {
     /// that ID would be mistaken for a duplicate.
     func resumedReleaseFailed(_ session: SessionHandle) {
         metrics.outcomesUnknown &+= 1
-        disconnect(
+        services.disconnect(
             session, .serverBusy,
             .disconnect(.inboxTransientError(reason: "packet id release")))
     }
@@ -144,10 +145,12 @@ extension Worker {
     /// which then resends PUBREL later.
     func released(_ packetID: UInt16, isDone: Bool, _ session: SessionHandle) {
         if isDone {
-            sendAcknowledgement(.pubcomp, session, packetID: packetID, reasonCode: .success)
+            services.sendAcknowledgement(
+                .pubcomp, session, packetID: packetID, reasonCode: .success)
         } else {
             metrics.outcomesUnknown &+= 1
-            disconnect(session, .serverBusy, .disconnect(.inboxTransientError(reason: "PUBREL")))
+            services.disconnect(
+                session, .serverBusy, .disconnect(.inboxTransientError(reason: "PUBREL")))
         }
     }
 }

@@ -14,7 +14,7 @@ extension Worker {
         // A grant that is lost with a leader is repeated during the next leader's owner resync. If
         // a leader has already run a resync, send the grant there, because the worker that handled
         // the attach may no longer be the leader.
-        let leader = cluster.resyncLeader(at: key, client)
+        let leader = services.cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
             client.send(.inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
                 message.encode(into: &$0)
@@ -26,23 +26,15 @@ extension Worker {
     func renewCredit(_ stored: StoredState, _ session: SessionHandle) {
         guard !session.pointee.flags.contains(.outputHeld) else { return }
         let left = max(stored.bytesGranted - stored.bytesPushed, 0)
-        let wanted = bytesToGrant(stored, session) - stored.bytesPushed
+        let wanted = services.bytesToGrant(stored, session) - stored.bytesPushed
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
-        if wanted > 2 * left || messagesLeft <= session.pointee.creditMessages(tenants) / 2 {
+        if wanted > 2 * left || messagesLeft <= session.pointee.creditMessages(services.tenants) / 2
+        {
             grantCredit(session, restarts: false)
-        } else if left == 0, output.unsentCount(session) > 0 {
-            output.settle(session)
-            port.watchOutput(session.pointee.connection)
+        } else if left == 0, services.output.unsentCount(session) > 0 {
+            services.output.settle(session)
+            services.port.watchOutput(session.pointee.connection)
         }
-    }
-
-    /// The total that the leader may push. It bounds the unacknowledged bytes, and keeps those in
-    /// this node's memory within what the client has recently read.
-    func bytesToGrant(_ stored: StoredState, _ session: SessionHandle) -> Int {
-        let open = stored.bytesPushed - stored.bytesFinished
-        let held = open <= 0 ? 0 : min(stored.unwrittenBytes + output.unsentCount(session), open)
-        let heldMax = max(session.pointee.windows.pacer.windowBytes(at: now), Download.heldBytesMax)
-        return stored.bytesPushed + min(session.pointee.creditBytes(tenants) - open, heldMax - held)
     }
 
     /// Builds the current credit message; nil if the session is not persistent or has to wait. If
@@ -54,17 +46,17 @@ extension Worker {
             return nil
         }
         if restarts { stored.restart() }
-        if mayReadQueue(stored, session) {
+        if services.mayReadQueue(stored, session) {
             stored.messagesGranted = max(
                 stored.messagesGranted,
-                stored.messagesFinished + session.pointee.creditMessages(tenants))
+                stored.messagesFinished + session.pointee.creditMessages(services.tenants))
             stored.bytesGranted = max(
-                stored.bytesGranted, bytesToGrant(stored, session))
+                stored.bytesGranted, services.bytesToGrant(stored, session))
         } else if !restarts {
             return nil
         }
         return CreditMessage(
-            session: sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
+            session: services.sessionName(session), ownerEpoch: session.pointee.ownerEpoch,
             cursor: stored.cursor, restarts: restarts,
             messagesTotal: UInt64(stored.messagesGranted),
             bytesTotal: UInt64(stored.bytesGranted))
@@ -90,10 +82,10 @@ extension Worker {
         // Smaller records are copied into the output instead of being shared.
         let block: SharedBlock? =
             record.count < WorkerLimits.sharedPayloadMin
-            ? nil : sharedRecords.block(for: record, hash).block
+            ? nil : services.sharedRecords.block(for: record, services.hash).block
         defer { block?.release() }
         // The review drops the record from `sharedRecords`, even if no session takes it.
-        if block != nil { output.memory.charge(0, to: TenantSlot(0)) }
+        if block != nil { services.output.memory.charge(0, to: TenantSlot(0)) }
         // The first session must already see how many share the record.
         block?.retain(UInt32(messages.count))
         for message in messages {
@@ -113,11 +105,11 @@ extension Worker {
                 return true
             }
         }
-        withSession(SessionRef(token: message.connectionToken)) { session in
+        services.withSession(SessionRef(token: message.connectionToken)) { session in
             guard session.pointee.ownerEpoch == message.ownerEpoch,
                 let stored = session.pointee.stored
             else { return }
-            storageReads.end(session)
+            services.storageReads.end(session)
             // The entries stay in the session's queue.
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
@@ -134,7 +126,8 @@ extension Worker {
                     return session.pointee.phase == .live || session.pointee.phase == .subscribing
                 }
                 let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
-                let block = isLarge ? share(entry.record, session.pointee.tenant).block : block
+                let block =
+                    isLarge ? services.share(entry.record, session.pointee.tenant).block : block
                 defer { if isLarge { block?.release() } }
                 if let block, let download = makeDownload(entry, block, session) {
                     stored.wait(WaitingPush(entry, nil, download))
@@ -146,13 +139,13 @@ extension Worker {
                     push(entry, block, stored, session)
                     return session.pointee.phase == .live
                 } else if entry.sequence == 0,
-                    stored.isWaitingFull || output.memory.isFull(session.pointee.tenant)
+                    stored.isWaitingFull || services.output.memory.isFull(session.pointee.tenant)
                 {
                     dropUnsent(entry, session)
                 } else {
                     block?.retain()
                     let record = HeldRecord(block ?? SharedBlock.copy(of: entry.record))
-                    output.memory.charge(record.block, to: session.pointee.tenant)
+                    services.output.memory.charge(record.block, to: session.pointee.tenant)
                     stored.wait(WaitingPush(entry, record))
                 }
                 return true
@@ -163,8 +156,9 @@ extension Worker {
 
     /// Drops a QoS 0 message for a client whose backlog is already too large.
     private func dropUnsent(_ entry: PushedEntry, _ session: SessionHandle) {
-        reportSlowConsumer(session)
-        drop(.slowConsumer, Message(record: entry.record, tenant: session.pointee.tenant), session)
+        services.reportSlowConsumer(session)
+        services.drop(
+            .slowConsumer, Message(record: entry.record, tenant: session.pointee.tenant), session)
         finishStored(0, size: entry.record.count, session)
     }
 
@@ -195,7 +189,7 @@ extension Worker {
         let sequence = entry.sequence
         if entry.flags.owesPubrel {
             session.pointee.windows.openOutbound(sequence, .awaitsPubcomp)
-            sendAcknowledgement(
+            services.sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)
             return
@@ -228,12 +222,12 @@ extension Worker {
         let isSent =
             !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
             && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
-                && !stored.awaitsReplay(of: message.topicName, hash))
+                && !stored.awaitsReplay(of: message.topicName, services.hash))
             && !isTooSlow(message, qos, session)
             && write(&message, options, to: session)
         if isSent, message.retainVersion != 0, !stored.replayed.isEmpty {
             stored.replayed.recordLive(
-                hash.hash(message.topicName), version: message.retainVersion)
+                services.hash.hash(message.topicName), version: message.retainVersion)
         }
         stored.sentThrough = max(stored.sentThrough, sequence)
         if qos == .atMostOnce || !isSent {
@@ -250,7 +244,7 @@ extension Worker {
         _ message: borrowing Message, _ stored: StoredState, _ session: SessionHandle
     ) -> Bool {
         guard message.retainVersion == 0, !stored.replayed.isEmpty else { return false }
-        let topic = hash.hash(message.topicName)
+        let topic = services.hash.hash(message.topicName)
         guard stored.replayed.end(topic) else { return false }
         // The copy is not sent, so the same message is not a duplicate if it now arrives live.
         replayedVersions.forget(replayKey(topic, session))

@@ -14,12 +14,13 @@ extension Worker {
         _ start: PublishBatchStart, _ bytes: RawSpan, _ plan: RoutePlan, _ session: SessionHandle
     ) -> Int? {
         let (tenant, publisher) = (session.pointee.tenant, session.pointee.publisherHash)
-        let record = tenants[tenant]
+        let record = services.tenants[tenant]
         let id = plan.string(plan.stored[0].clientID)
         let isPartitioned = QueueRole(id).isPartitioned
         guard run.first.qos != .atMostOnce, plan.ownTokens.isEmpty, plan.addresses.isEmpty,
             plan.groups.isEmpty, !isPartitioned || SinkQueueID.isOnlyPartition(id),
-            !isolation.plans.isObserving, !nodeLoad.isDiskFull, fanOuts.stored.isEmpty,
+            !services.isolation.plans.isObserving, !services.nodeLoad.isDiskFull,
+            fanOuts.stored.isEmpty,
             record.pointee.settings.persistentFanoutMax > 0,
             record.pointee.settings.persistentFanoutBytesMax >= WorkerLimits.sharedPayloadMin,
             record.pointee.settings.totalPersistentFanOutBytesPerSecond == 0
@@ -33,7 +34,7 @@ extension Worker {
             origin: .batch(session.ref, serial: serial, count: UInt32(batch.count)), waits: true)
         progress.source = PublishSource(plan: plan, publisher: publisher, tenant: tenant)
         var receivers = StoredReceivers(
-            plan, publisherHash: publisher, tenant: tenants.nameBytes(of: tenant))
+            plan, publisherHash: publisher, tenant: services.tenants.nameBytes(of: tenant))
         var packets = bytes.withUnsafeBytes {
             StoredPublishBatch(
                 UnsafeRawBufferPointer(rebasing: $0[start.offset..<batch.end]), count: batch.count,
@@ -41,9 +42,9 @@ extension Worker {
         }
         withCommonMessage(bytes, session) { common in
             var first = packets.removeFirst(like: common)
-            inserts.following = packets
+            services.inserts.following = packets
             let receiverCount = storeNext(.max, of: &receivers, &first, &progress)
-            inserts.following = nil
+            services.inserts.following = nil
             metrics.storedOut &+= UInt64((isPartitioned ? 1 : receiverCount) * packets.count)
         }
         if progress.tracker == nil { finish(progress.origin, .success) }

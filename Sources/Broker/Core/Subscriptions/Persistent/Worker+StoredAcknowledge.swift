@@ -48,7 +48,7 @@ extension Worker {
         if !stored.transferred.isEmpty {
             let oldest = stored.transferred.removeFirst()
             oldest.membership.finishedCount += 1
-            groupAcknowledgements.add(oldest.membership, oldest.sequence, .acknowledged)
+            services.groupAcknowledgements.add(oldest.membership, oldest.sequence, .acknowledged)
         }
         stored.bytesFinished += size
         // Sequence 0 marks a message that was not stored. The inbox needs no acknowledgement for
@@ -79,7 +79,7 @@ extension Worker {
             for ref in acknowledging.due { flushAcknowledgements(of: ref) }
             acknowledging.removeDue()
         }
-        if !groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
+        if !services.groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
         guard acknowledging.held.mayHoldSessions else { return }
         client.forEachRangeWithNewCommands { range in
             proposeHeld(acknowledging.held.release(withCommandsTo: range, now: now))
@@ -88,12 +88,12 @@ extension Worker {
 
     /// Also grants more credit if the session has used half of it, even if only for QoS 0.
     private func flushAcknowledgements(of ref: SessionRef) {
-        guard let session = find(ref), let stored = session.pointee.stored else { return }
+        guard let session = services.find(ref), let stored = session.pointee.stored else { return }
         stored.marks.remove(.due)
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
         let isCreditLow =
-            messagesLeft <= session.pointee.creditMessages(tenants) / 2
-            || stored.finished.bytes >= session.pointee.creditBytes(tenants) / 2
+            messagesLeft <= session.pointee.creditMessages(services.tenants) / 2
+            || stored.finished.bytes >= session.pointee.creditBytes(services.tenants) / 2
         if isCreditLow || !mayHoldAcknowledgements(stored, session) {
             proposeAcknowledgements(stored, session, ref)
         } else if !stored.acknowledgements.isEmpty, !stored.marks.contains(.held) {
@@ -104,32 +104,34 @@ extension Worker {
 
     /// A replay of retained messages continues only when acknowledgements are committed.
     private func mayHoldAcknowledgements(_ stored: StoredState, _ session: SessionHandle) -> Bool {
-        !stored.marks.contains(.urgent) && !replays.hasWaitingForClient(session)
+        !stored.marks.contains(.urgent) && !services.replays.hasWaitingForClient(session)
             && HeldAcknowledgements.mayHold(stored.finished, in: stored.limits)
     }
 
     private func holdAcknowledgements(
         _ stored: StoredState, _ session: SessionHandle, _ ref: SessionRef
     ) {
-        let bucket = tenants.name(of: session.pointee.tenant).withUnsafeBytes {
+        let bucket = services.tenants.name(of: session.pointee.tenant).withUnsafeBytes {
             KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
         }
         guard let range = InboxKeys.withRoutingKey(bucket, { client.range(.inbox, at: $0) }) else {
             return proposeAcknowledgements(stored, session, ref)
         }
         stored.marks.insert(.held)
-        proposeHeld(acknowledging.held.add(.session(ref), in: range, &timers, now: now))
+        proposeHeld(acknowledging.held.add(.session(ref), in: range, &services.timers, now: now))
     }
 
     func heldAcknowledgementsTimerFired() {
-        proposeHeld(acknowledging.held.timerFired(&timers, now: now))
+        proposeHeld(acknowledging.held.timerFired(&services.timers, now: now))
     }
 
     func proposeHeld(_ released: [HeldAcknowledgements.Reader]) {
         for reader in released {
             switch reader {
             case .session(let ref):
-                guard let session = find(ref), let stored = session.pointee.stored else { continue }
+                guard let session = services.find(ref), let stored = session.pointee.stored else {
+                    continue
+                }
                 stored.marks.remove(.held)
                 proposeAcknowledgements(stored, session, ref)
             case .member(let membership):
@@ -143,7 +145,7 @@ extension Worker {
         _ stored: StoredState, _ session: SessionHandle, _ ref: SessionRef
     ) {
         guard !stored.acknowledgements.isEmpty else { return }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let entries = stored.acknowledgements
         stored.acknowledgements.removeAll(keepingCapacity: true)
         let received = entries.filter { $0.kind == .pubrecReceived }.map(\.sequence)
@@ -154,7 +156,7 @@ extension Worker {
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     entries: entries)
             ])
-        let accepted = propose(
+        let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name),
             .acknowledge(ref, received: received, stored.finished)
         ) { InboxCommand.acknowledge(command).encode(into: &$0) }
@@ -179,7 +181,7 @@ extension Worker {
     ) {
         guard result?.statuses.first == .ok else {
             metrics.outcomesUnknown &+= 1
-            disconnect(
+            services.disconnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "acknowledgement")))
             return
@@ -196,7 +198,7 @@ extension Worker {
         {
             stored.unreleased.removeFirst()
             guard session.pointee.windows.completeReceived(sequence) else { continue }
-            sendAcknowledgement(
+            services.sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
                 reasonCode: .success)
         }

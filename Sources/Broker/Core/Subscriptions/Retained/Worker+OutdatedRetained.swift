@@ -31,9 +31,9 @@ extension Worker {
     func isOutdated(_ message: borrowing Message, _ session: SessionHandle) -> Bool {
         guard let start = laterSubscription(than: message, session) else { return false }
         let own = session.pointee.filters.array.compactMap { slot in
-            filters.filter(slot: slot).map { [UInt8]($0.filter) }
+            services.filters.filter(slot: slot).map { [UInt8]($0.filter) }
         }
-        return start.isAlone(among: own, for: [UInt8](message.topicName), hash)
+        return start.isAlone(among: own, for: [UInt8](message.topicName), services.hash)
     }
 
     // MARK: Persistent sessions
@@ -47,7 +47,7 @@ extension Worker {
         let message = Message(record: entry.record, tenant: session.pointee.tenant)
         guard let check = makeCheck(of: entry, message, stored, session) else { return false }
         if check.verdict == .pending, !sendQuery(for: check, session) { return false }
-        let record = HeldRecord(share(entry.record, session.pointee.tenant).block)
+        let record = HeldRecord(services.share(entry.record, session.pointee.tenant).block)
         let isLarge = entry.record.count >= WorkerLimits.sharedPayloadMin
         let download = isLarge ? makeDownload(entry, record.block, session) : nil
         withExtendedLifetime(record) {
@@ -66,7 +66,9 @@ extension Worker {
         let isInherited = entry.sequence != 0 && entry.sequence < stored.firstLive
         if copied != 0 {
             // `ReplayedCopies` judges the copies that this connection has made.
-            if !isInherited, stored.replayed.contains(hash.hash(message.topicName)) { return nil }
+            if !isInherited, stored.replayed.contains(services.hash.hash(message.topicName)) {
+                return nil
+            }
             return RetainedCheck(.replayedCopy(version: copied), message, session.ref)
         }
         guard message.retainVersion != 0, !isInherited,
@@ -93,28 +95,28 @@ extension Worker {
 
     private func sendQuery(for check: RetainedCheck, _ session: SessionHandle) -> Bool {
         guard client.canRetryQuery else { return false }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         switch check.subject {
         case .replayedCopy:
             var query = ByteWriter(capacity: 64)
             RetainQuery.writeMatch(
                 tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &query)
             let key = RetainKeys.routingKey(tenant: name.tenant, topic: check.topic)
-            return sendQuery(.retain, key, .retainedCheck(check), query.array)
+            return services.sendQuery(.retain, key, .retainedCheck(check), query.array)
         case .replacedCopy:
             let query = InboxQuery.droppedRetained(name)
-            return sendQuery(
+            return services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .retainedCheck(check), query.encoded)
         case .live:
             let query = InboxQuery.subscriptions(name, skip: 0)
-            return sendQuery(
+            return services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .retainedCheck(check), query.encoded)
         }
     }
 
     func retainedChecked(_ check: RetainedCheck, _ result: RawSpan, isDone: Bool) {
         check.verdict = isDone ? judge(check, result) : .send
-        withSession(check.session) { session in
+        services.withSession(check.session) { session in
             if check.verdict == .pending {
                 check.subject = .replacedCopy
                 if sendQuery(for: check, session) { return }
@@ -146,7 +148,8 @@ extension Worker {
             return InboxQuery.decodeDroppedRetained(result.array) == false ? .skip : .send
         case .live(let start):
             guard let page = SubscriptionsResponse.decode(result.array), !page.hasMore,
-                start.isAlone(among: page.subscriptions.map(\.filter), for: check.topic, hash)
+                start.isAlone(
+                    among: page.subscriptions.map(\.filter), for: check.topic, services.hash)
             else { return .send }
             return .skip
         }

@@ -11,11 +11,11 @@ import Retain
 extension Worker {
     /// Whether a new subscription is sent retained messages.
     func mayReplay(_ entry: SubscribeTask.Entry, _ session: SessionHandle) -> Bool {
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         guard settings.retainEnabled, settings.retainedMatchesMax > 0,
             !entry.isReplay,
             SharedName(entry.filter) == nil
-                || tenants.isExclusive(entry.filter, session.pointee.tenant)
+                || services.tenants.isExclusive(entry.filter, session.pointee.tenant)
         else { return false }
         switch entry.options.retainHandling {
         case .send: return true
@@ -51,7 +51,7 @@ extension Worker {
     /// Such a filter needs no `ReplayTask`.
     private func isKnownToMatchNothing(_ filter: [UInt8], _ slot: TenantSlot) -> Bool {
         guard !ReplayTask.hasWildcard(filter), !SharedName.hasPrefix(filter) else { return false }
-        let tenant = tenants.name(of: slot)
+        let tenant = services.tenants.name(of: slot)
         let key = RetainKeys.routingKey(tenant: tenant, topic: filter)
         let machine = host.home(of: .retain, at: key)?.machine as? RetainMachine
         return machine?.mayHold(topic: filter, of: tenant) == false
@@ -62,24 +62,24 @@ extension Worker {
     ) {
         guard session.pointee.phase == .live else { return }
         let task = makeReplay(entry, subscriptionID: holder.subscriptionID, session)
-        if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, hash) }
+        if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, services.hash) }
         task.holder = holder
         holder.replaying += 1
-        replays.start(task, session)
+        services.replays.start(task, session)
         requestNextPage(task, session)
     }
 
     func makeReplay(_ entry: SubscribeTask.Entry, subscriptionID: UInt32, _ session: SessionHandle)
         -> ReplayTask
     {
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         let task = ReplayTask(
             session: session.ref, filter: SharedName(entry.filter)?.filter ?? entry.filter,
             maximumQoS: entry.grantedQoS, subscriptionID: subscriptionID,
-            left: settings.retainedMatchesMax, now: messageTime)
+            left: settings.retainedMatchesMax, now: services.messageTime)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
-                tenant: tenants.name(of: session.pointee.tenant), topic: task.filter)
+                tenant: services.tenants.name(of: session.pointee.tenant), topic: task.filter)
             task.position = RetainPosition(key: key)
         }
         task.isExclusive = task.filter.count != entry.filter.count
@@ -88,7 +88,7 @@ extension Worker {
 
     /// Cancels the replays for filters that were unsubscribed or subscribed to again.
     func cancelReplays(of filters: Set<[UInt8]>, _ session: SessionHandle) {
-        guard let cancelled = replays.cancel(filters, session) else { return }
+        guard let cancelled = services.replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
         resumeQueuedReplays(session)
     }
@@ -107,7 +107,7 @@ extension Worker {
     func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
         let task = copy.task
         task.inserting -= 1
-        guard let session = find(task.session) else {
+        guard let session = services.find(task.session) else {
             if let holder = task.holder { completeIntents(holder) }
             return
         }
@@ -131,7 +131,7 @@ extension Worker {
         // An administrator's request has not paused the connection.
         guard holder.replaying == 0, holder.admin == nil else { return }
         completeIntents(holder)
-        resumeInput(session, from: .controlPacket)
+        services.resumeInput(session, from: .controlPacket)
     }
 
     /// Requests the next page, or waits. The replay waits until the client has consumed its pending
@@ -146,9 +146,9 @@ extension Worker {
             }
             return
         }
-        let free = room - replays.requestedCount(session)
+        let free = room - services.replays.requestedCount(session)
         if free <= 0 {
-            replays.waitForPages(task)
+            services.replays.waitForPages(task)
         } else if host.hasHome(of: .retain, at: task.position.key) {
             // Read page by page, so that other clients do not wait for the whole replay.
             localPages.append(task, for: session.pointee.tenant)
@@ -161,18 +161,18 @@ extension Worker {
     @inline(__always)
     private func waitsForMemory(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
-        return output.memory.isFull(tenant)
-            && pageSizes.expected(task.sizeKey(tenant, hash), tenant, now: now)
+        return services.output.memory.isFull(tenant)
+            && pageSizes.expected(task.sizeKey(tenant, services.hash), tenant, now: now)
                 >= StorageReads.bytesMin
-            && waitsForMemory(session)
+            && services.waitsForMemory(session)
     }
 
     /// Resumes the replays that waited for capacity reserved by pages in flight.
     private func resumeQueuedReplays(_ session: SessionHandle) {
-        while replays.hasWaitingForPages(session) {
+        while services.replays.hasWaitingForPages(session) {
             let room = replayRoom(session)
-            if room > 0, room <= replays.requestedCount(session) { return }
-            guard let task = replays.nextWaitingForPages(session) else { return }
+            if room > 0, room <= services.replays.requestedCount(session) { return }
+            guard let task = services.replays.nextWaitingForPages(session) else { return }
             requestNextPage(task, session)
         }
     }
@@ -181,10 +181,10 @@ extension Worker {
         let slot = session.pointee.tenant
         guard pageQueries.hasRoom(slot) else {
             // Further SUBSCRIBE packets wait too, which bounds this backlog.
-            task.charge = subscribing.charge(1, to: slot)
+            task.charge = services.subscribing.charge(1, to: slot)
             return pageQueries.wait(task, of: slot, now: now)
         }
-        let tenant = tenants.name(of: session.pointee.tenant)
+        let tenant = services.tenants.name(of: session.pointee.tenant)
         // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
         // requests only one message, so that it does not reserve the capacity.
         let sharers = task.isFailing ? room : max(Int(task.holder?.replaying ?? 1), 1)
@@ -196,12 +196,13 @@ extension Worker {
             tenant: tenant, filter: task.filter, cursor: task.position.cursor,
             messagesMax: UInt32(messagesMax),
             bytesMax: UInt32(WorkerLimits.retainedPageBytes), into: &query)
-        guard sendQuery(.retain, task.position.key, .retainedMatch(task), query.array) else {
+        guard services.sendQuery(.retain, task.position.key, .retainedMatch(task), query.array)
+        else {
             replayFailed(task, session)
             return
         }
-        replays.beginPage(of: task, messagesMax: messagesMax)
-        let share = pageSizes.begin(task.sizeKey(slot, hash), slot, now: now)
+        services.replays.beginPage(of: task, messagesMax: messagesMax)
+        let share = pageSizes.begin(task.sizeKey(slot, services.hash), slot, now: now)
         task.charge = pageQueries.charge(share, to: slot)
     }
 
@@ -212,15 +213,15 @@ extension Worker {
         for _ in 0..<localPages.count {
             guard visitsLeft > 0, let task = localPages.next()?.element else { break }
             visitsLeft -= WorkerLimits.replayPageVisits
-            guard !task.isCancelled, let session = find(task.session),
+            guard !task.isCancelled, let session = services.find(task.session),
                 session.pointee.phase == .live
             else { continue }
             walkPage(task, session, &visitsLeft)
         }
         for _ in 0..<WorkerLimits.replayQueriesMax {
             guard let task = pageQueries.next(now: now) else { break }
-            subscribing.release(&task.charge)
-            guard !task.isCancelled, let session = find(task.session),
+            services.subscribing.release(&task.charge)
+            guard !task.isCancelled, let session = services.find(task.session),
                 session.pointee.phase == .live
             else { continue }
             requestNextPage(task, session)
@@ -231,7 +232,7 @@ extension Worker {
     /// Sends messages directly from the local store to the client's output, for as long as the
     /// client accepts them.
     private func walkPage(_ task: ReplayTask, _ session: SessionHandle, _ visitsLeft: inout Int) {
-        let room = replayRoom(session) - replays.requestedCount(session)
+        let room = replayRoom(session) - services.replays.requestedCount(session)
         guard room > 0, !waitsForMemory(task, session),
             let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
@@ -240,14 +241,14 @@ extension Worker {
         let snapshot = task.snapshot(machine.lastVersion)
         let lead = host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
         let newest = RetainMachine.moment(of: snapshot).shifted(byMilliseconds: lead)
-        if task.expectsLiveCopy(from: newest, now: messageTime) {
+        if task.expectsLiveCopy(from: newest, now: services.messageTime) {
             return queryPage(task, room, session)
         }
         var page = ReplayPage()
         let visitsBefore = machine.metrics.walkVisits
         let end = machine.walk(
             RetainWalk(
-                tenant: tenants.name(of: session.pointee.tenant), filter: task.filter,
+                tenant: services.tenants.name(of: session.pointee.tenant), filter: task.filter,
                 cursor: task.position.cursor,
                 messagesMax: min(room, task.left, WorkerLimits.retainedPageMessages)),
             engine: home.engine
@@ -267,7 +268,8 @@ extension Worker {
             visitsLeft -=
                 page.bytes * WorkerLimits.replayVisitsPerTurn / WorkerLimits.storageReadBytesMax
             pageSizes.record(
-                page.bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant,
+                page.bytes, task.sizeKey(session.pointee.tenant, services.hash),
+                session.pointee.tenant,
                 now: now)
         }
         guard session.pointee.phase == .live else { return }
@@ -287,12 +289,12 @@ extension Worker {
     /// true for a transient session.
     private func mayStore(_ session: SessionHandle) -> Bool {
         !session.pointee.windows.isStored
-            || client.hasRoom(.inbox, key: InboxKeys.routingKey(sessionName(session)))
+            || client.hasRoom(.inbox, key: InboxKeys.routingKey(services.sessionName(session)))
     }
 
     /// Suspends the replay until the client has consumed some messages.
     private func wait(_ task: ReplayTask, _ session: SessionHandle) {
-        replays.waitForClient(task)
+        services.replays.waitForClient(task)
         keepLater(task, session)
         settle(task, session)
     }
@@ -302,9 +304,10 @@ extension Worker {
         guard let key = task.survey else { return }
         var query = ByteWriter(capacity: 64)
         RetainQuery.writeList(
-            tenant: tenants.name(of: session.pointee.tenant), filter: task.filter, messagesMax: 1,
+            tenant: services.tenants.name(of: session.pointee.tenant), filter: task.filter,
+            messagesMax: 1,
             into: &query)
-        if !sendQuery(.retain, key, .retainedMatch(task), query.array) {
+        if !services.sendQuery(.retain, key, .retainedMatch(task), query.array) {
             replayFailed(task, session)
         }
     }
@@ -324,23 +327,26 @@ extension Worker {
     /// Replayed messages may fill only half of a session's queue. The rest is for live messages,
     /// and for messages that the client has acknowledged but the inbox has not removed yet.
     private func replaysMax(_ session: SessionHandle) -> Int {
-        let half = tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2
+        let half =
+            services.tenants[session.pointee.tenant].pointee.settings.sessionQueueMessagesMax / 2
         return min(max(half, 1), WorkerLimits.replayedMessagesMax)
     }
 
     /// Resumes waiting replays after the client has consumed some messages.
     @inline(__always)
     func resumeRetainedReplays(_ session: SessionHandle) {
-        guard replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
-        for task in replays.takeWaitingForClient(session) { requestNextPage(task, session) }
+        guard services.replays.hasWaitingForClient(session), replayRoom(session) > 0 else { return }
+        for task in services.replays.takeWaitingForClient(session) {
+            requestNextPage(task, session)
+        }
     }
 
     func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
         pageQueries.release(&task.charge)
-        guard !task.isCancelled, let session = find(task.session),
+        guard !task.isCancelled, let session = services.find(task.session),
             session.pointee.phase == .live
         else { return }
-        replays.endPage(of: task)
+        services.replays.endPage(of: task)
         guard completion.status == .done, let response = RetainResponse(result) else {
             replayFailed(task, session)
             resumeQueuedReplays(session)
@@ -365,11 +371,11 @@ extension Worker {
         }
         let snapshot = task.snapshot(response.lastVersion)
         if awaitsLiveCopy(in: response, result, through: snapshot, task, session),
-            operations.hasRoomForOptionalRetry, isRetried(.replay(task))
+            services.operations.hasRoomForOptionalRetry, services.isRetried(.replay(task))
         {
             task.recordLiveCopyWait()
             // While a page counts as in flight, every live copy is recorded.
-            replays.beginPage(of: task, messagesMax: 1)
+            services.replays.beginPage(of: task, messagesMax: 1)
             return resumeQueuedReplays(session)
         }
         for item in response.items where item.version <= snapshot {
@@ -382,7 +388,8 @@ extension Worker {
         }
         let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
         pageSizes.record(
-            bytes, task.sizeKey(session.pointee.tenant, hash), session.pointee.tenant, now: now)
+            bytes, task.sizeKey(session.pointee.tenant, services.hash), session.pointee.tenant,
+            now: now)
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
         // Let the other replays go first, so that each learns the version of its range early.
@@ -403,10 +410,11 @@ extension Worker {
                 let record = UnsafeRawBufferPointer(rebasing: bytes[item.record.range])
                 let message = Message(record: record, tenant: session.pointee.tenant)
                 guard item.version <= snapshot,
-                    task.expectsLiveCopy(from: message.publishedAt, now: messageTime)
+                    task.expectsLiveCopy(from: message.publishedAt, now: services.messageTime)
                 else { return false }
-                let topic = hash.hash(message.topicName)
-                return replays.liveCopy(topicHash: topic, session)?.version ?? 0 < item.version
+                let topic = services.hash.hash(message.topicName)
+                return services.replays.liveCopy(topicHash: topic, session)?.version ?? 0
+                    < item.version
             }
         }
     }
@@ -421,7 +429,7 @@ extension Worker {
     }
 
     private func endReplay(_ task: ReplayTask, _ session: SessionHandle) {
-        replays.finish(task, session)
+        services.replays.finish(task, session)
         task.hasEnded = true
         if task.inserting == 0 { settle(task, session) }
         reportMatches(task.sent, of: task.filter, task.maximumQoS, session)
@@ -430,7 +438,7 @@ extension Worker {
     private func reportMatches(
         _ count: Int, of filter: [UInt8], _ qos: QoS, _ session: SessionHandle
     ) {
-        report(.retainMsgMatched, session) {
+        services.report(.retainMsgMatched, session) {
             .retain(
                 .retainMsgMatched(
                     filter: String(decoding: filter, as: UTF8.self), qos: Int(qos.rawValue),
@@ -441,7 +449,7 @@ extension Worker {
     /// Charges the retained messages that were read to the tenant's rate limits. An overdraft
     /// affects only later requests.
     private func meterMatches(_ page: ReplayPage, _ session: SessionHandle) {
-        let tenant = tenants[session.pointee.tenant]
+        let tenant = services.tenants[session.pointee.tenant]
         _ = tenant.pointee.account.force(
             .totalRetainMatchPerSeconds, page.messages,
             limit: tenant.pointee.settings.totalRetainMatchPerSecond, now: now)
@@ -452,7 +460,7 @@ extension Worker {
 
     /// Returns the exhausted rate limit for retained matches, if any.
     func exceedsMatchRate(_ tenant: TenantSlot) -> ResourceType? {
-        let record = tenants[tenant]
+        let record = services.tenants[tenant]
         for resource in [
             ResourceType.totalRetainMatchPerSeconds, .totalRetainMatchBytesPerSecond,
         ] {
@@ -467,14 +475,14 @@ extension Worker {
     /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
     private func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
         keepLater(task, session)
-        if !operations.hasRoomForOptionalRetry || !isRetried(.replay(task)) {
-            replays.finish(task, session)
+        if !services.operations.hasRoomForOptionalRetry || !services.isRetried(.replay(task)) {
+            services.replays.finish(task, session)
         }
         settle(task, session)
         if task.isFailing { return }
         task.isFailing = true
-        countDrop(.storeError, kind: .matchRetainError, session.pointee.tenant) {
-            record(session) {
+        services.countDrop(.storeError, kind: .matchRetainError, session.pointee.tenant) {
+            services.record(session) {
                 .retain(
                     .matchRetainError(
                         filter: String(decoding: task.filter, as: UTF8.self),
@@ -484,10 +492,10 @@ extension Worker {
     }
 
     func replayAgain(_ task: ReplayTask) {
-        guard !task.isCancelled, let session = find(task.session),
+        guard !task.isCancelled, let session = services.find(task.session),
             session.pointee.phase == .live
         else { return }
-        replays.endPage(of: task)
+        services.replays.endPage(of: task)
         defer { resumeQueuedReplays(session) }
         guard client.canRetryQuery else { return replayFailed(task, session) }
         task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
@@ -514,7 +522,7 @@ extension Worker {
             session.pointee.windows.isStored
         {
             if stored.depthEstimate.messages == 0 { stored.replayed = ReplayedCopies() }
-            let topic = hash.hash(message.topicName)
+            let topic = services.hash.hash(message.topicName)
             stored.replayed.begin(topic, version: version)
             let block = message.record()
             if isMarked, shared == nil { MessageRecord.markAsCopy(of: version, block.mutableBytes) }
@@ -539,11 +547,11 @@ extension Worker {
     private func share(
         _ record: UnsafeRawBufferPointer, asCopyOf version: UInt64?, _ tenant: TenantSlot
     ) -> (block: SharedBlock, isKnown: Bool) {
-        guard let version else { return share(record, tenant) }
+        guard let version else { return services.share(record, tenant) }
         let copy = SharedBlock.copy(of: record)
         defer { copy.release() }
         MessageRecord.markAsCopy(of: version, copy.mutableBytes)
-        return share(copy.bytes, tenant)
+        return services.share(copy.bytes, tenant)
     }
 
     /// Whether a live message has already been sent in a replay, or is outdated by one. A message
@@ -560,7 +568,8 @@ extension Worker {
         // Do not record the message for a slow client, which may not be sent it.
         if isSubscribing, !flags.contains(.outputFull) {
             let note = LiveRetainedVersion(version: message.retainVersion, qos: qos.rawValue)
-            replays.recordLive(note, topicHash: hash.hash(message.topicName), session)
+            services.replays.recordLive(
+                note, topicHash: services.hash.hash(message.topicName), session)
         }
         return false
     }
@@ -572,22 +581,24 @@ extension Worker {
         _ session: SessionHandle
     ) -> Bool {
         let topic = message.topicName
-        let live = replays.liveCopy(topicHash: hash.hash(topic), session)
+        let live = services.replays.liveCopy(topicHash: services.hash.hash(topic), session)
         // The older message was read first but took longer to arrive.
         if let live, live.version > version { return true }
         let freshUntil = RetainMachine.moment(of: version).advanced(
             bySeconds: UInt64(ReplayedVersions.spanSeconds))
         // This node's clock may be far ahead of the time that the ranges use.
-        guard min(clock.steadyTime, messageTime) < freshUntil else { return false }
+        guard min(services.clock.steadyTime, services.messageTime) < freshUntil else {
+            return false
+        }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         replayedVersions.note(
             replayKey(message, session), version: version, qos: qos.rawValue,
-            start: task.subscriptionStart(now: messageTime), now: now)
+            start: task.subscriptionStart(now: services.messageTime), now: now)
         return false
     }
 
     func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
-        replayKey(hash.hash(message.topicName), session)
+        replayKey(services.hash.hash(message.topicName), session)
     }
 
     func replayKey(_ topic: UInt64, _ session: SessionHandle) -> UInt64 {
@@ -598,11 +609,13 @@ extension Worker {
     /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large
     /// message goes to one at a time, and only as fast as large publishes would.
     func storeSharedReplays() {
-        defer { sharedReplays.armTimer(&timers, now: now) }
+        defer { sharedReplays.armTimer(&services.timers, now: now) }
         while let message = sharedReplays.next(now: now) {
             let size = message.record.block.count
             let isLarge = size > LargePacketGate.smallBytesMax
-            if isLarge, !mayStartLarge(size, behind: client.largeBatchBytes(at: now)) { return }
+            if isLarge, !services.mayStartLarge(size, behind: client.largeBatchBytes(at: now)) {
+                return
+            }
             let range = inboxRange(of: message.copies[0])
             let copies = sharedReplays.take { !isLarge || inboxRange(of: $0) == range }
             withExtendedLifetime(message.record) { storeReplayed($0.block, for: copies) }
@@ -610,7 +623,8 @@ extension Worker {
     }
 
     private func inboxRange(of copy: ReplayedCopy) -> RangeID? {
-        let name = SessionName(tenant: tenants.name(of: copy.tenant), clientID: copy.clientID)
+        let name = SessionName(
+            tenant: services.tenants.name(of: copy.tenant), clientID: copy.clientID)
         return InboxKeys.routingKey(name).withRawSpan { client.range(.inbox, at: $0) }
     }
 
@@ -618,9 +632,9 @@ extension Worker {
     private func storeReplayed(_ record: SharedBlock, for copies: [ReplayedCopy]) {
         let tenant = copies[0].tenant
         let message = Message(record: record.bytes, tenant: tenant, block: record)
-        inserts.begin(
-            tenant: tenants.name(of: tenant), source: nil,
-            expiry: message.remainingSeconds(messageTime), terms: insertTerms(tenant))
+        services.inserts.begin(
+            tenant: services.tenants.name(of: tenant), source: nil,
+            expiry: message.remainingSeconds(services.messageTime), terms: insertTerms(tenant))
         var byBatch: [ObjectIdentifier: [ReplayedCopy]] = [:]
         for copy in copies {
             copy.clientID.withUnsafeBytes { clientID in
@@ -628,18 +642,18 @@ extension Worker {
                 let receiver = StoredReceiver(
                     clientID: clientID, incarnation: copy.incarnation, maximumQoS: copy.qos,
                     retainAsPublished: true, subscriptionIDs: identifier == 0 ? [] : [identifier])
-                let batch = inserts.add(
+                let batch = services.inserts.add(
                     receiver, DeliveryOptions(qos: copy.qos.rawValue, retain: true), message,
                     by: client)
                 if copies.count > 1 { byBatch[batch, default: []].append(copy) }
             }
         }
-        inserts.forEach { batch in
+        services.inserts.forEach { batch in
             let insert = InsertTask(tracker: nil, tenant: tenant, receivers: batch.receivers)
             insert.replay = byBatch[ObjectIdentifier(batch)] ?? copies
             // `mayStore` has admitted each of the copies.
             if !propose(batch, insert, mayExceedLimits: true) {
-                operations.refusedInserts.append(insert)
+                services.operations.refusedInserts.append(insert)
             }
         }
     }

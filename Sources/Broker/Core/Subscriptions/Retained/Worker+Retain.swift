@@ -16,17 +16,17 @@ extension Worker {
     @inline(never)
     func retain(_ message: inout Message, _ publish: WaitingPublish) {
         let task = RetainTask(publish)
-        let topicKey = hash.hash(message.topicName, salt: UInt64(message.tenant.index))
+        let topicKey = services.hash.hash(message.topicName, salt: UInt64(message.tenant.index))
         let previous = lines.follow(with: publish, topicKey: topicKey)
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
             return endCommit(task, isRouted: true)
         }
-        let tenant = tenants.name(of: message.tenant)
+        let tenant = services.tenants.name(of: message.tenant)
         let topic = [UInt8](message.topicName)
         let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
-        let expiry = message.remainingSeconds(messageTime)
+        let expiry = message.remainingSeconds(services.messageTime)
         var command = RetainCommandEncoder()
         var will: WillCondition?
         if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
@@ -34,8 +34,8 @@ extension Worker {
             will = WillCondition(
                 publisherHash: message.publisherHash, endedAt: endedAt,
                 dispatchedAt: message.publishedAt)
-        } else if host.isClustered, source == nil, let reading = input.reading,
-            sessions.wills.isRetained(on: topic, by: sessions[reading]),
+        } else if host.isClustered, source == nil, let reading = services.input.reading,
+            services.sessions.wills.isRetained(on: topic, by: services.sessions[reading]),
             sendBuffer.versions.active.ordersRetainedWills
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
@@ -44,7 +44,9 @@ extension Worker {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
             let isStatistic = ReservedTopics.isBrokerStatistic(topic)
-            if nodeLoad.isDiskFull, !mayRetainOnFullDisk(task, isStatistic: isStatistic) {
+            if services.nodeLoad.isDiskFull,
+                !services.mayRetainOnFullDisk(task, isStatistic: isStatistic)
+            {
                 return retainRefused(task, .diskFull)
             }
             if !isStatistic {
@@ -64,19 +66,21 @@ extension Worker {
                 source: source, will: will)
         }
         let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
-        let accepted = propose(.retain, key, .retain(task)) { $0.append(command.writer.bytes) }
+        let accepted = services.propose(.retain, key, .retain(task)) {
+            $0.append(command.writer.bytes)
+        }
         if !accepted {
-            task.releaseQuota(&tenants)
+            task.releaseQuota(&services.tenants)
             retainRefused(task, .storeError)
         }
     }
 
     /// Meters a retained message. Returns the exhausted rate limit, if any.
     private func exceedsRetainRate(_ size: Int, _ tenant: TenantSlot) -> ResourceType? {
-        guard take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
+        guard services.take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
             return .totalRetainedMessagesPerSeconds
         }
-        guard take(.totalRetainedBytesPerSecond, size, tenant) else {
+        guard services.take(.totalRetainedBytesPerSecond, size, tenant) else {
             return .totalRetainedBytesPerSecond
         }
         return nil
@@ -86,11 +90,11 @@ extension Worker {
     /// exhausted, the message may only replace an existing retained message on its topic that is at
     /// least as large.
     private func reserveRetained(_ task: RetainTask, after previous: WaitingPublish?) {
-        let tenant = tenants[task.tenant]
+        let tenant = services.tenants[task.tenant]
         // The message takes the place of the one before it, which has its own reservation.
         let replaced = previous?.coveredBytes
         if tenant.pointee.settings.totalRetainTopics != 0, replaced == nil {
-            if take(.totalRetainTopics, 1, task.tenant) {
+            if services.take(.totalRetainTopics, 1, task.tenant) {
                 task.reservedTopics = 1
             } else {
                 task.exhausted = .totalRetainTopics
@@ -98,7 +102,7 @@ extension Worker {
         }
         let growth = task.record.count - (replaced ?? 0)
         if tenant.pointee.settings.totalRetainMessageSpaceBytes != 0, growth > 0 {
-            if take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
+            if services.take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
                 task.reservedBytes = growth
             } else {
                 task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
@@ -107,9 +111,9 @@ extension Worker {
         if task.exhausted == nil, !task.isOnFullDisk {
             // Nobody repeats a will, and without it a device's status would stay "online".
             let isSmallWill = task.isWill && task.record.count <= WorkerLimits.resumedWillBytesMax
-            if growth > 0, !isSmallWill, !backlogAllowance(task.tenant).hasDiskSpace {
+            if growth > 0, !isSmallWill, !services.backlogAllowance(task.tenant).hasDiskSpace {
                 task.exhausted = .totalRetainMessageSpaceBytes
-            } else if replaced == nil, !mayGrow(task.tenant) {
+            } else if replaced == nil, !services.mayGrow(task.tenant) {
                 task.exhausted = .totalRetainTopics
             }
             task.isShareExhausted = task.exhausted != nil
@@ -122,7 +126,7 @@ extension Worker {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         let publisher = message.publisher
         events.report(.outOfTenantResource, task.tenant) {
-            record(
+            services.record(
                 task.tenant, [UInt8](publisher),
                 because: task.isShareExhausted ? task.refusalCause : nil
             ) {
@@ -135,10 +139,14 @@ extension Worker {
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
         if task.replacedWill != nil {
             let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
-            if isDue { endCommit(task, isRouted: true) } else { retryLater(.replacedWill(task)) }
+            if isDue {
+                endCommit(task, isRouted: true)
+            } else {
+                services.retryLater(.replacedWill(task))
+            }
             return
         }
-        task.releaseQuota(&tenants)
+        task.releaseQuota(&services.tenants)
         switch status {
         case .unknown:
             reportRetainFailure(task)
@@ -181,11 +189,13 @@ extension Worker {
         guard let (bucket, deadline) = task.replacedWill, now < deadline else {
             return endCommit(task, isRouted: true)
         }
-        let query = InboxQuery.pendingWills(tenant: tenants.name(of: task.tenant), bucket: bucket)
+        let query = InboxQuery.pendingWills(
+            tenant: services.tenants.name(of: task.tenant), bucket: bucket)
         let isSent =
             client.canRetryQuery
-            && sendQuery(.inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
-        if !isSent { retryLater(.replacedWill(task)) }
+            && services.sendQuery(
+                .inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
+        if !isSent { services.retryLater(.replacedWill(task)) }
     }
 
     /// Handles a will whose topic has a newer retained message. A will that was held back is
@@ -193,7 +203,8 @@ extension Worker {
     private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
         let endedAt = outbox.connectionEndedAt ?? .zero
         let isLate =
-            messageTime.milliseconds > endedAt.milliseconds + WorkerLimits.promptWillMilliseconds
+            services.messageTime.milliseconds > endedAt.milliseconds
+            + WorkerLimits.promptWillMilliseconds
         // A partition closes connections whose clients return at once.
         let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
         let isFailover = host.clusterView.outside.contains { $0 == node }
@@ -204,8 +215,8 @@ extension Worker {
         let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
         let cause = EventCause("the will is late, and its topic has a newer retained message")
         let reason = DropReason.willSuppressed
-        countDrop(reason, kind: .willDistError, task.tenant) {
-            record(task.tenant, outbox.publisher.clientID, because: cause) {
+        services.countDrop(reason, kind: .willDistError, task.tenant) {
+            services.record(task.tenant, outbox.publisher.clientID, because: cause) {
                 .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
             }
         }
@@ -223,8 +234,8 @@ extension Worker {
         let isRefused = reason != .storeError
         let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
         let cause = reason == .retainRefused ? task.refusalCause : nil
-        countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
-            record(task.tenant, [UInt8](message.publisher), because: cause) {
+        services.countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
+            services.record(task.tenant, [UInt8](message.publisher), because: cause) {
                 isRefused
                     ? .session(.retainedDropped(topic: topic, reason: reason))
                     : .retain(
@@ -250,7 +261,7 @@ extension Worker {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         let topic = message.topicText
         events.report(.msgRetainedError, task.tenant) {
-            record(task.tenant, [UInt8](message.publisher)) {
+            services.record(task.tenant, [UInt8](message.publisher)) {
                 .retain(
                     .msgRetainedError(
                         topic: topic, isWill: task.isWill, reason: "the outcome is unknown"))
@@ -267,8 +278,8 @@ extension Worker {
         let size = message.payload.count
         let isCleared = code == .cleared || code == .absent
         let kind: EventKind = isCleared ? .retainMsgCleared : .msgRetained
-        events.report(kind, task.tenant, debugMode: tenants.isDebugged(task.tenant)) {
-            record(task.tenant, [UInt8](message.publisher)) {
+        events.report(kind, task.tenant, debugMode: services.tenants.isDebugged(task.tenant)) {
+            services.record(task.tenant, [UInt8](message.publisher)) {
                 isCleared
                     ? .retain(.retainMsgCleared(topic: topic, isWill: task.isWill))
                     : .retain(.msgRetained(topic: topic, isWill: task.isWill, qos: qos, size: size))

@@ -18,30 +18,34 @@ extension Worker {
     func keepLater(_ task: ReplayTask, _ session: SessionHandle) {
         guard !task.isKept, outlivesConnection(task, session) else { return }
         task.isKept = true
-        replays.recordChange(of: task.session)
+        services.replays.recordChange(of: task.session)
     }
 
     /// Called at the end of a turn.
     func keepChangedReplays() {
-        for ref in replays.takeChanges() { withSession(ref) { _ = keepReplays($0) } }
+        for ref in services.replays.takeChanges() {
+            services.withSession(ref) { _ = keepReplays($0) }
+        }
     }
 
     /// Called when a connection closes.
     func suspendReplays(_ session: SessionHandle) {
-        guard session.pointee.flags.contains(.replays) || replays.hasChange(of: session.ref) else {
+        guard
+            session.pointee.flags.contains(.replays) || services.replays.hasChange(of: session.ref)
+        else {
             return
         }
-        let holders = replays.active(session).compactMap(\.holder)
+        let holders = services.replays.active(session).compactMap(\.holder)
         defer { holders.forEach(completeIntents) }
-        let tasks = replays.active(session).filter { outlivesConnection($0, session) }
-        guard !tasks.isEmpty || replays.hasChange(of: session.ref) else { return }
+        let tasks = services.replays.active(session).filter { outlivesConnection($0, session) }
+        guard !tasks.isEmpty || services.replays.hasChange(of: session.ref) else { return }
         for task in tasks { task.isKept = true }
         // A fenced node can store nothing, and the inbox treats that like a crash.
         if client.isFenced, sendBuffer.versions.active.keepsReplaysOfLostNodes { return }
         for task in keepReplays(session) {
             let reason = DropReason.sessionClosed
-            countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {
-                record(session) {
+            services.countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {
+                services.record(session) {
                     .retain(
                         .matchRetainError(
                             filter: String(decoding: task.filter, as: UTF8.self),
@@ -53,7 +57,7 @@ extension Worker {
 
     /// Returns the replays that could not be stored.
     private func keepReplays(_ session: SessionHandle) -> ArraySlice<ReplayTask> {
-        let tasks = replays.active(session).filter(\.isKept)
+        let tasks = services.replays.active(session).filter(\.isKept)
         var kept: [UnfinishedReplay] = []
         var room = UnfinishedReplay.bytesMax
         for replay in tasks.lazy.map(\.unfinished) {
@@ -61,11 +65,11 @@ extension Worker {
             guard room >= 0 else { break }
             kept.append(replay)
         }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let command = InboxCommand.keepReplays(name, session.pointee.ownerEpoch, kept)
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .responseIgnored, command.encode)
-        if !isAccepted { replays.recordChange(of: session.ref) }
+        if !isAccepted { services.replays.recordChange(of: session.ref) }
         return tasks.dropFirst(isAccepted ? kept.count : 0)
     }
 
@@ -75,11 +79,13 @@ extension Worker {
                 restart(subscription, session)
                 continue
             }
-            guard let task = try? ReplayTask(replay, session: session.ref, now: messageTime) else {
+            guard
+                let task = try? ReplayTask(replay, session: session.ref, now: services.messageTime)
+            else {
                 metrics.damagedFrames &+= 1
                 continue
             }
-            replays.start(task, session)
+            services.replays.start(task, session)
             requestNextPage(task, session)
         }
     }
@@ -90,11 +96,11 @@ extension Worker {
             filter: subscription.filter, options: options,
             code: ReasonCode(rawValue: options.maximumQoS.rawValue) ?? .success)
         guard options.maximumQoS != .atMostOnce, mayReplay(entry, session) else {
-            return replays.recordChange(of: session.ref)
+            return services.replays.recordChange(of: session.ref)
         }
         let task = makeReplay(entry, subscriptionID: subscription.subscriptionID, session)
         task.isKept = true
-        replays.start(task, session)
+        services.replays.start(task, session)
         requestNextPage(task, session)
     }
 }

@@ -37,27 +37,28 @@ extension Worker {
             // A failing initializer would allocate the object first.
             guard SharedName(entry.filter) != nil else { return }
             let membership = GroupMembership(
-                session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,
+                session, tenant: services.tenants.name(of: session.pointee.tenant), address,
+                services.epoch,
                 filter: entry.filter, slot: slot, options: options,
                 subscriptionID: task.subscriptionID)
             guard let membership else { return }
             shareState(session).add(membership)
         }
-        task.entries[position].joinsAfterRoute = tenants.isExclusive(
+        task.entries[position].joinsAfterRoute = services.tenants.isExclusive(
             entry.filter, session.pointee.tenant)
         if !task.entries[position].joinsAfterRoute { proposeJoin(task, position) }
     }
 
     func proposeJoin(_ task: SubscribeTask, _ position: Int) {
-        guard let session = find(task.session),
+        guard let session = services.find(task.session),
             let membership = session.pointee.cold?.share?.membership(
                 filter: task.entries[position].filter)
-        else { return deferIntents(task, [position]) }
+        else { return services.deferIntents(task, [position]) }
         task.waiting += 1
         let command = GroupJoinCommand(
             group: membership.group, member: membership.name,
-            limits: tenants.queuePolicy(session.pointee.tenant).storedLimits.forGroup)
-        let isAccepted = propose(
+            limits: services.tenants.queuePolicy(session.pointee.tenant).storedLimits.forGroup)
+        let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupJoin(task, entry: position)
         ) { InboxCommand.groupJoin(command).encode(into: &$0) }
         if !isAccepted {
@@ -67,13 +68,13 @@ extension Worker {
     }
 
     private func shareState(_ session: SessionHandle) -> ShareState {
-        let cold = coldState(session)
+        let cold = services.coldState(session)
         if let share = cold.share { return share }
         let share = ShareState()
         cold.share = share
         session.pointee.setPacing(
-            windowMin: tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
-        groupMembers.armTimer(&timers, now: now)
+            windowMin: services.tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
+        groupMembers.armTimer(&services.timers, now: now)
         groupMembers.insert(session.ref)
         return share
     }
@@ -93,7 +94,7 @@ extension Worker {
         for entry in task.entries where !entry.code.isFailure {
             guard let membership = share.membership(filter: entry.filter) else { continue }
             // An earlier membership of this connection has ignored its leases while it was leaving.
-            if !membership.isGranted, membership.hasKeys(options) {
+            if !membership.isGranted, membership.hasKeys(services.options) {
                 sendGroupCredit(membership, session, 0)
             }
             membership.isGranted = true
@@ -110,20 +111,20 @@ extension Worker {
         announceRoom(share)
         announce(.backlogEnded, to: share.backlog.takeNotified())
         // Its keys must not move while the client works on their messages.
-        if membership.hasKeys(options) {
+        if membership.hasKeys(services.options) {
             share.keepLeases(of: membership)
             return leaveWhenSettled(membership)
         }
         // The member keeps the messages that it holds, whether sent or queued. This connection will
         // acknowledge them.
         for sequence in share.flights.keys.sorted() {
-            groupAcknowledgements.endLease(&share.flights[sequence], of: membership)
+            services.groupAcknowledgements.endLease(&share.flights[sequence], of: membership)
         }
         for packetID in share.leased.keys.sorted() {
-            groupAcknowledgements.endLease(&share.leased[packetID], of: membership)
+            services.groupAcknowledgements.endLease(&share.leased[packetID], of: membership)
         }
         for number in share.waiting.keys.sorted() {
-            groupAcknowledgements.endLease(&share.waiting[number], of: membership)
+            services.groupAcknowledgements.endLease(&share.waiting[number], of: membership)
         }
         leaveWhenSettled(membership)
     }
@@ -133,25 +134,25 @@ extension Worker {
     /// name.
     func leaveWhenSettled(_ membership: GroupMembership) {
         membership.isLeaving = true
-        let share = find(membership.session).flatMap { $0.pointee.cold?.share }
+        let share = services.find(membership.session).flatMap { $0.pointee.cold?.share }
         guard membership.openTakes == 0, share?.membership(group: membership.group) == nil else {
             return
         }
         flushAcknowledgements(of: membership)
-        if share?.oldestLease(of: membership) != nil, membership.hasKeys(options) {
-            return retryLater(.leave(membership))
+        if share?.oldestLease(of: membership) != nil, membership.hasKeys(services.options) {
+            return services.retryLater(.leave(membership))
         }
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
             isForced: membership.isForcedOut && sendBuffer.versions.active.awaitsAbsentMembers)
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
-        if !isAccepted { retryLater(.leave(membership)) }
+        if !isAccepted { services.retryLater(.leave(membership)) }
     }
 
     func groupLeft(_ membership: GroupMembership, isDone: Bool) {
-        if !isDone { retryLater(.leave(membership)) }
+        if !isDone { services.retryLater(.leave(membership)) }
     }
 
     /// Leaves all groups when the connection ends. The member's unfinished messages go to other
@@ -177,8 +178,8 @@ extension Worker {
             share.leased.removeValue(forKey: packetID).map { endFlight($0) }
         }
         for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
-        session.pointee.stored.map { groupAcknowledgements.addTransferred($0) }
-        for membership in groupAcknowledgements.close(share) {
+        session.pointee.stored.map { services.groupAcknowledgements.addTransferred($0) }
+        for membership in services.groupAcknowledgements.close(share) {
             if session.pointee.windows.isStored {
                 sendGroupCredit(membership, session, 0)
             } else {
@@ -193,9 +194,9 @@ extension Worker {
         if flight.sequence == 0 {
             returnToGroup(GroupReturn(flight))
         } else if countIfExpired(flight.record) {
-            groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
+            services.groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
         } else {
-            groupAcknowledgements.add(flight.membership, flight.sequence, .released)
+            services.groupAcknowledgements.add(flight.membership, flight.sequence, .released)
         }
         flight.record.release()
     }
@@ -231,7 +232,7 @@ extension Worker {
 
     private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
         groupReturns.finish(task, of: queue)
-        if let completion = task.step?.finishOne() { propose(completion) }
+        if let completion = task.step?.finishOne() { services.propose(completion) }
     }
 
     /// Sends as many returned messages as the group's inbox may take now.
@@ -249,10 +250,11 @@ extension Worker {
         if task.step?.dropsMessage(for: task.group.clientID) == true { return false }
         var message = Message(
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
-        guard let tenant = tenants.register(tenantOf: message) else { return false }
+        guard let tenant = services.tenants.register(tenantOf: message) else { return false }
         message.tenant = tenant
         if message.qos == .exactlyOnce, task.source == nil {
-            task.source = OutboxSource(identity: random.next(), origin: epoch.rawValue, sequence: 1)
+            task.source = OutboxSource(
+                identity: services.random.next(), origin: services.epoch.rawValue, sequence: 1)
         }
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
@@ -280,7 +282,7 @@ extension Worker {
             finish(task, of: queue)
         // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
         // and QoS 2 has a source.
-        case .refused, .unknown: if queue.refuse(task) { retryLater(.returns(queue)) }
+        case .refused, .unknown: if queue.refuse(task) { services.retryLater(.returns(queue)) }
         }
         sendReturns(queue)
     }
@@ -290,13 +292,14 @@ extension Worker {
     /// Resends the credit of every member, because a credit message may have been lost or the
     /// leader may have changed.
     func regrantGroups(isTimer: Bool, from cell: Int = 0) {
-        let slice = groupMembers.slice(from: cell, isPeriodic: isTimer, sessions, &timers, now: now)
+        let slice = groupMembers.slice(
+            from: cell, isPeriodic: isTimer, services.sessions, &services.timers, now: now)
         for ref in slice {
-            withSession(ref) { session in
+            services.withSession(ref) { session in
                 // Transferred messages may have expired unsent. The client will never acknowledge
                 // those, so acknowledge them here.
                 if isTimer, let stored = session.pointee.stored, stored.isIdle {
-                    groupAcknowledgements.addTransferred(stored)
+                    services.groupAcknowledgements.addTransferred(stored)
                 }
                 if isTimer { reviewIsolation(session, elapsedTicks: 1) }
                 for membership in session.pointee.cold?.share?.memberships ?? []
@@ -310,18 +313,20 @@ extension Worker {
                 }
             }
         }
-        if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&timers, now: now) }
+        if isTimer, !groupMembers.isEmpty { groupMembers.armTimer(&services.timers, now: now) }
     }
 
     /// Tells a new leader what the members hold. From now on they ignore the leases of its
     /// predecessors.
     func claimLeases(_ wanted: OwnerResyncRequest) {
         guard sendBuffer.versions.active.claimsLeases else { return }
-        for session in groupMembers.all(in: sessions) {
+        for session in groupMembers.all(in: services.sessions) {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
                 membership.leader.recordClaim(in: wanted.term)
-                guard membership.isGranted, !membership.claims(options).isEmpty else { continue }
+                guard membership.isGranted, !membership.claims(services.options).isEmpty else {
+                    continue
+                }
                 grantGroupCredit(membership, session, claimingIn: wanted)
             }
         }
@@ -330,7 +335,8 @@ extension Worker {
     /// Sends a member's credit without waiting for the next credit timer, if the member finishes
     /// its leases quickly enough for more credit or has been denied a message.
     func updateCredit(_ membership: GroupMembership) {
-        guard membership.isGranted, !membership.isLeaving, let session = find(membership.session),
+        guard membership.isGranted, !membership.isLeaving,
+            let session = services.find(membership.session),
             session.pointee.phase == .live,
             membership.raiseCredit() || membership.restriction.hasNews
         else { return }
@@ -359,7 +365,7 @@ extension Worker {
         if !membership.held.isEmpty, sendBuffer.versions.active.namesMembers {
             message.clientID = membership.clientID
         }
-        if resync != nil { message.held = membership.claims(options) }
+        if resync != nil { message.held = membership.claims(services.options) }
         if sendBuffer.versions.active.tagsOrderedMembers,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {
@@ -368,7 +374,7 @@ extension Worker {
                 ?? MemberTag(storedClientID: membership.clientID)
         }
         if let resync, credit > 0 {
-            return respond(to: resync, .groupCredit, key: membership.routingKey) {
+            return services.respond(to: resync, .groupCredit, key: membership.routingKey) {
                 message.encode(into: &$0)
             }
         }
@@ -381,7 +387,7 @@ extension Worker {
     /// the member's pending acknowledgements and takes, or those messages would also go to another
     /// member.
     func sendFinalCredit(of membership: GroupMembership) {
-        groupAcknowledgements.forgetIfSettled(membership)
+        services.groupAcknowledgements.forgetIfSettled(membership)
         guard let finalCredit = membership.finalCredit else { return }
         flushAcknowledgements(of: membership)
         guard membership.openAcknowledgements == 0, membership.openTakes == 0 else { return }
@@ -392,7 +398,7 @@ extension Worker {
     func sendGroupCredit(_ message: GroupCreditMessage) {
         let key = InboxKeys.routingKey(message.group)
         // During an owner resync, the credit must arrive ahead of this worker's response.
-        let leader = cluster.resyncLeader(at: key, client)
+        let leader = services.cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
             client.send(.groupCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
                 message.encode(into: &$0)
@@ -408,7 +414,8 @@ extension Worker {
         for one in subscriptions where SharedName(one.filter) != nil {
             guard
                 let membership = GroupMembership(
-                    session, tenant: tenants.name(of: session.pointee.tenant), address, epoch,
+                    session, tenant: services.tenants.name(of: session.pointee.tenant), address,
+                    services.epoch,
                     filter: one.filter, slot: nil,
                     options: SubscriptionOptions(rawValue: one.options),
                     subscriptionID: one.subscriptionID),
@@ -422,8 +429,8 @@ extension Worker {
     }
 
     func querySubscriptions(skip next: Int, _ session: SessionHandle) {
-        let name = sessionName(session)
-        sendQuery(
+        let name = services.sessionName(session)
+        services.sendQuery(
             .inbox, InboxKeys.routingKey(name),
             .sessionSubscriptions(session.ref, skip: next),
             InboxQuery.subscriptions(name, skip: UInt32(next)).encoded)
@@ -437,8 +444,8 @@ extension Worker {
     func deliverToMember(
         _ message: inout Message, _ token: FilterToken, mayQueue: Bool
     ) -> Bool {
-        guard let subscriber = filters.subscribers(token).first else { return false }
-        let session = sessions[subscriber.session]
+        guard let subscriber = services.filters.subscribers(token).first else { return false }
+        let session = services.sessions[subscriber.session]
         guard session.pointee.phase == .live,
             let share = session.pointee.cold?.share,
             let membership = share.membership(slot: token.slot),
@@ -460,11 +467,11 @@ extension Worker {
         let hasRoom =
             canSendNow(session)
             || mayQueue
-                && tenants.queuePolicy(session.pointee.tenant).accepts(
+                && services.tenants.queuePolicy(session.pointee.tenant).accepts(
                     session, adding: record.count)
         guard hasRoom else { return false }
         guard permitsDelivery(message, delivery.qos, session) else { return true }
-        if session.pointee.flags.contains(.metersFanOut), exceedsFanOut(message, session) {
+        if session.pointee.flags.contains(.metersFanOut), services.exceedsFanOut(message, session) {
             return true
         }
         record.retain()
@@ -479,7 +486,7 @@ extension Worker {
 
     func canSendNow(_ session: SessionHandle) -> Bool {
         session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull) && !isOutputBlocked(session)
+            && !session.pointee.flags.contains(.sharesFull) && !services.isOutputBlocked(session)
             && session.pointee.stored?.waiting.isEmpty != false
     }
 
@@ -489,7 +496,7 @@ extension Worker {
     ) {
         guard canSendNow(session) else {
             flight.record.retain()
-            output.memory.recordEnqueued(flight.record, session.pointee.tenant)
+            services.output.memory.recordEnqueued(flight.record, session.pointee.tenant)
             session.pointee.windows.enqueue(
                 QueuedMessage(
                     record: flight.record, qos: delivery.qos, retain: delivery.retain,
@@ -510,7 +517,7 @@ extension Worker {
             let packetID = share.nextLeasedID()
             delivery.packetID = packetID
             guard write(&message, delivery, to: session) else {
-                return groupAcknowledgements.finish(flight)
+                return services.groupAcknowledgements.finish(flight)
             }
             share.leased[packetID] = flight
             session.pointee.windows.leasedCount += 1
@@ -521,7 +528,7 @@ extension Worker {
         delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
         guard write(&message, delivery, to: session) else {
             session.pointee.windows.cancelNewestOutbound()
-            return groupAcknowledgements.finish(flight)
+            return services.groupAcknowledgements.finish(flight)
         }
         if flight.sequence != 0 {
             share.flights[sequence] = flight
@@ -533,7 +540,7 @@ extension Worker {
         } else {
             // A direct QoS 2 message must not go to another member once it has been sent
             // [MQTT-4.8.2-5].
-            groupAcknowledgements.finish(flight)
+            services.groupAcknowledgements.finish(flight)
         }
     }
 
@@ -542,7 +549,7 @@ extension Worker {
     @inline(__always)
     func keep(_ run: SharedInFlightBatch, _ share: ShareState, _ session: SessionHandle) {
         share.append(run)
-        let policy = tenants.queuePolicy(session.pointee.tenant)
+        let policy = services.tenants.queuePolicy(session.pointee.tenant)
         if share.runBytes >= policy.sharedBytesMax { share.refreshIsFull(session, policy) }
     }
 
@@ -554,7 +561,7 @@ extension Worker {
             announce(.backlogEnded, to: share.backlog.takeNotified())
         }
         if session.pointee.flags.contains(.sharesFull) {
-            share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
+            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
         }
     }
 
@@ -574,12 +581,12 @@ extension Worker {
             flight.membership.finished.bytes += flight.record.count
         }
         if session.pointee.flags.contains(.sharesFull) {
-            share.refreshIsFull(session, tenants.queuePolicy(session.pointee.tenant))
+            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
         }
         if isRefused {
             finishRefused(flight, session)
         } else {
-            groupAcknowledgements.finish(flight)
+            services.groupAcknowledgements.finish(flight)
         }
         return true
     }
@@ -595,7 +602,7 @@ extension Worker {
         if isRefused {
             finishRefused(flight, session)
         } else {
-            groupAcknowledgements.finish(flight)
+            services.groupAcknowledgements.finish(flight)
         }
         return true
     }

@@ -52,7 +52,7 @@ extension Worker {
         let qos = membership.options.maximumQoS
         let isAllowed = permits(.subscribe, parsedFilter(of: membership, session), qos, session)
         membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
-        groupAcknowledgements.mark(membership)
+        services.groupAcknowledgements.mark(membership)
     }
 
     /// Gives a message from the group's inbox back, or drops it, if the member may not read it.
@@ -70,15 +70,15 @@ extension Worker {
             if mayRead(message, qos, membership, session) { return false }
             if isUnlogged, entry.flags.isRedelivery {
                 // No member has more access. `deliver` would miss a rule that denies the group.
-                isolation.recordDenial(of: message, to: session, now: now)
-                drop(.noSubPermission, message, session)
+                services.isolation.recordDenial(of: message, to: session, now: now)
+                services.drop(.noSubPermission, message, session)
             } else if isUnlogged {
                 // The inbox must know of the restriction before it chooses a member again.
                 grantGroupCredit(membership, session)
                 returnUnlogged(record, membership.group.clientID)
             } else {
                 membership.restriction.refuse(entry.sequence)
-                groupAcknowledgements.mark(membership)
+                services.groupAcknowledgements.mark(membership)
             }
             return true
         }

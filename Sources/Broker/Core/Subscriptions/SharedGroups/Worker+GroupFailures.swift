@@ -10,7 +10,8 @@ extension Worker {
     /// Starts to sample the member's deadline, if its group has one.
     func watchDeadline(of membership: GroupMembership, _ session: SessionHandle) {
         guard let share = session.pointee.cold?.share, !share.hasDeadlineTimer,
-            let timeout = membership.declaration(options)?.acknowledgementTimeout, timeout > .zero
+            let timeout = membership.declaration(services.options)?.acknowledgementTimeout,
+            timeout > .zero
         else { return }
         setDeadlineTimer(in: AcknowledgementDeadline.interval(for: timeout), share, session)
     }
@@ -18,7 +19,7 @@ extension Worker {
     private func setDeadlineTimer(in span: Duration, _ share: ShareState, _ session: SessionHandle)
     {
         share.hasDeadlineTimer = true
-        _ = timers.schedule(
+        _ = services.timers.schedule(
             at: now + span, token: session.token, kind: TimerKind.groupDeadline.rawValue)
     }
 
@@ -32,7 +33,7 @@ extension Worker {
         // The acknowledgement may be waiting in a socket that this node does not read.
         let isRead =
             !session.pointee.pause.isFor(.delaysAcknowledgements)
-            && now >= timeoutsDeferredUntil
+            && now >= services.timeoutsDeferredUntil
         let windows = (
             open: session.pointee.windows.openCount, queued: session.pointee.windows.queue.count,
             finished: session.pointee.windows.outbound.next
@@ -40,7 +41,8 @@ extension Worker {
         )
         var next: Duration?
         for membership in share.memberships + share.leavingMemberships {
-            guard let group = membership.declaration(options), group.acknowledgementTimeout > .zero
+            guard let group = membership.declaration(services.options),
+                group.acknowledgementTimeout > .zero
             else { continue }
             let oldest = isRead ? share.oldestLease(of: membership) : nil
             let waited = membership.deadline.sample(
@@ -81,7 +83,7 @@ extension Worker {
 
     /// The send window of a connection that is not isolating a message.
     func sendWindow(of session: SessionHandle) -> UInt16 {
-        let most = tenants[session.pointee.tenant].pointee.settings.sendWindowMax
+        let most = services.tenants[session.pointee.tenant].pointee.settings.sendWindowMax
         return min(session.pointee.agreed.clientReceiveMaximum, UInt16(clamping: most))
     }
 
@@ -103,7 +105,7 @@ extension Worker {
         let isSent = (Array(share.flights.values) + share.leased.values).contains {
             $0.membership === membership && $0.sequence == sequence
         }
-        if isSent { groupAcknowledgements.add(membership, sequence, .failedAlone) }
+        if isSent { services.groupAcknowledgements.add(membership, sequence, .failedAlone) }
     }
 
     // MARK: Rejected messages
@@ -112,13 +114,13 @@ extension Worker {
     /// makes a dead letter of it if it limits deliveries. Otherwise it is dropped [MQTT-4.8.2-6].
     func finishRefused(_ flight: SharedInFlightMessage, _ session: SessionHandle) {
         guard flight.sequence != 0, flight.qos == .atLeastOnce,
-            flight.membership.declaration(options)?.deliveriesMax ?? 0 > 0,
+            flight.membership.declaration(services.options)?.deliveriesMax ?? 0 > 0,
             sendBuffer.versions.active.hasGroupFailures
         else {
-            countRefused(flight.qos, flight.record, session)
-            return groupAcknowledgements.finish(flight)
+            services.countRefused(flight.qos, flight.record, session)
+            return services.groupAcknowledgements.finish(flight)
         }
-        groupAcknowledgements.add(flight.membership, flight.sequence, .rejected)
+        services.groupAcknowledgements.add(flight.membership, flight.sequence, .rejected)
         flight.record.release()
     }
 }

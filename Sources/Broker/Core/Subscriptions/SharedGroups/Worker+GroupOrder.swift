@@ -24,7 +24,7 @@ extension Worker {
         if queryProgress(diversion.name, .groupProgress(diversion)) {
             diversion.beginQuery()
         } else {
-            groupOrder.scheduleQuery(diversion, &timers, now: now)
+            groupOrder.scheduleQuery(diversion, &services.timers, now: now)
         }
     }
 
@@ -34,8 +34,8 @@ extension Worker {
     /// has a backlog. If the member has no room for the next message or is revoked, tells it to
     /// skip the member until `announceRoom` is called.
     func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress, isDelivered: Bool) {
-        guard let subscriber = filters.subscribers(token).first else { return }
-        let session = sessions[subscriber.session]
+        guard let subscriber = services.filters.subscribers(token).first else { return }
+        let session = services.sessions[subscriber.session]
         guard let share = session.pointee.cold?.share else { return }
         let notified = RemoteMember(address: sender, token: token.rawValue)
         if isDelivered, share.backlog.exists(session, now: now),
@@ -59,7 +59,7 @@ extension Worker {
     }
 
     func announce(_ room: MemberRoom, to workers: [RemoteMember]) {
-        for notified in workers where !cluster.isLost(notified.address.node) {
+        for notified in workers where !services.cluster.isLost(notified.address.node) {
             sendBuffer.send(.memberRoom, to: notified.address) { writer in
                 writer.append(bigEndian: notified.token)
                 writer.append(room.rawValue)

@@ -25,29 +25,29 @@ extension Worker {
 
     func leave(_ group: [UInt8], for step: HandOverStep) {
         let command = step.leaveCommand(for: group)
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(command.group), .handOverLeave(step, group: group)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
-        if !isAccepted { retryLater(.handOverLeave(step, group: group)) }
+        if !isAccepted { services.retryLater(.handOverLeave(step, group: group)) }
     }
 
     /// `result` is nil if the outcome is unknown.
     func left(_ group: [UInt8], for step: HandOverStep, _ result: [UInt8]?) {
-        guard let result else { return retryLater(.handOverLeave(step, group: group)) }
+        guard let result else { return services.retryLater(.handOverLeave(step, group: group)) }
         let members = NumberResult.decode(result)?.number ?? 0
         if members == 0 { step.recordEnd(of: group) }
-        if let completion = step.finishOne() { propose(completion) }
+        if let completion = step.finishOne() { services.propose(completion) }
     }
 
     /// Continues a CONNECT once its client's earlier session has left its groups. The connect
     /// timeout ends the wait.
     func awaitHandOver(_ attachment: AttachResult, _ session: SessionHandle) {
         guard session.pointee.phase == .attaching else { return }
-        let name = sessionName(session)
-        let isSent = sendQuery(
+        let name = services.sessionName(session)
+        let isSent = services.sendQuery(
             .inbox, InboxKeys.routingKey(name), .handOverCheck(session.ref, attachment),
             InboxQuery.show(name).encoded)
-        if !isSent { retryLater(.handOverCheck(session.ref, attachment)) }
+        if !isSent { services.retryLater(.handOverCheck(session.ref, attachment)) }
     }
 
     func handOverChecked(_ attachment: AttachResult, _ response: [UInt8], _ session: SessionHandle)
@@ -58,6 +58,6 @@ extension Worker {
         {
             return sessionOpened(attachment, session)
         }
-        retryLater(.handOverCheck(session.ref, attachment))
+        services.retryLater(.handOverCheck(session.ref, attachment))
     }
 }

@@ -26,8 +26,8 @@ extension Worker {
             return
         }
         let member = SessionRef(token: push.connectionToken)
-        if find(member) == nil { resendFinalCredit(push) }
-        withSession(member) { session in
+        if services.find(member) == nil { resendFinalCredit(push) }
+        services.withSession(member) { session in
             guard let share = session.pointee.cold?.share,
                 let membership = share.membership(group: push.group)
             else { return }
@@ -36,9 +36,11 @@ extension Worker {
             guard !isAccessRevoked(session) else {
                 return disconnectUnauthorized(session)
             }
-            if clock.readTime >= groupMembers.unfencedUntil, membership.hasKeys(options) {
+            if services.clock.readTime >= groupMembers.unfencedUntil,
+                membership.hasKeys(services.options)
+            {
                 if groupMembers.hold(body.array, for: membership) { return }
-                return disconnect(
+                return services.disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }
             metrics.groupPushes &+= UInt64(push.entries.count)
@@ -60,8 +62,8 @@ extension Worker {
     private func resendFinalCredit(_ push: GroupPushMessage) {
         let finalCredit = GroupCreditMessage(
             group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
-        if case .finalCredit(finalCredit)? = operations.lastRetry { return }
-        retryLater(.finalCredit(finalCredit))
+        if case .finalCredit(finalCredit)? = services.operations.lastRetry { return }
+        services.retryLater(.finalCredit(finalCredit))
     }
 
     private func receiveLease(
@@ -87,7 +89,7 @@ extension Worker {
             }
             guard entry.sequence != 0 else { return }
             membership.finishedCount += 1
-            return groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
+            return services.groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
         guard membership.held.insert(entry.sequence).inserted else { return }
         membership.leader.recordLease(entry.sequence, isAlone: entry.flags.isRedelivery)
@@ -95,7 +97,9 @@ extension Worker {
         let lease = GroupLease(
             membership: membership, incarnation: incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
-            record: entry.record.withUnsafeBytes { self.share($0, session.pointee.tenant).block })
+            record: entry.record.withUnsafeBytes {
+                self.services.share($0, session.pointee.tenant).block
+            })
         if published == .exactlyOnce, share.memberships.count > 1 {
             share.orderedLeases.append(lease)
         }
@@ -115,17 +119,17 @@ extension Worker {
         let command = GroupTakeCommand(
             group: membership.group, member: membership.name,
             sequences: [lease.sequence])
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
-        if !isAccepted { retryLater(.take(lease)) }
+        if !isAccepted { services.retryLater(.take(lease)) }
     }
 
     /// Handles the response to a take command, which assigns the message to this member. A nil
     /// `result` means that the inbox rejected the command, because the group no longer exists or no
     /// longer has this member.
     func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
-        guard isDone else { return retryLater(.take(lease)) }
+        guard isDone else { return services.retryLater(.take(lease)) }
         settle(lease, isGranted: result?.statuses.first == .ok)
     }
 
@@ -154,13 +158,13 @@ extension Worker {
         }
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
-        guard let session = find(membership.session), session.pointee.phase == .live,
+        guard let session = services.find(membership.session), session.pointee.phase == .live,
             !isAccessRevoked(session),
             !sendBuffer.versions.active.returnsDeniedMessages
                 || mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
-            groupAcknowledgements.add(membership, lease.sequence, .released)
+            services.groupAcknowledgements.add(membership, lease.sequence, .released)
             return
         }
         carryOut(lease, session)
@@ -170,8 +174,8 @@ extension Worker {
     @discardableResult
     func countIfExpired(_ record: SharedBlock) -> Bool {
         var message = Message(record: record.bytes, tenant: TenantSlot(0), block: record)
-        guard message.remainingSeconds(messageTime) == 0,
-            let tenant = tenants.register(tenantOf: message)
+        guard message.remainingSeconds(services.messageTime) == 0,
+            let tenant = services.tenants.register(tenantOf: message)
         else { return false }
         message.tenant = tenant
         dropBeforeReceivers(.expired, message, 1, because: DropReason.expired.cause)
@@ -185,12 +189,13 @@ extension Worker {
         let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
         if lease.qos == .atMostOnce {
             deliver(&message, delivery, to: session)
-            return groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            return services.groupAcknowledgements.add(
+                lease.membership, lease.sequence, .acknowledged)
         }
         guard let share = session.pointee.cold?.share,
             permitsDelivery(message, lease.qos, session)
         else {
-            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             return
         }
         lease.record.retain()
@@ -214,10 +219,10 @@ extension Worker {
             origin: lease.incarnation, sequence: 1)
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
-        guard let slot = tenants.register(tenantOf: message) else { return }
-        inserts.begin(
+        guard let slot = services.tenants.register(tenantOf: message) else { return }
+        services.inserts.begin(
             tenant: membership.group.tenant, source: source,
-            expiry: message.remainingSeconds(messageTime), terms: insertTerms(slot))
+            expiry: message.remainingSeconds(services.messageTime), terms: insertTerms(slot))
         membership.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
                 clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
@@ -225,12 +230,12 @@ extension Worker {
                 subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
             let options = DeliveryOptions(
                 qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
-            inserts.add(receiver, options, message, by: client)
+            services.inserts.add(receiver, options, message, by: client)
         }
-        inserts.forEach { batch in
+        services.inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease
-            if !propose(batch, task) { retryLater(.transfer(lease, incarnation)) }
+            if !propose(batch, task) { services.retryLater(.transfer(lease, incarnation)) }
         }
     }
 
@@ -238,13 +243,13 @@ extension Worker {
     /// acknowledged to the group only after the client has finished as many messages. This keeps a
     /// slow member from draining the group's inbox into its own.
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
-        let stored = find(lease.membership.session).flatMap { $0.pointee.stored }
+        let stored = services.find(lease.membership.session).flatMap { $0.pointee.stored }
         switch outcome {
         case .stored, .storedCongested:
             if let stored {
                 stored.transferred.append((lease.membership, lease.sequence))
             } else {
-                groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+                services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             }
         case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .droppedAbandoned,
             .rejected:
@@ -253,21 +258,21 @@ extension Worker {
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
             reportOverflow(task, 0, isOldest: false, 1)
-            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .expired:
             countStored(.expired, task, 1)
-            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .duplicate, .storedDroppingOldest, .qos0NotQueued:
             // The client's queue did not grow, so no additional client acknowledgement will release
             // this lease.
-            groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+            services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .noSession, .denied, .filtered:
-            groupAcknowledgements.add(lease.membership, lease.sequence, .released)
+            services.groupAcknowledgements.add(lease.membership, lease.sequence, .released)
         case nil:
             // The message may already be stored. Retrying is safe, because the inbox deduplicates
             // it.
             if let incarnation = lease.membership.incarnation {
-                retryLater(.transfer(lease, incarnation))
+                services.retryLater(.transfer(lease, incarnation))
             }
             return
         }
@@ -284,14 +289,14 @@ extension Worker {
         guard stored.refused.first === lease else { return }
         // Each attempt is written to the Raft log, so back off exponentially.
         stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
-        retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
+        services.retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
     }
 
     /// Retries the first transfer that the member's full inbox rejected. Leases from groups that
     /// the member has left are discarded, because such a group has dropped the messages that the
     /// member had taken.
     func transferRefused(_ member: SessionRef) {
-        guard let session = find(member), let stored = session.pointee.stored
+        guard let session = services.find(member), let stored = session.pointee.stored
         else { return }
         let share = session.pointee.cold?.share
         stored.refused.removeAll { share?.membership(group: $0.membership.group) == nil }
@@ -304,18 +309,18 @@ extension Worker {
     /// Called at the end of the turn. Proposes one command for each membership whose
     /// acknowledgements cannot wait for another write.
     func flushGroupAcknowledgements() {
-        for membership in groupAcknowledgements.take() {
+        for membership in services.groupAcknowledgements.take() {
             membership.marks.remove(.due)
             if !holdAcknowledgements(of: membership) { flushAcknowledgements(of: membership) }
             updateCredit(membership)
             if membership.leader.awaitsAcknowledgement {
-                withSession(membership.session) { reviewIsolation($0) }
+                services.withSession(membership.session) { reviewIsolation($0) }
             }
         }
     }
 
     private func holdAcknowledgements(of membership: GroupMembership) -> Bool {
-        guard let session = find(membership.session), let stored = session.pointee.stored,
+        guard let session = services.find(membership.session), let stored = session.pointee.stored,
             membership.mayHoldAcknowledgements(
                 receiveMaximum: Int(session.pointee.windows.receiveMaximum), stored.limits)
         else { return false }
@@ -323,7 +328,8 @@ extension Worker {
         let key = membership.routingKey
         guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else { return false }
         membership.marks.insert(.held)
-        proposeHeld(acknowledging.held.add(.member(membership), in: range, &timers, now: now))
+        proposeHeld(
+            acknowledging.held.add(.member(membership), in: range, &services.timers, now: now))
         return true
     }
 
@@ -340,7 +346,7 @@ extension Worker {
                     group: membership.group.clientID, memberToken: token, entries: entries)
             ])
         membership.openAcknowledgements += 1
-        let isAccepted = propose(
+        let isAccepted = services.propose(
             .inbox, membership.routingKey,
             .groupAcknowledge(membership, entries)
         ) { InboxCommand.acknowledge(command).encode(into: &$0) }
@@ -356,6 +362,6 @@ extension Worker {
             return sendFinalCredit(of: membership)
         }
         membership.acknowledgements = entries + membership.acknowledgements
-        retryLater(.acknowledge(membership))
+        services.retryLater(.acknowledge(membership))
     }
 }

@@ -46,7 +46,7 @@ extension Worker {
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {
             storeForMember(&message, member, of: group, plan, origin, &progress)
-        } else if cluster.isLost(member.address.node) {
+        } else if services.cluster.isLost(member.address.node) {
             storeForGroup(&message, plan, group, &progress)
         } else if member.address != address {
             sendToMember(&message, member, plan.inboxID(of: group), &progress)
@@ -61,11 +61,11 @@ extension Worker {
         _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ progress: FanOutProgress
     ) -> PlanMember? {
         let group = plan.groups[index]
-        guard isLogged(message, progress) else {
+        guard services.isLogged(message, progress) else {
             // QoS 0 that is not stored always takes the same path, which keeps it in order.
             guard group.transientCount == group.memberCount else { return nil }
             return nextMember(.atMostOnce, message.tenant, plan, index)
-                ?? plan.fallbackMember(of: group, &random)
+                ?? plan.fallbackMember(of: group, &services.random)
         }
         if progress.origin.mayRepeat(message.qos)
             || groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
@@ -82,14 +82,15 @@ extension Worker {
         let id = plan.inboxID(of: group)
         // Order is kept per QoS level, and QoS 2 from an outbox never goes directly to a member.
         let diverts =
-            !group.isOrdered && isLogged(message, progress)
+            !group.isOrdered && services.isLogged(message, progress)
             && !progress.origin.mayRepeat(message.qos)
         var round: GroupDiversion.Round?
         if diverts {
             let tenant = message.tenant
             round = groupOrder.divert(
                 message, plan, group,
-                name: SessionName(tenant: tenants.name(of: tenant), clientID: id), &timers,
+                name: SessionName(tenant: services.tenants.name(of: tenant), clientID: id),
+                &services.timers,
                 now: now)
         }
         storeForGroup(&message, id, progress.origin, &progress, round: round)
@@ -111,7 +112,7 @@ extension Worker {
                     groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
                         ? nil : peekNextMember(message.qos, message.tenant, plan, index).member
                 }
-            guard let member, !member.isStored, !cluster.isLost(member.address.node) else {
+            guard let member, !member.isStored, !services.cluster.isLost(member.address.node) else {
                 // Advance the rotation anyway, or every later message would be rejected because of
                 // the same member.
                 if !group.isOrdered { _ = nextMember(message.qos, message.tenant, plan, index) }
@@ -128,9 +129,9 @@ extension Worker {
 
     /// Whether a local member of an ordered group has gone or has no room in its queue.
     private func isFull(_ token: FilterToken, adding size: Int) -> Bool {
-        guard let subscriber = filters.subscribers(token).first else { return true }
-        let session = sessions[subscriber.session]
-        return !tenants.queuePolicy(session.pointee.tenant).accepts(session, adding: size)
+        guard let subscriber = services.filters.subscribers(token).first else { return true }
+        let session = services.sessions[subscriber.session]
+        return !services.tenants.queuePolicy(session.pointee.tenant).accepts(session, adding: size)
     }
 
     /// Advances the rotation and returns the next member that can take a message. Returns nil if
@@ -155,7 +156,7 @@ extension Worker {
         let group = plan.groups[index]
         let staysHere =
             group.nodeCount != group.transientCount && group.nodeCount > 0
-            && !tenants.isClusterWide(plan.string(group.name), tenant)
+            && !services.tenants.isClusterWide(plan.string(group.name), tenant)
         let near = Int(staysHere ? group.nodeCount : group.transientCount)
         let count = near + Int(group.memberCount - group.transientCount)
         let first = plan.groups[index].turn.first(of: count, now: now)
@@ -174,7 +175,8 @@ extension Worker {
             if !isBacklogged { break }
         }
         guard let (position, nearest) = chosen else { return (first, count, nil) }
-        let idle = isBacklogged ? groupOrder.idleMemberOnOtherNode(plan, group, &random) : nil
+        let idle =
+            isBacklogged ? groupOrder.idleMemberOnOtherNode(plan, group, &services.random) : nil
         let member = idle ?? nearest
         let needsLease =
             member.address != address && qos != .atMostOnce
@@ -185,16 +187,16 @@ extension Worker {
     @inline(never)
     private func hasBacklog(_ member: PlanMember) -> Bool {
         guard member.address == address else { return groupOrder.hasBacklog(member) }
-        guard let subscriber = filters.subscribers(FilterToken(member.token)).first else {
+        guard let subscriber = services.filters.subscribers(FilterToken(member.token)).first else {
             return false
         }
-        let session = sessions[subscriber.session]
+        let session = services.sessions[subscriber.session]
         return session.pointee.cold?.share?.backlog.exists(session, now: now) == true
     }
 
     private func hasRoom(_ token: FilterToken, _ qos: QoS) -> Bool {
-        guard let subscriber = filters.subscribers(token).first else { return false }
-        let session = sessions[subscriber.session]
+        guard let subscriber = services.filters.subscribers(token).first else { return false }
+        let session = services.sessions[subscriber.session]
         guard session.pointee.phase == .live, !session.pointee.isOutputFull else {
             return false
         }
@@ -237,7 +239,8 @@ extension Worker {
             message.qos == .atMostOnce
             ? nil
             : GroupReturn(
-                group: SessionName(tenant: tenants.name(of: message.tenant), clientID: name),
+                group: SessionName(
+                    tenant: services.tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
         var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
@@ -256,7 +259,7 @@ extension Worker {
         _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
-        if nodeLoad.isDiskFull, isDroppedOnFullDisk(message, progress) {
+        if services.nodeLoad.isDiskFull, services.isDroppedOnFullDisk(message, progress) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
         store(
@@ -275,7 +278,7 @@ extension Worker {
         _ message: inout Message, _ member: PlanMember, _ groupID: [UInt8],
         _ progress: inout FanOutProgress
     ) {
-        if !progress.waits, isCrowded(member.address) {
+        if !progress.waits, services.isCrowded(member.address) {
             return dropBeforeReceivers(.mailboxFull, message, 1)
         }
         let isOrdered = InboxKeys.isOrderedGroup(groupID)
@@ -285,7 +288,8 @@ extension Worker {
         let returned =
             mayReturn
             ? GroupReturn(
-                group: SessionName(tenant: tenants.name(of: message.tenant), clientID: groupID),
+                group: SessionName(
+                    tenant: services.tenants.name(of: message.tenant), clientID: groupID),
                 record: message.record()) : nil
         withUnsafePointer(to: member.token) { token in
             sendDelivery(
@@ -340,7 +344,7 @@ extension Worker {
     /// delivers it or drops and counts it.
     func returnUnlogged(_ record: UnsafeRawBufferPointer, _ group: [UInt8]) {
         var message = Message(record: record, tenant: TenantSlot(0))
-        guard let tenant = tenants.register(tenantOf: message) else { return }
+        guard let tenant = services.tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         var progress = FanOutProgress(origin: .none, waits: false)
         storeForGroup(&message, group, .none, &progress)
@@ -381,10 +385,10 @@ extension Worker {
     private func returnToGroup(
         _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
     ) {
-        guard let tenant = tenants.register(tenantOf: message) else { return }
+        guard let tenant = services.tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         let publish = trackers[tracker]
-        if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
+        if services.nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
             publish.pointee.outcome = .refused(.quotaExceeded)
             return
         }

@@ -15,12 +15,12 @@ extension StreamReaders {
     /// Whether a page could be delivered now.
     func hasRoom(_ subscription: StreamSubscription, _ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, !session.pointee.isOutputFull,
-            !worker.output.memory.isFull(subscription.tenant)
+            !worker.services.output.memory.isFull(subscription.tenant)
         else { return false }
         if let stored = session.pointee.stored {
-            return !worker.nodeLoad.isDiskFull
+            return !worker.services.nodeLoad.isDiskFull
                 && (stored.sentThrough >= subscription.fedThrough || stored.isIdle)
-                && worker.backlogAllowance(subscription.tenant).admitsReplay(
+                && worker.services.backlogAllowance(subscription.tenant).admitsReplay(
                     hasOpenPage: stored.openSizes.contains(subscription.fedThrough),
                     openBytes: { stored.openSizes.total })
         }
@@ -31,7 +31,9 @@ extension StreamReaders {
 
     func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {
         subscription.catchUpWithTails()
-        if worker.now > subscription.excusedUntil { subscription.reader.excuseTrimming(before: []) }
+        if worker.services.now > subscription.excusedUntil {
+            subscription.reader.excuseTrimming(before: [])
+        }
         if subscription.loss == .unmarked {
             subscription.reader.markGap()
             subscription.loss = .marked
@@ -41,7 +43,8 @@ extension StreamReaders {
             guard subscription.loss == .marked, session.pointee.windows.isStored else {
                 return delay(subscription, as: .failed)
             }
-            var insert = InsertEncoder(tenant: worker.tenants.name(of: subscription.tenant))
+            var insert = InsertEncoder(
+                tenant: worker.services.tenants.name(of: subscription.tenant))
             insert.finish()
             return store(subscription, queuing: Array(insert.bytes), session)
         }
@@ -95,9 +98,10 @@ extension StreamReaders {
                 if outcome == .taken { taken += 1 }
                 return outcome
             }
-            guard subscription.isNoticeDue(at: worker.now) else { return isNewGap }
-            let outcome = reader.tellGaps(with: subscription.filter.notice(at: worker.messageTime))
-            {
+            guard subscription.isNoticeDue(at: worker.services.now) else { return isNewGap }
+            let outcome = reader.tellGaps(
+                with: subscription.filter.notice(at: worker.services.messageTime)
+            ) {
                 pass($0, as: publisher, subscription, session, take)
             }
             // If the client may not have the notice, its next message tells the gap.
@@ -106,7 +110,7 @@ extension StreamReaders {
         }
         subscription.reader = reader
         subscription.recordPage(taken: taken, isCutShort: isCutShort, isLast: page.isLast)
-        worker.metrics.streamMessages &+= UInt64(taken)
+        worker.services.metrics.streamMessages &+= UInt64(taken)
         if isNewGap { reportGap(in: subscription.filter.name, session) }
         planNotice(subscription)
         parkIfAtEnd(subscription)
@@ -121,7 +125,7 @@ extension StreamReaders {
         let (filter, options) = (subscription.filter, subscription.options)
         var message = Message(record: item.record, tenant: subscription.tenant)
         guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
-            message.remainingSeconds(worker.messageTime) != 0,
+            message.remainingSeconds(worker.services.messageTime) != 0,
             worker.authorizeDelivery(
                 of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
         else { return .skipped }
@@ -146,7 +150,7 @@ extension StreamReaders {
         _ page: StreamPage, _ subscription: StreamSubscription, _ stored: StoredState,
         _ session: SessionHandle
     ) {
-        var insert = InsertEncoder(tenant: worker.tenants.name(of: subscription.tenant))
+        var insert = InsertEncoder(tenant: worker.services.tenants.name(of: subscription.tenant))
         let terms = InsertTerms(limits: stored.limits)
         let options = DeliveryOptions(
             qos: subscription.options.maximumQoS.rawValue, queuesQoS0: true)
@@ -155,7 +159,7 @@ extension StreamReaders {
         let messagesMax = (stored.limits.messagesMax &- 1) / Self.pagesPerQueue
         let bytesMax = min(
             (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue),
-            worker.backlogAllowance(subscription.tenant).replayPageBytes)
+            worker.services.backlogAllowance(subscription.tenant).replayPageBytes)
         offer(page, subscription, session) { message in
             guard
                 insert.messageCount == 0
@@ -167,7 +171,7 @@ extension StreamReaders {
                 return .lost
             }
             insert.beginMessage(
-                expirySeconds: message.remainingSeconds(worker.messageTime), source: nil,
+                expirySeconds: message.remainingSeconds(worker.services.messageTime), source: nil,
                 terms: terms
             ) {
                 message.appendRecord(into: &$0)
@@ -181,7 +185,7 @@ extension StreamReaders {
         let (old, new) = (subscription.stored.cursor, subscription.reader.cursor)
         guard
             insert.messageCount > 0 || new.gaps != old.gaps || page.hasGap && new != old
-                || new != old && worker.now >= subscription.fedAt + Self.saveInterval
+                || new != old && worker.services.now >= subscription.fedAt + Self.saveInterval
         else {
             return schedule(subscription)
         }
@@ -207,7 +211,9 @@ extension StreamReaders {
         if let result, result.cursor.layout != cursor.layout { return end(subscription) }
         if let result {
             subscription.stored.cursor = result.cursor
-            (subscription.fedThrough, subscription.fedAt) = (result.lastSequence, worker.now)
+            (subscription.fedThrough, subscription.fedAt) = (
+                result.lastSequence, worker.services.now
+            )
         }
         if subscription.loss == .marked {
             subscription.loss = result?.cursor == cursor ? nil : .unmarked
@@ -221,10 +227,12 @@ extension StreamReaders {
         _ action: FeedCommand.Action, _ replay: StoredReplay, _ session: SessionHandle,
         _ operation: StreamOperation
     ) {
-        let name = worker.sessionName(session)
+        let name = worker.services.sessionName(session)
         let command = InboxCommand.feed(
             FeedCommand(name, session.pointee.ownerEpoch, replay, action))
-        if !worker.propose(.inbox, InboxKeys.routingKey(name), .stream(operation), command.encode) {
+        if !worker.services.propose(
+            .inbox, InboxKeys.routingKey(name), .stream(operation), command.encode)
+        {
             complete(operation, [])
         }
     }

@@ -80,13 +80,13 @@ final class StreamReaders {
             }
             end(old)
         }
-        let tenant = worker.tenants.name(of: session.pointee.tenant)
+        let tenant = worker.services.tenants.name(of: session.pointee.tenant)
         guard
             let new = StreamSubscription(replay, serial: nextSerial(), session, tenantName: tenant)
         else { return nil }
         bySession[session.ref, default: []].append(new)
         countByTenant[new.tenant.index, default: 0] += 1
-        worker.metrics.streamReaders &+= 1
+        worker.services.metrics.streamReaders &+= 1
         schedule(new)
         armTimer()
         return new
@@ -99,7 +99,7 @@ final class StreamReaders {
             bySession[subscription.session] = nil
         }
         countByTenant[subscription.tenant.index]? -= 1
-        worker.metrics.streamReaders &-= 1
+        worker.services.metrics.streamReaders &-= 1
         for tail in subscription.tails.values { tail.remove(subscription) }
     }
 
@@ -115,7 +115,7 @@ final class StreamReaders {
         subscription.phase = subscription.reader.isAtEnd ? .idle : .busy
         guard subscription.phase == .busy else { return }
         let kind: ReadKind = subscription.isLive ? .live : .history
-        windows[kind.rawValue].wait(subscription, of: subscription.tenant, now: worker.now)
+        windows[kind.rawValue].wait(subscription, of: subscription.tenant, now: worker.services.now)
     }
 
     func delay(_ subscription: StreamSubscription, as phase: StreamSubscription.Phase) {
@@ -139,16 +139,18 @@ final class StreamReaders {
 
     private func advance(_ kind: ReadKind) {
         guard windows[kind.rawValue].hasWaiters else { return }
-        while let next = windows[kind.rawValue].next(now: worker.now) {
-            guard next.phase == .busy, let session = worker.find(next.session) else { continue }
+        while let next = windows[kind.rawValue].next(now: worker.services.now) {
+            guard next.phase == .busy, let session = worker.services.find(next.session) else {
+                continue
+            }
             hasRoom(next, session) ? read(next, as: kind) : delay(next, as: .blocked)
         }
     }
 
     private func armTimer() {
         guard !bySession.isEmpty, !exchange(&hasTimer, with: true) else { return }
-        _ = worker.timers.schedule(
-            at: worker.now + Self.tickInterval, token: 0, kind: TimerKind.streams.rawValue)
+        _ = worker.services.timers.schedule(
+            at: worker.services.now + Self.tickInterval, token: 0, kind: TimerKind.streams.rawValue)
     }
 
     func tick() {
@@ -172,7 +174,8 @@ final class StreamReaders {
     // MARK: Reading
 
     func send(_ query: InboxQuery, to name: SessionName, _ operation: StreamOperation) -> Bool {
-        worker.sendQuery(.inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
+        worker.services.sendQuery(
+            .inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
     }
 
     private func read(_ subscription: StreamSubscription, as kind: ReadKind) {
@@ -190,7 +193,7 @@ final class StreamReaders {
             read.bytesMax /= 2
         }
         var query = read
-        query.now = worker.messageTime
+        query.now = worker.services.messageTime
         guard reads[read] != nil || send(.streamRead(query), to: read.partition, .read(read)) else {
             return delay(subscription, as: .failed)
         }
@@ -212,7 +215,7 @@ final class StreamReaders {
         case .open(let task, let entry): opened(result, task, entry)
         case .close(let task): closed(result, task)
         case .restore(let session):
-            worker.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
+            worker.services.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
         case .read(let read): readDone(read, result)
         case .feed(let subscription, let cursor): fed(subscription, to: cursor, result)
         case .tail(let tail, let offset): tailUpdated(tail, from: offset, result)
@@ -225,7 +228,8 @@ final class StreamReaders {
         for var reader in reads.removeValue(forKey: read) ?? [] {
             windows[reader.kind.rawValue].release(&reader.charge)
             let subscription = reader.subscription
-            guard subscription.phase == .busy, let session = worker.find(subscription.session)
+            guard subscription.phase == .busy,
+                let session = worker.services.find(subscription.session)
             else { continue }
             if let page {
                 subscription.awaitsStream = false

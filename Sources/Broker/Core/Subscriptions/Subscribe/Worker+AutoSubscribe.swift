@@ -13,7 +13,8 @@ import Policy
 extension Worker {
     func beginAutoSubscribe(_ attachment: AttachResult?, _ session: SessionHandle) {
         session.pointee.transition(.sessionOpened)
-        coldState(session).handshake.pending = PendingConnack(attachment, automaticEntries(session))
+        services.coldState(session).handshake.pending = PendingConnack(
+            attachment, automaticEntries(session))
         keepSubscriptions(
             attachment?.subscriptions ?? [], skip: 0,
             hasMore: attachment?.hasMoreSubscriptions == true, session)
@@ -52,13 +53,13 @@ extension Worker {
         let codes = task.entries.map(\.code)
         if let resource = task.refusedFor ?? task.exhausted, codes.contains(.quotaExceeded) {
             reportRefusedFilters(task, session)
-            refuseConnect(
+            services.refuseConnect(
                 session, .quotaExceeded, .session(.outOfTenantResource(resource: resource)),
                 because: resource.growthCause)
         } else if codes.contains(.implementationSpecificError) || codes.contains(.unspecifiedError)
         {
             reportRefusedFilters(task, session)
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverUnavailable,
                 .disconnect(.inboxTransientError(reason: "AutoSubscribe")))
         } else {
@@ -69,7 +70,8 @@ extension Worker {
 
     private func automaticEntries(_ session: SessionHandle) -> [SubscribeRequest.Entry] {
         let list =
-            AutoSubscription.list(tenants[session.pointee.tenant].pointee.settings.autoSubscribe)
+            AutoSubscription.list(
+                services.tenants[session.pointee.tenant].pointee.settings.autoSubscribe)
             ?? []
         return list.compactMap { one -> SubscribeRequest.Entry? in
             if let filter = one.filter.expand(
@@ -80,7 +82,7 @@ extension Worker {
             }
             let cause = EventCause(
                 "the client ID or user is empty, or has /, +, # or a leading $", "AutoSubscribe")
-            report(.subscribeRefused, session, because: cause) {
+            services.report(.subscribeRefused, session, because: cause) {
                 .packet(
                     .subscribeRefused(
                         packetType: "SUBSCRIBE", filter: one.text,

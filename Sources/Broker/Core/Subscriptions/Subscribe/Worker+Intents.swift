@@ -17,12 +17,6 @@ extension Worker {
         carryOut(IntentTask(message, isOwn: false))
     }
 
-    /// Schedules a retry for intents that this worker created but could not complete as part of the
-    /// connection's request.
-    func retryIntentsLater(_ message: IntentReadyMessage) {
-        if !message.intents.isEmpty { retryLater(.intents(message)) }
-    }
-
     func carryOut(_ task: IntentTask) {
         let message = task.message
         task.waiting = 1
@@ -33,8 +27,8 @@ extension Worker {
             let tenant = message.session.tenant.withRawSpan { TenantName(bytes: $0) }
             let isExclusive =
                 intent.isAddition && route.group != nil
-                && tenant.flatMap { tenants.register($0) }.map {
-                    tenants.isExclusive(intent.subscription.filter, $0)
+                && tenant.flatMap { services.tenants.register($0) }.map {
+                    services.tenants.isExclusive(intent.subscription.filter, $0)
                 } == true
             task.waiting += 1
             let accepted = changeRoute(route, .intentRoute(task)) {
@@ -64,17 +58,17 @@ extension Worker {
         var command = InboxCommand.groupLeave(GroupLeaveCommand(group: group, member: member))
         if intent.isAddition {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
-                let tenant = tenants.register(name)
+                let tenant = services.tenants.register(name)
             else { return }
-            let limits = tenants.queuePolicy(tenant).storedLimits.forGroup
+            let limits = services.tenants.queuePolicy(tenant).storedLimits.forGroup
             var join = GroupJoinCommand(group: group, member: member, limits: limits)
             join.isSole =
-                tenants.isExclusive(intent.subscription.filter, tenant)
+                services.tenants.isExclusive(intent.subscription.filter, tenant)
                 && sendBuffer.versions.active.hasExclusiveSubscriptions
             command = .groupJoin(join)
         }
         task.waiting += 1
-        let isAccepted = propose(.inbox, InboxKeys.routingKey(group), .intentRoute(task)) {
+        let isAccepted = services.propose(.inbox, InboxKeys.routingKey(group), .intentRoute(task)) {
             command.encode(into: &$0)
         }
         if !isAccepted {
@@ -88,36 +82,9 @@ extension Worker {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
         if task.hasFailed {
-            if task.isOwn { retryIntentsLater(task.message) }
+            if task.isOwn { services.retryIntentsLater(task.message) }
             return
         }
-        complete(task)
-    }
-
-    /// Tells the inbox that the route changes are complete.
-    func complete(_ task: IntentTask) {
-        let (intents, most) = (task.message.intents, InboxLimits.itemsPerCommandMax)
-        guard intents.count <= most else {
-            for start in stride(from: 0, to: intents.count, by: most) {
-                let part = IntentReadyMessage(
-                    session: task.message.session, intents: Array(intents[start...].prefix(most)))
-                complete(IntentTask(part, isOwn: task.isOwn))
-            }
-            return
-        }
-        let command = CompleteIntentsCommand(
-            session: task.message.session,
-            intents: task.message.intents.map {
-                CompleteIntentsCommand.Completed(
-                    number: $0.number, filter: $0.subscription.filter)
-            }, isLate: !task.isOwn)
-        let isAccepted = propose(
-            .inbox, InboxKeys.routingKey(task.message.session), .intentsCompleted(task)
-        ) { InboxCommand.completeIntents(command).encode(into: &$0) }
-        if !isAccepted { intentsCompleted(task, isDone: false) }
-    }
-
-    func intentsCompleted(_ task: IntentTask, isDone: Bool) {
-        if !isDone, task.isOwn { retryIntentsLater(task.message) }
+        services.complete(task)
     }
 }

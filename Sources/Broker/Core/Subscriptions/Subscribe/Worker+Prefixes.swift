@@ -5,22 +5,25 @@ import Policy
 /// Applies a tenant's `TopicSyntax`.
 extension Worker {
     func syntax(of tenant: TenantSlot) -> TopicSyntax {
-        let record = tenants[tenant]
+        let record = services.tenants[tenant]
         return TopicSyntax(
-            record.pointee.name, record.pointee.settings, options.configurationStore?.snapshot)
+            record.pointee.name, record.pointee.settings,
+            services.options.configurationStore?.snapshot)
     }
 
     func syntax(of tenant: TenantName) -> TopicSyntax {
-        TopicSyntax(tenant, tenants.settings(for: tenant), options.configurationStore?.snapshot)
+        TopicSyntax(
+            tenant, services.tenants.settings(for: tenant),
+            services.options.configurationStore?.snapshot)
     }
 
     /// Tells the operator once that a client uses a prefix which its tenant lacks.
     @discardableResult
     func allowsExtendedTopic(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
-        if tenants[session.pointee.tenant].pointee.settings.extendedTopics { return true }
+        if services.tenants[session.pointee.tenant].pointee.settings.extendedTopics { return true }
         guard events.isFirstExtendedTopic(of: session.pointee.tenant) else { return false }
         let topic = String(decoding: name, as: UTF8.self)
-        report(.distError, session, because: .extendedTopicsOff) {
+        services.report(.distError, session, because: .extendedTopicsOff) {
             .dist(.distError(topic: topic, messages: 0, code: "ordinaryTopic"))
         }
         return false
@@ -29,7 +32,7 @@ extension Worker {
     /// The subscription that a filter in UNSUBSCRIBE means. `QueuePrefix` or the declared groups
     /// may have changed since the client subscribed.
     func subscription(meantBy filter: [UInt8], _ session: SessionHandle) -> [UInt8] {
-        guard tenants[session.pointee.tenant].pointee.settings.extendedTopics,
+        guard services.tenants[session.pointee.tenant].pointee.settings.extendedTopics,
             let prefix = TopicPrefix(of: filter), prefix.isGroupAlias
         else { return filter }
         let held = session.pointee.cold?.share?.memberships.map(\.filter) ?? []

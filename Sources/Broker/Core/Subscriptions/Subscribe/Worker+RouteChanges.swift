@@ -9,7 +9,7 @@ extension Worker {
         _ tenant: [UInt8], _ filter: [UInt8], _ token: FilterToken
     ) -> Route {
         let receiver = RouteReceiver.transient(
-            address: address, epoch: epoch, token: token.rawValue)
+            address: address, epoch: services.epoch, token: token.rawValue)
         if let shared = SharedName(filter) {
             return Route(
                 tenant: tenant, filter: shared.filter, group: shared.group, receiver: receiver)
@@ -38,7 +38,7 @@ extension Worker {
         var encoder = RouteCommandEncoder()
         write(&encoder)
         let key = DistKeys.routingKey(tenant: route.tenant, filter: route.filter)
-        return propose(.dist, key, operation) { $0.append(encoder.writer.bytes) }
+        return services.propose(.dist, key, operation) { $0.append(encoder.writer.bytes) }
     }
 
     /// Proposes the removal of a route. Returns false if it was rejected for now and must be
@@ -46,11 +46,11 @@ extension Worker {
     @discardableResult
     func removeRoute(_ vacated: FilterTable.Vacated) -> Bool {
         let tenant = TenantSlot(Int32(vacated.tenant))
-        let route = transientRoute(tenants.name(of: tenant), vacated.filter, vacated.token)
-        var charge = subscribing.charge(1, to: tenant)
+        let route = transientRoute(services.tenants.name(of: tenant), vacated.filter, vacated.token)
+        var charge = services.subscribing.charge(1, to: tenant)
         let accepted = changeRoute(route, .routeRemoval(vacated, charge)) { $0.remove(route) }
         if !accepted {
-            subscribing.release(&charge)
+            services.subscribing.release(&charge)
             removeRouteLater(vacated)
         }
         return accepted
@@ -61,7 +61,7 @@ extension Worker {
     func removeRouteLater(_ vacated: FilterTable.Vacated) {
         // A leftover route points to an unused token. It wastes resources but delivers nothing, and
         // is removed when this node's epoch ends.
-        if !isRetried(.routeRemoval(vacated)) { metrics.routesLeftBehind &+= 1 }
+        if !services.isRetried(.routeRemoval(vacated)) { metrics.routesLeftBehind &+= 1 }
     }
 
     /// Called when a route change has taken effect on all nodes, or was rejected.
@@ -72,7 +72,7 @@ extension Worker {
                 code == .groupFull ? .quotaExceeded : .implementationSpecificError
         }
         // A rejection by a full group is final. Any other failure is retried.
-        if code?.isDone != true, code != .groupFull { deferIntents(task, [position]) }
+        if code?.isDone != true, code != .groupFull { services.deferIntents(task, [position]) }
         if exchange(&task.entries[position].joinsAfterRoute, with: false) {
             if code == .groupFull {
                 task.entries[position].prefixed = .init(
@@ -80,9 +80,9 @@ extension Worker {
             }
             if code?.isDone == true { proposeJoin(task, position) }
         }
-        withSession(task.session) { session in
+        services.withSession(task.session) { session in
             if task.isSubscribe || code?.isDone == true {
-                reportRoute(task, position, session)
+                services.reportRoute(task, position, session)
             } else {
                 reportLeftBehind(task.entries[position].filter, session)
             }
@@ -91,7 +91,7 @@ extension Worker {
     }
 
     func reportLeftBehind(_ filter: [UInt8], _ session: SessionHandle) {
-        report(.unmatchError, session) {
+        services.report(.unmatchError, session) {
             .dist(
                 .unmatchError(
                     filter: String(decoding: filter, as: UTF8.self),

@@ -9,26 +9,26 @@ extension Worker {
     func arrived(_ task: SubscribeTask) {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
-        subscribing.release(&task.charge)
+        services.subscribing.release(&task.charge)
         task.settleRepeats()
         removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {
-                withSession(task.session) { session in grantJoined(task, session) }
+                services.withSession(task.session) { session in grantJoined(task, session) }
             }
             return finishAdmin(ticket, task)
         }
         let refused = task.refusedByGroup
         // The connection is gone, so no SUBACK can report the rejection, so the session joins the
         // group anyway.
-        if find(task.session) == nil { deferIntents(task, refused) }
+        if services.find(task.session) == nil { services.deferIntents(task, refused) }
         // If this node is lost before it sends the retained messages, open intents restart them.
         let awaitsReplays =
             task.isSubscribe && refused.isEmpty
             && sendBuffer.versions.active.keepsReplaysOfLostNodes
         if !awaitsReplays { completeIntents(task) }
         defer { if task.replaying == 0 { completeIntents(task) } }
-        withSession(task.session) { session in
+        services.withSession(task.session) { session in
             if refused.isEmpty {
                 respond(task.origin ?? task, session)
             } else {
@@ -59,8 +59,8 @@ extension Worker {
         task.hasCompletedIntents = true
         let done = task.entries.indices.filter { task.entries[$0].intent != 0 }
         guard !done.isEmpty, let message = task.intents(done) else { return }
-        if replays.hasChange(of: task.session) { keepChangedReplays() }
-        complete(IntentTask(message, isOwn: true))
+        if services.replays.hasChange(of: task.session) { keepChangedReplays() }
+        services.complete(IntentTask(message, isOwn: true))
     }
 
     func respond(_ task: SubscribeTask, _ session: SessionHandle) {
@@ -78,12 +78,12 @@ extension Worker {
         let packet = SubackPacket(
             packetID: task.packetID, reasonCodes: task.entries.map(\.code))
         let limit = Int(session.pointee.packetSizeMax)
-        let isSent = send(session) {
+        let isSent = services.send(session) {
             packet.encode(
                 task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
         }
         guard isSent else {
-            disconnect(
+            services.disconnect(
                 session, .implementationSpecificError,
                 .disconnect(.protocolViolation(statement: "response exceeds Maximum Packet Size")))
             return
@@ -118,7 +118,7 @@ extension Worker {
             let cause =
                 entry.prefixed?.refusal.map { EventCause($0) }
                 ?? EventCause.filterRefusal(entry.code, exhausted: exhausted)
-            report(.subscribeRefused, session, because: cause) {
+            services.report(.subscribeRefused, session, because: cause) {
                 .packet(
                     .subscribeRefused(
                         packetType: task.isSubscribe ? "SUBSCRIBE" : "UNSUBSCRIBE",
@@ -129,17 +129,17 @@ extension Worker {
     }
 
     private func reportResponse(_ task: SubscribeTask, _ session: SessionHandle) {
-        raiseSubscriptionChange(task, session)
+        services.raiseSubscriptionChange(task, session)
         let filters = { task.entries.map { String(decoding: $0.filter, as: UTF8.self) } }
         if task.isSubscribe {
-            report(.subAcked, session) {
+            services.report(.subAcked, session) {
                 .packet(
                     .subAcked(
                         packetID: Int(task.packetID), filters: filters(),
                         granted: task.entries.map { "\($0.code.rawValue)" }))
             }
         } else {
-            report(.unsubAcked, session) {
+            services.report(.unsubAcked, session) {
                 .packet(.unsubAcked(packetID: Int(task.packetID), filters: filters()))
             }
         }
@@ -155,9 +155,10 @@ extension Worker {
                 ticket,
                 task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
         } else if entry.code == .quotaExceeded {
-            let isFull = find(task.session).map {
+            let isFull = services.find(task.session).map {
                 $0.pointee.filters.count
-                    >= tenants[$0.pointee.tenant].pointee.settings.topicFiltersPerSessionMax
+                    >= services.tenants[$0.pointee.tenant].pointee.settings
+                    .topicFiltersPerSessionMax
             }
             respondToAdmin(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
         } else if entry.code == .noSubscriptionExisted {

@@ -21,10 +21,10 @@ extension Worker {
         _ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle,
         isAutomatic: Bool = false
     ) {
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         let most = settings.filtersPerPacketMax
         if packet.entryCount > most, !isAutomatic {
-            disconnect(
+            services.disconnect(
                 session, .quotaExceeded,
                 .disconnect(.tooLargeSubscription(max: most, actual: packet.entryCount)))
             return
@@ -47,8 +47,8 @@ extension Worker {
         guard queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
-        pauseInput(session, for: .controlPacket)
-        task.charge = subscribing.charge(task.entries.count, to: session.pointee.tenant)
+        services.pauseInput(session, for: .controlPacket)
+        task.charge = services.subscribing.charge(task.entries.count, to: session.pointee.tenant)
         if session.pointee.windows.isStored {
             subscribeStored(task, session)
         } else {
@@ -137,7 +137,7 @@ extension Worker {
             metrics.badPackets &+= 1
             let text = "malformed topic filter: \(error.what)"
             let name = String(decoding: bytes.array(filter), as: UTF8.self)
-            disconnect(
+            services.disconnect(
                 session, error == .empty ? .protocolError : .malformedPacket,
                 .disconnect(.malformedTopicFilter(filter: name)), reason: text,
                 because: EventCause(text))
@@ -190,7 +190,7 @@ extension Worker {
             code == .subscriptionIdentifiersNotSupported
             ? .protocolViolation(statement: "subscription: \(code)")
             : .invalidTopicFilter(filter: String(decoding: filter, as: UTF8.self))
-        disconnect(
+        services.disconnect(
             session, code, .disconnect(event),
             because: EventCause.filterRefusal(code, exhausted: nil))
     }
@@ -199,14 +199,14 @@ extension Worker {
     func reportDisallowed(_ task: SubscribeTask, _ session: SessionHandle) {
         for entry in task.entries where entry.code == .notAuthorized {
             if task.isSubscribe {
-                report(.subActionDisallow, session) {
+                services.report(.subActionDisallow, session) {
                     .access(
                         .subActionDisallow(
                             filter: String(decoding: entry.filter, as: UTF8.self),
                             qos: Int(entry.options.maximumQoS.rawValue)))
                 }
             } else {
-                report(.unsubActionDisallow, session) {
+                services.report(.unsubActionDisallow, session) {
                     .access(
                         .unsubActionDisallow(
                             filter: String(decoding: entry.filter, as: UTF8.self)))

@@ -23,10 +23,11 @@ extension Worker {
         // A connection needs all its automatic subscriptions. If refused ones kept what they had
         // taken, none might ever get enough.
         let hasAll =
-            task.isAutomatic ? take(rate, task.entries.count { !$0.code.isFailure }, tenant) : nil
+            task.isAutomatic
+            ? services.take(rate, task.entries.count { !$0.code.isFailure }, tenant) : nil
         for position in task.entries.indices where !task.entries[position].code.isFailure {
             let entry = task.entries[position]
-            if !(hasAll ?? take(rate, 1, tenant)) {
+            if !(hasAll ?? services.take(rate, 1, tenant)) {
                 exhausted = rate
             } else if isMatchLimited, settings.retainEnabled, entry.mayMatchRetained,
                 let used = exceedsMatchRate(tenant)
@@ -39,7 +40,7 @@ extension Worker {
         }
         guard let exhausted else { return }
         task.refusedFor = exhausted
-        reportExhausted(exhausted, session)
+        services.reportExhausted(exhausted, session)
     }
 
     /// Applies the tenant's unsubscribe rate limit. Returns false if it closed an MQTT 3.x
@@ -48,9 +49,9 @@ extension Worker {
         let rate: ResourceType =
             session.pointee.windows.isStored
             ? .totalPersistentUnsubscribePerSecond : .totalTransientUnsubscribePerSecond
-        if take(rate, task.entries.count, session.pointee.tenant) { return true }
+        if services.take(rate, task.entries.count, session.pointee.tenant) { return true }
         task.refusedFor = rate
-        reportExhausted(rate, session)
+        services.reportExhausted(rate, session)
         guard session.pointee.windows.version == .v5 else {
             closeConnection(session, .disconnect(.resourceThrottled(reason: rate.name)))
             return false
@@ -66,29 +67,32 @@ extension Worker {
     /// Counts a transient session's new subscription against the tenant's quotas. Returns the
     /// exhausted quota, or nil on success.
     func takeSubscription(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
-        let exhausted = mayGrow(session.pointee.tenant) ? takeQuota(filter, session) : .memoryShare
-        if exhausted == nil { chargeClient(WorkerLimits.subscriptionBytes + filter.count, session) }
+        let exhausted =
+            services.mayGrow(session.pointee.tenant) ? takeQuota(filter, session) : .memoryShare
+        if exhausted == nil {
+            services.chargeClient(WorkerLimits.subscriptionBytes + filter.count, session)
+        }
         return exhausted
     }
 
     private func takeQuota(_ filter: [UInt8], _ session: SessionHandle) -> ResourceType? {
         let tenant = session.pointee.tenant
-        guard take(.totalTransientSubscriptions, 1, tenant) else {
+        guard services.take(.totalTransientSubscriptions, 1, tenant) else {
             return .totalTransientSubscriptions
         }
         guard SharedName.hasPrefix(filter) else { return nil }
-        guard take(.totalSharedSubscriptions, 1, tenant) else {
-            tenants.giveBack(.totalTransientSubscriptions, 1, tenant)
+        guard services.take(.totalSharedSubscriptions, 1, tenant) else {
+            services.tenants.giveBack(.totalTransientSubscriptions, 1, tenant)
             return .totalSharedSubscriptions
         }
         return nil
     }
 
     func giveBackSubscription(_ filter: [UInt8], _ session: SessionHandle) {
-        chargeClient(-WorkerLimits.subscriptionBytes - filter.count, session)
-        tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
+        services.chargeClient(-WorkerLimits.subscriptionBytes - filter.count, session)
+        services.tenants.giveBack(.totalTransientSubscriptions, 1, session.pointee.tenant)
         if SharedName.hasPrefix(filter) {
-            tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
+            services.tenants.giveBack(.totalSharedSubscriptions, 1, session.pointee.tenant)
         }
     }
 
@@ -99,26 +103,27 @@ extension Worker {
         _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
     ) -> Bool {
         let tenant = session.pointee.tenant
-        guard mayGrow(tenant) else {
+        guard services.mayGrow(tenant) else {
             task.exhausted = .memoryShare
             return false
         }
         let filterBytes = task.entries[position].filter.count
-        guard hasDiskSpace(nameBytes: session.pointee.names.clientID.count + filterBytes) else {
+        guard services.hasDiskSpace(nameBytes: session.pointee.names.clientID.count + filterBytes)
+        else {
             task.exhausted = .diskReserve
             return false
         }
-        let settings = tenants[tenant]
+        let settings = services.tenants[tenant]
         let isShared = SharedName.hasPrefix(task.entries[position].filter)
         if settings.pointee.settings.totalPersistentSubscriptions != 0 {
-            guard take(.totalPersistentSubscriptions, 1, tenant) else {
+            guard services.take(.totalPersistentSubscriptions, 1, tenant) else {
                 task.exhausted = .totalPersistentSubscriptions
                 return false
             }
             task.entries[position].isReserved = true
         }
         if isShared, settings.pointee.settings.totalSharedSubscriptions != 0 {
-            guard take(.totalSharedSubscriptions, 1, tenant) else {
+            guard services.take(.totalSharedSubscriptions, 1, tenant) else {
                 task.exhausted = .totalSharedSubscriptions
                 giveBackReservations(task, [position], tenant)
                 return false
@@ -134,11 +139,11 @@ extension Worker {
         for position in positions {
             if task.entries[position].isReserved {
                 task.entries[position].isReserved = false
-                tenants.giveBack(.totalPersistentSubscriptions, 1, tenant)
+                services.tenants.giveBack(.totalPersistentSubscriptions, 1, tenant)
             }
             if task.entries[position].isSharedReserved {
                 task.entries[position].isSharedReserved = false
-                tenants.giveBack(.totalSharedSubscriptions, 1, tenant)
+                services.tenants.giveBack(.totalSharedSubscriptions, 1, tenant)
             }
         }
     }

@@ -19,7 +19,7 @@ extension Worker {
 
     /// Retries the filters for which the inbox responded `busy`.
     func retryBusyFilters(_ task: SubscribeTask, _ positions: [Int]) {
-        if let session = find(task.session) {
+        if let session = services.find(task.session) {
             if task.isSubscribe {
                 putSubscriptions(task, positions, session)
             } else {
@@ -30,7 +30,7 @@ extension Worker {
     }
 
     private func putSubscriptions(_ task: SubscribeTask, _ open: [Int], _ session: SessionHandle) {
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         var adding: [Int] = []
         var replacing: [Int] = []
         // The packet may contain a filter twice. Both occurrences must go into one command, because
@@ -67,24 +67,24 @@ extension Worker {
             }
             return giveBackReservations(task, task.repeats.map(\.position), session.pointee.tenant)
         }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         let command = SubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, filtersMax: filtersMax,
             subscriptions: positions.map { task.subscription(task.entries[$0]) },
-            carrier: IntentCarrier(node: address.node, epoch: epoch))
+            carrier: IntentCarrier(node: address.node, epoch: services.epoch))
         task.name = name
         task.waiting += 1
         let tenant = session.pointee.tenant
         if session.pointee.stored?.expectsResubscribe == true,
             sendBuffer.versions.active.checksResubscribes,
-            sendQuery(
+            services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .resubscribe(task, positions, tenant),
                 InboxQuery.resubscribe(command).encoded)
         {
             return
         }
         session.pointee.stored?.expectsResubscribe = false
-        let accepted = propose(
+        let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .storedSubscription(task, positions, tenant)
         ) { InboxCommand.subscribe(command).encode(into: &$0) }
         if !accepted {
@@ -102,7 +102,7 @@ extension Worker {
             return storedSubscriptionDone(task, positions, tenant, result)
         }
         giveBackReservations(task, positions, tenant)
-        find(task.session)?.pointee.stored?.expectsResubscribe = false
+        services.find(task.session)?.pointee.stored?.expectsResubscribe = false
         retryBusyFilters(task, positions)
     }
 
@@ -121,8 +121,8 @@ extension Worker {
         for (position, item) in zip(positions, result.items) {
             task.entries[position].intent = item.intent
         }
-        guard let session = find(task.session) else {
-            deferIntents(task, positions)
+        guard let session = services.find(task.session) else {
+            services.deferIntents(task, positions)
             arrived(task)
             return
         }
@@ -133,7 +133,7 @@ extension Worker {
             case .replaced: task.entries[position].isNew = false
             case .quotaExceeded:
                 task.entries[position].code = .quotaExceeded
-                if let exhausted = task.exhausted { reportExhausted(exhausted, session) }
+                if let exhausted = task.exhausted { services.reportExhausted(exhausted, session) }
             case .absent: task.entries[position].code = .noSubscriptionExisted
             case .busy:
                 busy.append(position)
@@ -141,7 +141,7 @@ extension Worker {
             }
             // The session may have an exclusive subscription whose route was refused in its
             // absence.
-            let isExclusive = tenants.isExclusive(task.entries[position].filter, tenant)
+            let isExclusive = services.tenants.isExclusive(task.entries[position].filter, tenant)
             if item.intent != 0 || isExclusive && item.outcome == .replaced {
                 changeStoredRoute(task, position, session)
             }
@@ -154,16 +154,9 @@ extension Worker {
         }
         if !busy.isEmpty {
             task.waiting += 1
-            if !isRetried(.subscription(task, busy)) { failStored(task, busy) }
+            if !services.isRetried(.subscription(task, busy)) { failStored(task, busy) }
         }
         arrived(task)
-    }
-
-    /// Defers the route changes of these filters to a later retry, so that the packet is
-    /// acknowledged without waiting for them.
-    func deferIntents(_ task: SubscribeTask, _ positions: [Int]) {
-        if let intents = task.intents(positions) { retryIntentsLater(intents) }
-        for position in positions { task.entries[position].intent = 0 }
     }
 
     func failStored(_ task: SubscribeTask, _ positions: [Int]) {
@@ -177,8 +170,9 @@ extension Worker {
         let entry = task.entries[position]
         let options = task.subscription(entry).options
         let route = storedRoute(
-            sessionName(session), task.incarnation, entry.filter, options, task.subscriptionID)
-        let members = tenants.membersMax(entry.filter, session.pointee.tenant)
+            services.sessionName(session), task.incarnation, entry.filter, options,
+            task.subscriptionID)
+        let members = services.tenants.membersMax(entry.filter, session.pointee.tenant)
         task.waiting += 1
         let accepted = changeRoute(route, .route(task, entry: position)) {
             if task.isSubscribe {
@@ -189,9 +183,9 @@ extension Worker {
         }
         if !accepted {
             task.waiting -= 1
-            deferIntents(task, [position])
+            services.deferIntents(task, [position])
             task.entries[position].code = .implementationSpecificError
-            reportRoute(task, position, session)
+            services.reportRoute(task, position, session)
         }
     }
 }

@@ -6,7 +6,7 @@ import MQTT
 /// routes name the worker as the receiver.
 extension Worker {
     func subscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
-        let settings = tenants[session.pointee.tenant].pointee.settings
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         task.waiting = 1
         streams?.subscribe(task, session)
         for position in task.entries.indices where task.entries[position].changesRoute {
@@ -15,7 +15,7 @@ extension Worker {
             let exhausted = isFull ? nil : takeSubscription(filter, session)
             let isTaken = !isFull && exhausted == nil
             guard isTaken || isSubscribed(filter, session) else {
-                if let exhausted { reportExhausted(exhausted, session) }
+                if let exhausted { services.reportExhausted(exhausted, session) }
                 task.refusedFor = exhausted ?? task.refusedFor
                 task.entries[position].code = .quotaExceeded
                 continue
@@ -38,7 +38,7 @@ extension Worker {
     /// Whether the session already has the filter, so that a new subscription only replaces it.
     private func isSubscribed(_ filter: [UInt8], _ session: SessionHandle) -> Bool {
         filter.withUnsafeBytes {
-            filters.isSubscribed(
+            services.filters.isSubscribed(
                 tenant: UInt32(bitPattern: session.pointee.tenant.index), filter: $0,
                 session: session.index, isMember: SharedName(filter) != nil)
         }
@@ -53,8 +53,8 @@ extension Worker {
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
         return entry.filter.withUnsafeBytes { filter in
             SharedName(entry.filter) == nil
-                ? filters.subscribe(tenant: tenant, filter: filter, subscriber: subscriber)
-                : filters.subscribeMember(
+                ? services.filters.subscribe(tenant: tenant, filter: filter, subscriber: subscriber)
+                : services.filters.subscribeMember(
                     tenant: tenant, filter: filter, subscriber: subscriber,
                     hasSmallWindow: session.pointee.windows.receiveMaximum
                         < WorkerLimits.directWindowMin,
@@ -68,8 +68,9 @@ extension Worker {
         _ task: SubscribeTask, _ position: Int, _ token: FilterToken, _ session: SessionHandle
     ) {
         let route = transientRoute(
-            tenants.name(of: session.pointee.tenant), task.entries[position].filter, token)
-        let members = tenants.membersMax(task.entries[position].filter, session.pointee.tenant)
+            services.tenants.name(of: session.pointee.tenant), task.entries[position].filter, token)
+        let members = services.tenants.membersMax(
+            task.entries[position].filter, session.pointee.tenant)
         task.waiting += 1
         let accepted = changeRoute(route, .route(task, entry: position)) {
             $0.add(route, membersMax: members)
@@ -77,7 +78,7 @@ extension Worker {
         if !accepted {
             task.waiting -= 1
             task.entries[position].code = .implementationSpecificError
-            reportRoute(task, position, session)
+            services.reportRoute(task, position, session)
         }
     }
 
@@ -86,7 +87,7 @@ extension Worker {
     func removeRejectedFilters(_ task: SubscribeTask) {
         for entry in task.entries where entry.isEntered && entry.code.isFailure {
             guard !task.isGranted(entry.filter) else { continue }
-            withSession(task.session) { session in
+            services.withSession(task.session) { session in
                 _ = leaveFilter(entry.filter, session)
             }
         }

@@ -8,9 +8,9 @@ extension Worker {
     func handleUnsubscribe(
         _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: SessionHandle
     ) {
-        let most = tenants[session.pointee.tenant].pointee.settings.filtersPerPacketMax
+        let most = services.tenants[session.pointee.tenant].pointee.settings.filtersPerPacketMax
         if packet.entryCount > most {
-            disconnect(
+            services.disconnect(
                 session, .quotaExceeded,
                 .disconnect(.tooLargeUnsubscription(max: most, actual: packet.entryCount)))
             return
@@ -37,7 +37,7 @@ extension Worker {
             return
         }
         guard limitUnsubscribing(task, session) else { return }
-        pauseInput(session, for: .controlPacket)
+        services.pauseInput(session, for: .controlPacket)
         if session.pointee.windows.isStored {
             unsubscribeStored(task, session)
         } else {
@@ -66,7 +66,7 @@ extension Worker {
         streams?.unsubscribe(task, session)
         for position in task.entries.indices where task.entries[position].changesRoute {
             if leaveFilter(task.entries[position].filter, session) {
-                reportRoute(task, position, session)
+                services.reportRoute(task, position, session)
             } else {
                 task.entries[position].code = .noSubscriptionExisted
             }
@@ -80,7 +80,7 @@ extension Worker {
         leaveGroup(filter, session)
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
         let removal = filter.withUnsafeBytes {
-            filters.unsubscribe(
+            services.filters.unsubscribe(
                 tenant: tenant, filter: $0, session: session.index,
                 isMember: SharedName(filter) != nil)
         }
@@ -97,7 +97,7 @@ extension Worker {
 
     private func forget(_ slot: UInt32, _ session: SessionHandle) {
         metrics.subscriptions &-= 1
-        unsubscriptions &+= 1
+        services.unsubscriptions &+= 1
         if let position = session.pointee.filters.firstIndex(of: slot) {
             session.pointee.filters.remove(at: position)
         }
@@ -106,17 +106,18 @@ extension Worker {
     /// Removes one subscription of a session that is ending.
     func dropFilter(_ slot: UInt32, _ session: SessionHandle) {
         metrics.subscriptions &-= 1
-        if let filter = filters.filter(slot: slot)?.filter {
+        if let filter = services.filters.filter(slot: slot)?.filter {
             giveBackSubscription([UInt8](filter), session)
         }
-        guard case .last(let vacated) = filters.remove(session: session.index, slot: slot) else {
+        guard case .last(let vacated) = services.filters.remove(session: session.index, slot: slot)
+        else {
             return
         }
         // The route of a group's member attracts messages until it is removed.
-        if vacated.isMember || subscribing.hasRoom(session.pointee.tenant) {
+        if vacated.isMember || services.subscribing.hasRoom(session.pointee.tenant) {
             removeRoute(vacated)
         } else {
-            subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
+            services.subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
         }
     }
 
@@ -127,8 +128,8 @@ extension Worker {
         defer { arrived(task) }
         streams?.unsubscribe(task, session)
         let valid = task.entries.indices.filter { task.entries[$0].changesRoute }
-        guard !valid.isEmpty, find(task.session) != nil else { return }
-        task.charge = subscribing.charge(valid.count, to: session.pointee.tenant)
+        guard !valid.isEmpty, services.find(task.session) != nil else { return }
+        task.charge = services.subscribing.charge(valid.count, to: session.pointee.tenant)
         removeSubscriptions(task, valid, session)
     }
 
@@ -136,15 +137,15 @@ extension Worker {
         guard valid.count <= InboxLimits.itemsPerCommandMax else {
             return task.divide(valid).forEach { removeSubscriptions(task, $0, session) }
         }
-        let name = sessionName(session)
+        let name = services.sessionName(session)
         session.pointee.stored?.expectsResubscribe = false
         let command = UnsubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             filters: valid.map { task.entries[$0].filter },
-            carrier: IntentCarrier(node: address.node, epoch: epoch))
+            carrier: IntentCarrier(node: address.node, epoch: services.epoch))
         task.name = name
         task.waiting += 1
-        let accepted = propose(
+        let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name),
             .storedSubscription(task, valid, session.pointee.tenant)
         ) { InboxCommand.unsubscribe(command).encode(into: &$0) }

@@ -4,21 +4,7 @@ import KV
 import MQTT
 import Policy
 
-/// Sends commands and queries to ranges and handles their responses.
 extension Worker {
-    /// Proposes a command. `operation` is completed with its result. Returns false if the proposal
-    /// was rejected; it then has no effect and `operation` is discarded.
-    @discardableResult
-    func propose(
-        _ store: StoreKind, _ key: [UInt8], _ operation: Operation,
-        _ write: (inout ByteWriter) -> Void
-    ) -> Bool {
-        let isBounded = operation.hasTenantWindow
-        return submit(operation) {
-            client.propose(store, key: key, token: $0, now: now, mayExceedLimits: isBounded, write)
-        }
-    }
-
     /// Proposes a message for persistent sessions. `mayExceedLimits` means that its publisher will
     /// be paused. A published message counts against its tenant's window, and pauses the
     /// connection that is being read if the window is then full.
@@ -26,7 +12,7 @@ extension Worker {
         _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false,
         writeRecord: (inout ByteWriter) -> Void = { _ in }
     ) -> Bool {
-        let isAccepted = submit(.insert(task)) { token in
+        let isAccepted = services.submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
                 client.propose(
                     .inbox, key: key, token: token, now: now, mayExceedLimits: mayExceedLimits
@@ -42,46 +28,27 @@ extension Worker {
     @inline(__always)
     func chargeStored(_ weight: Int, to tenant: TenantSlot) -> WindowCharge {
         let charge = fanOuts.stored.windows.charge(weight, to: tenant)
-        if !fanOuts.stored.windows.hasRoom(tenant), let reading = input.reading,
-            beginYield(sessions[reading], for: .storedFanOut)
+        if !fanOuts.stored.windows.hasRoom(tenant), let reading = services.input.reading,
+            services.beginYield(services.sessions[reading], for: .storedFanOut)
         {
-            let publisher = sessions[reading].ref
+            let publisher = services.sessions[reading].ref
             fanOuts.stored.windows.wait(.publisher(publisher), of: tenant, now: now)
         }
         return charge
     }
 
-    /// Sends a query to the range that contains `key`.
-    @discardableResult
-    func sendQuery(
-        _ store: StoreKind, _ key: [UInt8], _ operation: Operation, _ query: [UInt8]
-    ) -> Bool {
-        submit(operation) { token in
-            client.query(store, key: key, token: token, now: now) { $0.append(query) }
-        }
-    }
-
-    /// Opens `operation` and passes its token to `send`. Returns false if either step is refused.
-    @inline(__always)
-    func submit(_ operation: Operation, _ send: (_ token: UInt64) -> ProposalRefusal?) -> Bool {
-        guard let token = operations.open(operation) else { return false }
-        if send(token) == nil { return true }
-        operations.cancel(token)
-        return false
-    }
-
     /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
-        while !completions.isEmpty {
+        while !services.completions.isEmpty {
             // Handling a response never adds to this list. New completions appear only in the range
             // client's next call.
-            completions.forEach { completion, result in
-                complete(operations.take(for: completion), completion, result)
+            services.completions.forEach { completion, result in
+                complete(services.operations.take(for: completion), completion, result)
             }
-            completions.removeAll()
+            services.completions.removeAll()
         }
         // Their publishers must be stopped before they are read again.
-        if !operations.refusedInserts.isEmpty { failRefusedInserts() }
+        if !services.operations.refusedInserts.isEmpty { failRefusedInserts() }
     }
 
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
@@ -92,7 +59,7 @@ extension Worker {
             handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref, var charge):
             connecting.release(&charge)
-            withSession(ref) { handleAttachResponse(completion, result.array, $0) }
+            services.withSession(ref) { handleAttachResponse(completion, result.array, $0) }
         case .storedSubscription(let task, let positions, let tenant):
             storedSubscriptionDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .resubscribe(let task, let positions, let tenant):
@@ -103,24 +70,30 @@ extension Worker {
         case .insert(let task): handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
-            withSession(ref) { acknowledged(received, finished, statuses, $0) }
+            services.withSession(ref) { acknowledged(received, finished, statuses, $0) }
         case .outboxPut(let ref, let serial):
-            withSession(ref) { outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0) }
+            services.withSession(ref) {
+                outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0)
+            }
         case .pubrel(let ref, let packetID):
-            withSession(ref) { released(packetID, isDone: isDone, $0) }
+            services.withSession(ref) { released(packetID, isDone: isDone, $0) }
         case .outboxOutcome(let ref, let serial):
-            withSession(ref) { handleOutcomeResponse(serial, .decode(response: result.array), $0) }
+            services.withSession(ref) {
+                handleOutcomeResponse(serial, .decode(response: result.array), $0)
+            }
         case .earlierWill(let ref):
-            withSession(ref) { handleEarlierWill(.decode(response: result.array), $0) }
+            services.withSession(ref) { handleEarlierWill(.decode(response: result.array), $0) }
         case .queueProgress(let delays): handleProgressResponse(delays, .decode(result.array))
         case .groupProgress(let diversion):
-            groupOrder.endQuery(of: diversion, .decode(result.array), &timers, now: now)
+            groupOrder.endQuery(of: diversion, .decode(result.array), &services.timers, now: now)
         case .ownQueueProgress(let ref):
-            withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
+            services.withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
         case .isolation(let query): handleIsolationResponse(query, isDone ? result.array : nil)
         case .sourceSurvey: survey.receive(isDone ? result.array : [])
-        case .leaderCommand(let message): if !isDone { retryLater(.leaderCommand(message)) }
-        case .resumedRelease(let ref): if !isDone { withSession(ref) { resumedReleaseFailed($0) } }
+        case .leaderCommand(let message):
+            if !isDone { services.retryLater(.leaderCommand(message)) }
+        case .resumedRelease(let ref):
+            if !isDone { services.withSession(ref) { resumedReleaseFailed($0) } }
         case .slice(let download): sliceRead(download, isDone ? result.array : [])
         case .retain(let task): retainDone(task, completion.status, result)
         case .retainedCheck(let check): retainedChecked(check, result, isDone: isDone)
@@ -136,15 +109,15 @@ extension Worker {
         case .handOverLeave(let step, let group):
             left(group, for: step, isDone ? result.array : nil)
         case .handOverCheck(let ref, let attachment):
-            withSession(ref) { handOverChecked(attachment, result.array, $0) }
+            services.withSession(ref) { handOverChecked(attachment, result.array, $0) }
         case .groupTake(let lease): taken(lease, BatchResult.decode(result.array), isDone: isDone)
         case .groupAcknowledge(let membership, let entries):
             groupAcknowledged(membership, entries, isDone: isDone)
         case .sessionSubscriptions(let ref, let skip):
             if isDone { subscriptionsReceived(ref, skip: skip, result) }
-        case .intentsCompleted(let task): intentsCompleted(task, isDone: isDone)
+        case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated, var charge):
-            subscribing.release(&charge)
+            services.subscribing.release(&charge)
             if !isDone { removeRouteLater(vacated) }
         case .outboxDone(let task): outboxDoneCompleted(task, completion.status)
         case .delay(let command, let tenant, let origin, let charge):
@@ -176,22 +149,22 @@ extension Worker {
     private func handleClaimResponse(
         _ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?
     ) {
-        guard let session = find(ref) else {
+        guard let session = services.find(ref) else {
             // The client disconnected while it waited, so release the client id.
-            if let response, response.status == .ok { release(name, response.ownerEpoch) }
+            if let response, response.status == .ok { services.release(name, response.ownerEpoch) }
             return
         }
         if let response {
             claimed(response, session)
         } else {
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "claim")))
         }
     }
 
     private func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
         guard let page = SubscriptionsResponse.decode(result.array) else { return }
-        withSession(ref) { session in
+        services.withSession(ref) { session in
             if session.pointee.phase == .subscribing {
                 keepSubscriptions(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
             } else {
@@ -207,11 +180,11 @@ extension Worker {
         if completion.status != .unknown { session.pointee.flags.remove(.attached) }
         guard status == .quotaExceeded else {
             let reason = "attach: \(status.map { "\($0)" } ?? "no response")"
-            refuseConnect(
+            services.refuseConnect(
                 session, .serverUnavailable, .disconnect(.inboxTransientError(reason: reason)))
             return
         }
-        refuseConnect(
+        services.refuseConnect(
             session, .quotaExceeded,
             .session(
                 .outOfTenantResource(

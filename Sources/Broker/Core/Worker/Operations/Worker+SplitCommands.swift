@@ -10,7 +10,7 @@ extension Worker: CommandSplitter {
     ) -> [SplitCommand]? {
         guard let shares = InsertCommand.shares(of: command, in: parts) else { return nil }
         var whole: InsertTask?
-        if let token, case .insert(let task) = operations.operation(token) { whole = task }
+        if let token, case .insert(let task) = services.operations.operation(token) { whole = task }
         var commands: [SplitCommand] = []
         for share in shares {
             var cut = SplitCommand(
@@ -22,11 +22,11 @@ extension Worker: CommandSplitter {
                 task.isShared = whole.isShared
                 if commands.isEmpty {
                     task.charge = whole.charge
-                    operations.replace(token, with: .insert(task))
+                    services.operations.replace(token, with: .insert(task))
                     cut.token = token
                 } else {
                     if let tracker = task.tracker { trackers.addLegs(1, to: tracker) }
-                    cut.token = operations.openPart(.insert(task))
+                    cut.token = services.operations.openPart(.insert(task))
                 }
             }
             commands.append(cut)
@@ -37,7 +37,7 @@ extension Worker: CommandSplitter {
     /// A client repeats a failed publish. An outbox would repeat a failed insert behind the inserts
     /// of its later messages.
     package func timeout(of token: UInt64) -> CommandTimeout {
-        let operation = operations.operation(token)
+        let operation = services.operations.operation(token)
         // A timeout would disconnect a subscriber because others keep its range busy.
         if case .acknowledge = operation { return .never }
         if case .outboxPut = operation { return .shared }

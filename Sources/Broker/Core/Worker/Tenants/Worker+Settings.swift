@@ -20,25 +20,26 @@ struct SettingsSweep {
 
 extension Worker {
     func refreshTenants() {
-        reportChangedSettings()
-        guard tenants.hasStaleSettings else { return }
-        let changed = tenants.refreshSettings()
+        services.reportChangedSettings()
+        guard services.tenants.hasStaleSettings else { return }
+        let changed = services.tenants.refreshSettings()
         guard !changed.isEmpty else { return }
-        for tenant in changed { isolation.settingsChanged(of: tenant) }
+        for tenant in changed { services.isolation.settingsChanged(of: tenant) }
         // If a sweep is in progress, restart it so that it covers both changes.
-        sweep.tenants.formUnion(changed)
-        sweep.next = 0
+        services.sweep.tenants.formUnion(changed)
+        services.sweep.next = 0
     }
 
     /// Continues the sweep. Returns true if more work is ready.
     func sweepSettings() -> Bool {
-        guard !sweep.tenants.isEmpty else { return false }
+        guard !services.sweep.tenants.isEmpty else { return false }
         var budget = WorkerLimits.sweptPerTurn
-        while budget > 0, Int(sweep.next) < sessions.cellCount {
-            let index = sweep.next
+        while budget > 0, Int(services.sweep.next) < services.sessions.cellCount {
+            let index = services.sweep.next
             budget -= 1
-            if let session = sessions.session(at: Int(index)) {
-                if session.pointee.phase == .live, sweep.tenants.contains(session.pointee.tenant),
+            if let session = services.sessions.session(at: Int(index)) {
+                if session.pointee.phase == .live,
+                    services.sweep.tenants.contains(session.pointee.tenant),
                     !applySettings(session)
                 {
                     // The session's range accepts no proposals at the moment. Retry in the next
@@ -46,11 +47,11 @@ extension Worker {
                     return true
                 }
             }
-            sweep.next += 1
+            services.sweep.next += 1
         }
-        guard Int(sweep.next) >= sessions.cellCount else { return true }
-        sweep.tenants.removeAll()
-        sweep.renewsLogins = false
+        guard Int(services.sweep.next) >= services.sessions.cellCount else { return true }
+        services.sweep.tenants.removeAll()
+        services.sweep.renewsLogins = false
         return false
     }
 
@@ -65,9 +66,9 @@ extension Worker {
     /// accepts no proposals at the moment.
     @discardableResult
     func refreshSessionSettings(_ session: SessionHandle) -> Bool {
-        let tenant = tenants[session.pointee.tenant]
+        let tenant = services.tenants[session.pointee.tenant]
         guard tenant.pointee.settings.allows(session.pointee.windows.version) else {
-            disconnect(
+            services.disconnect(
                 session, .administrativeAction,
                 .disconnect(.kicked(kicker: "tenant settings")))
             return true
@@ -84,13 +85,13 @@ extension Worker {
         guard let stored = session.pointee.stored, session.pointee.windows.isStored else {
             return true
         }
-        let limits = tenants.queuePolicy(session.pointee.tenant).storedLimits
-        if limits == stored.limits, !sweep.renewsLogins { return true }
-        let name = sessionName(session)
+        let limits = services.tenants.queuePolicy(session.pointee.tenant).storedLimits
+        if limits == stored.limits, !services.sweep.renewsLogins { return true }
+        let name = services.sessionName(session)
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
-        if sweep.renewsLogins { command.login = sessionLogin(session) }
-        let isAccepted = propose(.inbox, InboxKeys.routingKey(name), .limits) {
+        if services.sweep.renewsLogins { command.login = sessionLogin(session) }
+        let isAccepted = services.propose(.inbox, InboxKeys.routingKey(name), .limits) {
             InboxCommand.limits(command).encode(into: &$0)
         }
         if isAccepted { stored.limits = limits }
@@ -100,7 +101,7 @@ extension Worker {
     /// Sets the flags that select which of a session's bytes are metered. Sessions without limits
     /// pay nothing for metering.
     func refreshMeters(_ session: SessionHandle) {
-        let settings = tenants[session.pointee.tenant]
+        let settings = services.tenants[session.pointee.tenant]
         let input =
             settings.pointee.settings.inboundBytesPerSecond
             | settings.pointee.settings.totalInboundBytesPerSecond
@@ -111,10 +112,10 @@ extension Worker {
         let hasMeteredQueue =
             !session.pointee.windows.queue.isEmpty && session.pointee.flags.contains(.metersOutput)
         let isStored = session.pointee.windows.isStored
-        session.pointee.flags.set(.metersInput, to: input != 0 || tenants.hasThrottler)
+        session.pointee.flags.set(.metersInput, to: input != 0 || services.tenants.hasThrottler)
         session.pointee.flags.set(.metersFanOut, to: fanOut != 0 && !isStored)
         session.pointee.flags.set(.metersOutput, to: output != 0 || hasMeteredQueue)
-        if session.pointee.pause.isFor(.bandwidth) { inputDue(session) }
+        if session.pointee.pause.isFor(.bandwidth) { services.inputDue(session) }
         if session.pointee.flags.contains(.outputHeld) { outputDue(session) }
     }
 }

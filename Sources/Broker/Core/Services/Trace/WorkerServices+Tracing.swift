@@ -2,7 +2,7 @@ import Base
 import Policy
 
 /// Connects the `Tracer` to the worker. Without a trace, each hook costs one check for nil.
-extension Worker {
+extension WorkerServices {
     /// Returns the tracer, and creates it if there is none.
     func startTracer() -> Tracer {
         if let tracer = output.tracer { return tracer }

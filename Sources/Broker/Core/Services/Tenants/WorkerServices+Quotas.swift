@@ -9,8 +9,7 @@ import Policy
 /// Stored data is counted by the state machines of its ranges (`UsageLedger`) and published here
 /// once per turn. A command that would add stored data reserves its amount until the response
 /// arrives, so that commands in flight cannot exceed the limit together.
-extension Worker {
-
+extension WorkerServices {
     // MARK: Acquiring quota
 
     /// Acquires `amount` of a tenant's resource. Returns false if the tenant's limit does not allow
@@ -24,5 +23,10 @@ extension Worker {
         report(.outOfTenantResource, session, because: resource.sharedCause) {
             .session(.outOfTenantResource(resource: resource))
         }
+    }
+
+    @inline(__always)
+    func backlogAllowance(_ tenant: TenantSlot?) -> BacklogAllowance {
+        tenants.backlogAllowance(tenant, nodeLoad.queueSpace(limits))
     }
 }

@@ -2,7 +2,7 @@ import Base
 import Inbox
 
 /// Shorthands for finding a session and for referring to it.
-extension Worker {
+extension WorkerServices {
     /// Calls `body` unless the session has been removed or is closing.
     func withSession(_ ref: SessionRef, _ body: (SessionHandle) -> Void) {
         guard let session = sessions.find(ref) else { return }

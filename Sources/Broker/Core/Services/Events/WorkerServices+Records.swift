@@ -3,9 +3,9 @@ import MQTT
 import Policy
 
 /// Builds event records: the client concerned, the cause, and the limit that applied.
-extension Worker {
+extension WorkerServices {
     /// This worker's event and drop counts so far, by tenant.
-    package var eventTotals: EventTotals { events.totals(of: tenants) }
+    var eventTotals: EventTotals { events.totals(of: tenants) }
 
     /// Counts an event of a session, and builds its record if a sink wants it.
     @inline(__always)
@@ -75,10 +75,9 @@ extension Worker {
 
     /// Returns this turn's events, each with its cause and the values of the options that the cause
     /// names.
-    package func takeEvents() -> [EventRecord] {
+    func takeEvents() -> [EventRecord] {
         events.takeRecords(limits, tenants) { port.accessInspector }
     }
-
 }
 
 extension ReasonCode {

@@ -1,10 +1,10 @@
 import Base
 
 /// Feeds the worker's latency histograms.
-extension Worker {
+extension WorkerServices {
     /// Called once in each turn of the loop, after `recordTurnDuration` and the last `endTurn`.
     @inline(__always)
-    package func closeTurnMetrics() {
+    func closeTurnMetrics() {
         metrics.latency.closeTurn(publishesOut: metrics.publishesOut)
     }
 

@@ -2,15 +2,15 @@ import Base
 import KV
 
 /// Connects the worker's `WakeUpPolicy` with the loop and with the other nodes.
-extension Worker {
+extension WorkerServices {
     /// Whether the loop needs a new interval from `reviewWakeUps`. Ask at the end of each turn.
-    package var isWakeUpReviewDue: Bool {
+    var isWakeUpReviewDue: Bool {
         input.wakeUps.isReviewDue(at: now)
             || input.wakeUps.isGathering && nodeLoad.gathering.holds(.lowLatency, at: now)
     }
 
     /// Returns the least time between two wake-ups of the loop. It may add to `sendBuffer`.
-    package func reviewWakeUps(isCarried: Bool) -> Duration {
+    func reviewWakeUps(isCarried: Bool) -> Duration {
         let hasPeers = host.isClustered && input.wakeUps.isAutomatic
         let others = hasPeers ? host.nodeRegistry.alive.filter { $0 != address.node } : []
         let peers: WakeUpPolicy.Peers =

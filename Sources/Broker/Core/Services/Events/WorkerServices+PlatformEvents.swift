@@ -5,9 +5,9 @@ import Policy
 
 /// Raises the events for MQTT topics and webhooks. Nothing is built unless the tenant has turned on
 /// `EventTopicsEnabled` or a webhook wants the type.
-extension Worker {
+extension WorkerServices {
     /// Returns this turn's platform events.
-    package func takePlatformEvents() -> [PlatformEvent] { events.platform.take() }
+    func takePlatformEvents() -> [PlatformEvent] { events.platform.take() }
 
     func isWanted(_ type: PlatformEventType, _ tenant: TenantSlot) -> Bool {
         guard tenant.index >= 0, Int(tenant.index) < tenants.count else { return false }

@@ -1,0 +1,19 @@
+import Base
+import Dist
+import Inbox
+
+extension WorkerServices {
+    /// Schedules a retry that is never dropped, because it completes something that was promised:
+    /// a will, a lease, a group leave or a stored change. That state bounds the number of such
+    /// retries, so they may exceed `retriesMax`.
+    func retryLater(_ work: RetriedWork) { operations.retryLater(work, &timers, now: now) }
+
+    /// Schedules a retry of work that can fail instead. Returns false if the queue is full.
+    func isRetried(_ work: RetriedWork) -> Bool {
+        guard hasRoomForRetry else { return false }
+        retryLater(work)
+        return true
+    }
+
+    var hasRoomForRetry: Bool { operations.hasRoomForRetry }
+}

@@ -1,0 +1,71 @@
+import Base
+import KV
+import NodeAPI
+import Policy
+
+/// Passes the calls of the shell and the simulator to the layers, which other modules cannot see.
+extension Worker {
+    // MARK: WorkerServices
+
+    package var isDraining: Bool { services.isDraining }
+
+    package var eventTotals: EventTotals { services.eventTotals }
+
+    package var hasTenantAtShare: Bool { services.hasTenantAtShare }
+
+    package var hasRoomForRetry: Bool { services.hasRoomForRetry }
+
+    package var isWakeUpReviewDue: Bool { services.isWakeUpReviewDue }
+
+    package var metrics: WorkerMetrics {
+        _read { yield services.metrics }
+        _modify { yield &services.metrics }
+    }
+
+    package var events: EventReporter {
+        _read { yield services.events }
+        _modify { yield &services.events }
+    }
+
+    package var sendBuffer: SendBuffer { services.sendBuffer }
+
+    package var client: RangeClient { services.client }
+
+    package var host: RangeHost { services.host }
+
+    package var address: WorkerAddress { services.address }
+
+    package var now: Instant { services.now }
+
+    package var wallTime: WallTime { services.wallTime }
+
+    package var limits: NodeLimits { services.limits }
+
+    package func recordTurnDuration(_ length: UInt64) { services.recordTurnDuration(length) }
+
+    package func recordMemoryUse(_ used: Int) { services.recordMemoryUse(used) }
+
+    package func recordFreeDisk(free: UInt64) { services.recordFreeDisk(free: free) }
+
+    package func report(_ event: NodeEvent) { services.report(event) }
+
+    package func awaitsAcknowledgements(_ index: Int32) -> Bool {
+        services.awaitsAcknowledgements(index)
+    }
+
+    package func commitPendingOutput(_ index: Int32) { services.commitPendingOutput(index) }
+
+    package func takePlatformEvents() -> [PlatformEvent] { services.takePlatformEvents() }
+
+    package func takeEvents() -> [EventRecord] { services.takeEvents() }
+
+    package func closeTurnMetrics() { services.closeTurnMetrics() }
+
+    package func traffic(ofListener index: Int, named name: String) -> MetricsSnapshot.Listener {
+        services.traffic(ofListener: index, named: name)
+    }
+
+    package func reviewWakeUps(isCarried: Bool) -> Duration {
+        services.reviewWakeUps(isCarried: isCarried)
+    }
+}

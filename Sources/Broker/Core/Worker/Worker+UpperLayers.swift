@@ -1,0 +1,7 @@
+import Dist
+import Inbox
+import Policy
+
+extension Worker: UpperLayers {
+
+}
