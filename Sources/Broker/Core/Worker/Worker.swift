@@ -28,6 +28,7 @@ import Retain
 /// and by the limits of its components.
 package final class Worker {
     let services: WorkerServices
+    let accessChecker: AccessChecker
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -37,9 +38,6 @@ package final class Worker {
 
     /// Ranges may have changed in this turn. At its end, group members send their credit again.
     var hasRangeUpdates = false
-
-    var authorizations: AuthorizationTracker
-    var queueScreen: QueueScreen
 
     let admin: AdminHandler
 
@@ -122,8 +120,7 @@ package final class Worker {
 
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
-        authorizations = AuthorizationTracker(rulesEpoch: port.authoriserEpoch)
-        queueScreen = QueueScreen(hash: services.hash, isClustered: options.isClustered)
+        accessChecker = AccessChecker(services)
         routing = RouteResolver(
             address: options.address, patches: options.routePatches, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
@@ -145,7 +142,7 @@ package final class Worker {
         rebalancer.worker = self
         flapping.worker = self
         services.client.splitter = self
-        reviewQueueScreen(for: nil)
+        accessChecker.reviewQueueScreen(for: nil)
         startBalancer()
     }
 
@@ -165,7 +162,7 @@ package final class Worker {
     package func beginTurn(now: Instant, wallTime: WallTime) {
         routing.catchUp()
         guard services.clock.advance(now: now, wallTime: wallTime) else { return }
-        noticeChangedRules()
+        accessChecker.noticeChangedRules()
         events.history.milliseconds = wallTime.milliseconds
         if services.output.tracer != nil { services.advanceTracer() }
     }
@@ -183,7 +180,7 @@ package final class Worker {
         if services.overload.refresh(now: now, &services.timers) {
             services.report(services.overload.lagEndedEvent)
         }
-        let isAuthorizing = refreshPermissions()
+        let isAuthorizing = accessChecker.refreshPermissions()
         let isSweeping = !services.sweep.tenants.isEmpty && sweepSettings()
         fireTimers()
         if hasRangeUpdates {

@@ -1,98 +1,18 @@
-import Base
 import MQTT
 import Policy
 
-/// Per-action authorization, for authorizers that decide each action individually.
-///
-/// A packet that needs a verdict stays unconsumed at the head of its connection's input, and the
-/// input is paused until the verdicts arrive. The packet is then handled again and picks them up.
-/// This preserves order and avoids a copy. A query that times out or cannot be sent counts as
-/// failed. A failure denies the action, unless the tenant sets `bypassPermissionCheckError`.
 extension Worker {
-    // MARK: Packets
-
-    func queryPublishPermission(
-        _ topic: UnsafeRawBufferPointer, _ packet: PublishPacket, _ session: SessionHandle
-    ) -> PublishRefusal? {
-        let action = AccessAction.publish(
-            topic: String(decoding: topic, as: UTF8.self), qos: packet.qos.rawValue,
-            retain: packet.retain)
-        guard let verdict = authorize([action], session)?.first else {
-            metrics.publishesIn &-= 1
-            return .awaitsAuthorization
-        }
-        switch settled(verdict, session) {
-        case .allowed: return nil
-        case .denied: return .notAuthorized
-        case .failed: return .accessFailed
-        }
-    }
-
-    /// Authorizes the entries of a SUBSCRIBE or UNSUBSCRIBE. Returns false if the packet must wait
-    /// for the verdicts.
-    func queryFilterPermissions(_ task: SubscribeTask, _ session: SessionHandle) -> Bool {
-        guard session.pointee.access?.isAsked == true else { return true }
-        let open = task.entries.indices.filter { !task.entries[$0].code.isFailure }.flatMap {
-            position in task.entries[position].accessFilters.map { (position, $0) }
-        }
-        guard !open.isEmpty else { return true }
-        let actions = open.map { position, bytes -> AccessAction in
-            let entry = task.entries[position]
-            let filter = String(decoding: bytes, as: UTF8.self)
-            return task.isSubscribe
-                ? .subscribe(filter: filter, qos: entry.grantedQoS.rawValue)
-                : .unsubscribe(filter: filter)
-        }
-        guard let verdicts = authorize(actions, session) else { return false }
-        for ((position, _), verdict) in zip(open, verdicts) {
-            switch settled(verdict, session) {
-            case .allowed(let needsDeliveryCheck):
-                guard needsDeliveryCheck else { continue }
-                session.pointee.flags.insert(.checksDelivery)
-                session.pointee.access?.asksDeliveries = true
-            case .denied: task.entries[position].code = .notAuthorized
-            case .failed: task.entries[position].code = .implementationSpecificError
-            }
-        }
-        return true
-    }
-
-    /// Returns one verdict for each action of the packet at the head of the input. The verdicts
-    /// either arrived while the packet waited or were returned immediately. Returns nil if the
-    /// packet must wait.
-    private func authorize(
-        _ actions: [AccessAction], _ session: SessionHandle
-    ) -> [AccessVerdict]? {
-        if let authorization = session.pointee.cold?.authorization, authorization.waiting == 0 {
-            session.pointee.cold?.authorization = nil
-            services.sessions.dropColdStateIfUnused(session)
-            // Verdicts for other actions belong to a packet that was dropped before it used them.
-            // Discard those.
-            if authorization.actions == actions {
-                return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
-            }
-        }
-        let authorization = queryAuthorizer(actions, .packet, session)
-        if authorization.waiting == 0 {
-            return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
-        }
-        services.coldState(session).authorization = authorization
-        services.pauseInput(session, for: .authorization)
-        return nil
-    }
-
-    // MARK: Connections
-
     /// Asks the authorizer whether the client may connect. Calls `checkConnectionQuotas` if it may.
     func queryConnectPermission(_ session: SessionHandle) {
         var actions = [AccessAction.connect]
         // A callback cannot be asked when the will is due, because that check cannot wait.
         if session.pointee.access?.permissions != nil,
-            let will = session.pointee.cold?.handshake.packet?.will, permitsWill(will, session)
+            let will = session.pointee.cold?.handshake.packet?.will,
+            accessChecker.permitsWill(will, session)
         {
             actions.append(AccessAction(will))
         }
-        let authorization = queryAuthorizer(actions, .connect, session)
+        let authorization = accessChecker.queryAuthorizer(actions, .connect, session)
         if authorization.waiting == 0 {
             connectAuthorizationCompleted(authorization, session)
         } else if session.pointee.pause.isPaused {
@@ -106,9 +26,9 @@ extension Worker {
     ) {
         guard session.pointee.phase == .authenticating else { return }
         let verdicts = authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
-        var verdict = settled(verdicts[0], session)
+        var verdict = accessChecker.settled(verdicts[0], session)
         // The scan after a change of rules skips a client that waits for its verdict.
-        if !loadPermissions(identity(session), session) {
+        if !accessChecker.loadPermissions(accessChecker.identity(session), session) {
             verdict = .denied(reason: "the rules have changed")
         }
         if case .allowed = verdict, let will = session.pointee.cold?.handshake.packet?.will,
@@ -116,7 +36,7 @@ extension Worker {
         {
             // Without a second verdict, the rules denied the will when the callback was asked.
             let willVerdict = verdicts.count > 1 ? verdicts[1] : .denied(reason: "by the rules")
-            switch settled(willVerdict, session) {
+            switch accessChecker.settled(willVerdict, session) {
             case .allowed: break
             case .denied:
                 refuseWill(will, session)
@@ -134,76 +54,21 @@ extension Worker {
         }
     }
 
-    /// Asks the authorizer whether the client may stay connected after the rules have changed.
-    func queryConnectAgain(_ session: SessionHandle) {
-        guard session.pointee.phase == .live else { return }
-        let authorization = queryAuthorizer([.connect], .standing, session)
-        if authorization.waiting == 0 { reauthorizationCompleted(authorization, session) }
-    }
-
-    /// A failed query changes nothing, because the client's next action is authorized anyway.
-    private func reauthorizationCompleted(
-        _ authorization: PendingAuthorization, _ session: SessionHandle
-    ) {
-        guard case .denied? = authorization.verdicts.first.flatMap({ $0 }) else { return }
-        disconnectUnauthorized(session)
-    }
-
-    // MARK: Checks that cannot wait
-
-    /// A delivery cannot wait for an asynchronous response. Without an immediate verdict, the check
-    /// counts as failed.
-    func authorizeDeliveryNow(
-        _ topic: String, _ qos: QoS, _ access: AccessState, _ session: SessionHandle
-    ) -> Bool {
-        let action = AccessAction.receive(topic: topic, qos: qos.rawValue)
-        if case .denied? = access.deliveryRules?.judge(action, of: access.identity) { return false }
-        return !access.asksDeliveries || isAllowedNow(action, access, session)
-    }
-
-    func isAllowedNow(
-        _ action: AccessAction, _ access: AccessState, _ session: SessionHandle
-    ) -> Bool {
-        // No authorization has the number 0, so a late response to this token is ignored.
-        let verdict =
-            services.port.authorize(action, of: access.identity, token: 0)
-            ?? .failed(reason: "no immediate response")
-        if case .allowed = settled(verdict, session) { return true }
-        return false
-    }
-
-    // MARK: Queries and responses
-
-    private func queryAuthorizer(
-        _ actions: [AccessAction], _ purpose: PendingAuthorization.Purpose, _ session: SessionHandle
-    ) -> PendingAuthorization {
-        let authorization = PendingAuthorization(.session(session.ref, purpose), actions)
-        var identity = identity(session)
-        if purpose != .standing { identity.cancellation = authorizations.requests.next }
-        let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
-        let timeout =
-            isCallback ? AccessVerdict.callbackWaitMax : WorkerLimits.authorizerTimeout
-        authorizations.begin(authorization, &services.timers, deadline: now + timeout) {
-            action, token in
-            services.port.authorize(action, of: identity, token: token)
-        }
-        if purpose != .standing, authorization.waiting > 0 {
-            authorizations.requests.wait(session.index)
-        }
-        return authorization
-    }
-
     /// Handles an asynchronous response from the authorizer. A response that is no longer awaited
     /// is ignored.
     package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
-        if let finished = authorizations.complete(token: token, verdict, &services.timers) {
+        if let finished = accessChecker.authorizations.complete(
+            token: token, verdict, &services.timers)
+        {
             authorizationFinished(finished)
         }
     }
 
     /// Fails every action of the authorization that has no response yet.
     func authorizationTimedOut(_ number: UInt64) {
-        if let finished = authorizations.timeOut(number) { authorizationFinished(finished) }
+        if let finished = accessChecker.authorizations.timeOut(number) {
+            authorizationFinished(finished)
+        }
     }
 
     private func authorizationFinished(_ authorization: PendingAuthorization) {
@@ -221,14 +86,14 @@ extension Worker {
         with authorization: PendingAuthorization
     ) {
         services.withSession(ref) { session in
-            if purpose != .standing { authorizations.requests.end(session.index) }
+            if purpose != .standing { accessChecker.authorizations.requests.end(session.index) }
             switch purpose {
             case .connect:
                 if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
                     services.stopWatchingForClose(session)
                 }
                 connectAuthorizationCompleted(authorization, session)
-            case .standing: reauthorizationCompleted(authorization, session)
+            case .standing: accessChecker.reauthorizationCompleted(authorization, session)
             case .packet:
                 // If compiled rules have replaced per-action authorization, the packet will not use
                 // these verdicts.
@@ -239,24 +104,5 @@ extension Worker {
                 if session.pointee.phase == .subscribing { subscribeAutomatically(session) }
             }
         }
-    }
-
-    /// Reports a failure, and applies the tenant's error policy.
-    private func settled(_ verdict: AccessVerdict, _ session: SessionHandle) -> AccessVerdict {
-        guard case .failed(let reason) = verdict else { return verdict }
-        services.report(.accessControlError, session) {
-            .access(.accessControlError(cause: reason))
-        }
-        return applyErrorPolicy(to: verdict, session.pointee.tenant)
-    }
-
-    /// `bypassPermissionCheckError` turns a failure into permission, unless it is an overload,
-    /// which a client can cause.
-    func applyErrorPolicy(to verdict: AccessVerdict, _ tenant: TenantSlot) -> AccessVerdict {
-        guard case .failed(let reason) = verdict else { return verdict }
-        let isConsent =
-            services.tenants[tenant].pointee.settings.bypassPermissionCheckError
-            && reason != AccessVerdict.overloadReason
-        return isConsent ? .allowed(needsDeliveryCheck: false) : verdict
     }
 }

@@ -8,7 +8,7 @@ extension Worker {
         guard let expiry = session.pointee.access?.identity.login?.grant?.expiry else { return }
         let remaining = expiry > wallTime ? expiry.milliseconds - wallTime.milliseconds : 0
         let token = session.token
-        authorizations.expiries.schedule(
+        accessChecker.authorizations.expiries.schedule(
             session.index, token: token, inMilliseconds: remaining, &services.timers, now: now)
     }
 

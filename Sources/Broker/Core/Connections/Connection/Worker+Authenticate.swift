@@ -7,12 +7,12 @@ extension Worker {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         services.pauseInput(session, for: .controlPacket)
         var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
-        request.cancellation = authorizations.requests.next
+        request.cancellation = accessChecker.authorizations.requests.next
         let token = session.token
         if let result = services.port.authenticate(request, token: token) {
             return authenticated(result, session)
         }
-        authorizations.requests.wait(session.index)
+        accessChecker.authorizations.requests.wait(session.index)
         // Only a socket that is read reports that the client has given up. Its packets still wait.
         services.watchForClose(session)
     }
@@ -21,7 +21,7 @@ extension Worker {
     package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
         services.withSession(SessionRef(token: token)) { session in
             if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
-                authorizations.requests.end(session.index)
+                accessChecker.authorizations.requests.end(session.index)
                 services.stopWatchingForClose(session)
             }
             authenticated(result, session)
@@ -153,11 +153,13 @@ extension Worker {
             return
         }
         if principal.login?.grant != nil {
-            guard loadPermissions(identity(principal, session), session) else {
-                return disconnectUnauthorized(session)
+            guard accessChecker.loadPermissions(accessChecker.identity(principal, session), session)
+            else {
+                return accessChecker.disconnectUnauthorized(session)
             }
             // The stored will cannot be withdrawn while its connection lasts.
-            if let will = services.sessions.wills.message(of: session), !permitsWill(will, session)
+            if let will = services.sessions.wills.message(of: session),
+                !accessChecker.permitsWill(will, session)
             {
                 let reason = "the new token's rules deny the will"
                 return services.disconnect(

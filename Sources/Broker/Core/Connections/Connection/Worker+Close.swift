@@ -148,8 +148,8 @@ extension Worker {
         }
         services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
-        authorizations.expiries.cancel(session.index, &services.timers)
-        authorizations.requests.end(session.index)
+        accessChecker.authorizations.expiries.cancel(session.index, &services.timers)
+        accessChecker.authorizations.requests.end(session.index)
         abandonDownload(session)
         readProgress.remove(session.ref)
         services.output.stopWatching(session)
@@ -272,7 +272,9 @@ extension Worker {
         if session.pointee.phase != .live, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
-        if let will = services.sessions.wills.message(of: session), !permitsWill(will, session) {
+        if let will = services.sessions.wills.message(of: session),
+            !accessChecker.permitsWill(will, session)
+        {
             refuseWill(will, session)
             return .discardWill
         }

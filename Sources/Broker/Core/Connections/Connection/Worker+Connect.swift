@@ -85,7 +85,8 @@ extension Worker {
                 because: refusal.cause)
             return
         }
-        guard loadPermissions(identity(principal, session), session) else {
+        guard accessChecker.loadPermissions(accessChecker.identity(principal, session), session)
+        else {
             services.refuseConnect(session, .notAuthorized, .channel(.notAuthorizedClient))
             return
         }
@@ -202,7 +203,7 @@ extension Worker {
         {
             return dropWill(will, .invalidTopic, session)
         }
-        if session.pointee.access?.permissions != nil, !permitsWill(will, session) {
+        if session.pointee.access?.permissions != nil, !accessChecker.permitsWill(will, session) {
             return refuseWill(will, session)
         }
         services.sessions.wills.add(will, to: session)

@@ -36,7 +36,9 @@ final class FlapDetector {
         else { return }
         let isBound = worker.services.tenants[session.pointee.tenant].pointee.settings
             .clientIDBoundToPrincipal
-        guard let report = FlapReport(worker.identity(session), endedBy: end, isIDBound: isBound)
+        guard
+            let report = FlapReport(
+                worker.accessChecker.identity(session), endedBy: end, isIDBound: isBound)
         else { return }
         let registry = worker.services.host.nodeRegistry
         let nodes = registry.alive.filter { registry[$0]?.role.storesData == true }

@@ -12,7 +12,7 @@ extension Worker {
     /// Whether a topic asks for a delay. Tells the operator if only the setting is missing.
     @inline(never)
     func isDelayed(_ name: UnsafeRawBufferPointer, _ session: SessionHandle) -> Bool {
-        TopicPrefix(of: name) == .delayed && allowsExtendedTopic(name, session)
+        TopicPrefix(of: name) == .delayed && accessChecker.allowsExtendedTopic(name, session)
     }
 
     /// Checks a PUBLISH as if it had the topic behind the prefix.
@@ -32,7 +32,9 @@ extension Worker {
             if let refusal = refusal(of: packet, topic, bytes, session) {
                 return refusePublish(packet, topic, refusal, session)
             }
-            guard permits(.publish(retain: packet.retain), delayed.parsed, packet.qos, session)
+            guard
+                accessChecker.permits(
+                    .publish(retain: packet.retain), delayed.parsed, packet.qos, session)
             else {
                 return refusePublish(packet, whole, .notAuthorized, session)
             }
@@ -43,7 +45,7 @@ extension Worker {
                     user: session.pointee.principal
                 ) {
                     let command = delayed.command(
-                        for: &$0, of: storedIdentity(session), on: address.node,
+                        for: &$0, of: accessChecker.storedIdentity(session), on: address.node,
                         version: sendBuffer.versions.active)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
@@ -130,7 +132,7 @@ extension Worker {
             let isOldest = outboxQueues.postponed.isOldest(
                 task.source, of: message.publisherHash, fingerprint: BucketHash.hash(stored),
                 now: services.messageTime)
-            switch applyErrorPolicy(to: verdict, tenant) {
+            switch accessChecker.applyErrorPolicy(to: verdict, tenant) {
             case .allowed where isOldest:
                 outboxQueues.postponed.finish(task.source, of: message.publisherHash)
                 publish(&message, .outbox(task))

@@ -122,7 +122,9 @@ extension Worker {
     ) {
         let isShared = isFanOut || message.original.variant >= 0
         let isPlain = message.expirySeconds == nil && message.retainVersion == 0
-        if isShared, isPlain, !authorizations.isReauthorizing, !services.tenants.isAnyDebugged {
+        if isShared, isPlain, !accessChecker.authorizations.isReauthorizing,
+            !services.tenants.isAnyDebugged
+        {
             deliverCopies(&message, subscribers)
         } else {
             for subscriber in subscribers { deliver(&message, to: subscriber) }

@@ -159,7 +159,9 @@ extension Worker {
     /// Sends queued messages of a transient session, as far as the send window and the socket
     /// allow.
     func sendQueued(_ session: SessionHandle) {
-        guard !isAccessRevoked(session), session.pointee.phase != .subscribing else { return }
+        guard !accessChecker.isAccessRevoked(session), session.pointee.phase != .subscribing else {
+            return
+        }
         let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {

@@ -230,7 +230,7 @@ extension Worker {
             }
         }
         if !settings.pointee.settings.topicLimits.allow(topic) { return .topicInvalid }
-        return accessRefusal(topic, packet, session)
+        return accessChecker.accessRefusal(topic, packet, session)
     }
 
     /// Responds to a rejected PUBLISH. In MQTT 5.0, QoS 1 and 2 get an acknowledgement with the
@@ -258,7 +258,8 @@ extension Worker {
             isAccess ? .noPubPermission : .invalidTopic, packet, name, session,
             because: refusal.cause)
         let staysConnected =
-            refusal == .topicReserved || refusal == .notAuthorized && dropsDeniedPublish(session)
+            refusal == .topicReserved
+            || refusal == .notAuthorized && accessChecker.dropsDeniedPublish(session)
         if staysConnected, packet.qos == .atMostOnce { return }
         let announced = refusal == .qosNotSupported || refusal == .retainNotSupported
         let is5 = session.pointee.windows.version == .v5

@@ -84,7 +84,7 @@ extension Worker {
 
     /// Whether nothing is in progress that requires every message to be inspected.
     private var allowsBatching: Bool {
-        !services.overload.isShedding && !authorizations.isReauthorizing
+        !services.overload.isShedding && !accessChecker.authorizations.isReauthorizing
     }
 
     /// Collects up to `countMax` packets that match `run.first` and that these receivers can take
@@ -309,7 +309,7 @@ extension Worker {
         _ batch: EncodedPublishBatch, _ tenant: TenantSlot, _ token: FilterToken
     ) -> Bool {
         let receivers = services.filters.subscribers(token)
-        guard !authorizations.isReauthorizing, !services.tenants.isAnyDebugged,
+        guard !accessChecker.authorizations.isReauthorizing, !services.tenants.isAnyDebugged,
             receivers.count <= sliceAbove,
             let terms = copyTerms(receivers, batch.version, batch.qos),
             terms.count >= batch.count, terms.packetSize >= batch.packetSize

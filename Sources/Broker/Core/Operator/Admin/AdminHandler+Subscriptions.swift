@@ -100,7 +100,8 @@ extension AdminHandler {
         let command: InboxCommand
         switch kind {
         case .add(var subscription):
-            guard let parsed = subscription.parse(worker.syntax(of: name.tenant)) else {
+            guard let parsed = subscription.parse(worker.accessChecker.syntax(of: name.tenant))
+            else {
                 return respond(ticket, .refused(.filterInvalid))
             }
             if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
@@ -219,14 +220,17 @@ extension AdminHandler {
                 return respond(ticket, .refused(.moved))
             }
             var subscription = subscription
-            guard let parsed = subscription.parse(worker.syntax(of: session.pointee.tenant)) else {
+            guard
+                let parsed = subscription.parse(
+                    worker.accessChecker.syntax(of: session.pointee.tenant))
+            else {
                 return respond(ticket, .refused(.filterInvalid))
             }
             switch subscription.granted(by: settings) {
             case .failure(let refusal): respond(ticket, .refused(refusal))
             case .success(let options):
-                if !worker.permits(.subscribe, parsed, options.maximumQoS, session) {
-                    worker.checkAllDeliveries(session)
+                if !worker.accessChecker.permits(.subscribe, parsed, options.maximumQoS, session) {
+                    worker.accessChecker.checkAllDeliveries(session)
                 }
                 let task = SubscribeTask(
                     session: session.ref, packetID: 0, isSubscribe: true,
@@ -249,7 +253,7 @@ extension AdminHandler {
         withConnection(name, ticket) { session in
             respond(ticket, .done)
             var subscription = subscription
-            let syntax = worker.syntax(of: session.pointee.tenant)
+            let syntax = worker.accessChecker.syntax(of: session.pointee.tenant)
             guard subscription.parse(syntax) != nil else { return }
             let entry = SubscribeTask.Entry(
                 filter: subscription.filter, options: subscription.options,
@@ -274,7 +278,7 @@ extension AdminHandler {
             guard isFilter(filter) else {
                 return respond(ticket, .refused(.filterInvalid))
             }
-            let filter = worker.subscription(meantBy: filter, session)
+            let filter = worker.accessChecker.subscription(meantBy: filter, session)
             let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: false)
             task.admin = ticket
             task.entries = [

@@ -108,7 +108,8 @@ extension AdminHandler {
         let names = settings.essentialSubscribers
         let replays = session.flatMap { worker.streams?.subscriptions(of: $0.ref) } ?? []
         return DeliveryForecast(
-            check: check, settings: settings, syntax: worker.syntax(of: check.name.tenant),
+            check: check, settings: settings,
+            syntax: worker.accessChecker.syntax(of: check.name.tenant),
             replays: replays.map(\.filter.parsed), nodeLoad: services.nodeLoad,
             isLoopLate: services.overload.isLate(at: services.now),
             unsentBytes: session.map { services.output.unsentCount($0) } ?? 0,

@@ -29,12 +29,13 @@ extension Worker {
         if sendBuffer.versions.active.tracksCleanSessions {
             command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
-                MessageEnvelope.wrap(&will.record, of: storedIdentity(session), on: address.node)
+                MessageEnvelope.wrap(
+                    &will.record, of: accessChecker.storedIdentity(session), on: address.node)
                 command.will = will
             }
         }
         if command.expirySeconds > 0 {
-            command.login = sessionLogin(session)
+            command.login = accessChecker.sessionLogin(session)
             command.isNewRefused = !cold.reservation.reserve(
                 for: session.pointee.tenant, in: services.tenants, now: now)
         }
@@ -70,7 +71,7 @@ extension Worker {
         for packetID in result.inboundPacketIDs {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
-        if result.isStored { checkAllDeliveries(session) }
+        if result.isStored { accessChecker.checkAllDeliveries(session) }
         if result.isLeavingGroups { return awaitHandOver(result, session) }
         sessionOpened(result, session)
     }

@@ -123,7 +123,7 @@ extension Worker {
     ) -> Bool {
         let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
         let qos = Int(message.qos.rawValue)
-        switch verdict(onWill: message, will) {
+        switch accessChecker.verdict(onWill: message, will) {
         case .allowed: break
         case .failed where services.tenants[tenant].pointee.settings.bypassPermissionCheckError:
             break

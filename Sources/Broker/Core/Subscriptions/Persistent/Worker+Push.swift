@@ -111,8 +111,8 @@ extension Worker {
             else { return }
             services.storageReads.end(session)
             // The entries stay in the session's queue.
-            guard !isAccessRevoked(session) else {
-                return disconnectUnauthorized(session)
+            guard !accessChecker.isAccessRevoked(session) else {
+                return accessChecker.disconnectUnauthorized(session)
             }
             let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in

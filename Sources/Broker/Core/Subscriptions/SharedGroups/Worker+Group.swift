@@ -449,7 +449,7 @@ extension Worker {
         guard session.pointee.phase == .live,
             let share = session.pointee.cold?.share,
             let membership = share.membership(slot: token.slot),
-            !isAccessRevoked(session)
+            !accessChecker.isAccessRevoked(session)
         else { return false }
         let delivery = membership.delivery(message.qos, retain: message.retain)
         if session.pointee.flags.contains(.checksDelivery),

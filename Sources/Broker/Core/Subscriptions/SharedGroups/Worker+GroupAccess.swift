@@ -22,10 +22,10 @@ extension Worker {
         _ message: borrowing Message, _ qos: QoS, _ membership: GroupMembership,
         _ session: SessionHandle
     ) -> Bool {
-        guard !isAccessRevoked(session) else { return false }
+        guard !accessChecker.isAccessRevoked(session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
         else { return true }
-        let isAllowed = authorizeDelivery(
+        let isAllowed = accessChecker.authorizeDelivery(
             of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
         )
         if !isAllowed, sendBuffer.versions.active.returnsDeniedMessages,
@@ -39,7 +39,7 @@ extension Worker {
     func parsedFilter(of membership: GroupMembership, _ session: SessionHandle) -> ParsedTopic {
         let parsed =
             membership.restriction.parsedFilter
-            ?? syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
+            ?? accessChecker.syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
         membership.restriction.parsedFilter = parsed
         return parsed
     }
@@ -50,7 +50,8 @@ extension Worker {
         _ session: SessionHandle
     ) {
         let qos = membership.options.maximumQoS
-        let isAllowed = permits(.subscribe, parsedFilter(of: membership, session), qos, session)
+        let isAllowed = accessChecker.permits(
+            .subscribe, parsedFilter(of: membership, session), qos, session)
         membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
         services.groupAcknowledgements.mark(membership)
     }

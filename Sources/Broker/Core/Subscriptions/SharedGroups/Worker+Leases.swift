@@ -33,8 +33,8 @@ extension Worker {
             else { return }
             // The client is no longer authorized. Disconnecting it passes its leases to other
             // members.
-            guard !isAccessRevoked(session) else {
-                return disconnectUnauthorized(session)
+            guard !accessChecker.isAccessRevoked(session) else {
+                return accessChecker.disconnectUnauthorized(session)
             }
             if services.clock.readTime >= groupMembers.unfencedUntil,
                 membership.hasKeys(services.options)
@@ -159,7 +159,7 @@ extension Worker {
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = services.find(membership.session), session.pointee.phase == .live,
-            !isAccessRevoked(session),
+            !accessChecker.isAccessRevoked(session),
             !sendBuffer.versions.active.returnsDeniedMessages
                 || mayRead(message, lease.qos, membership, session)
         else {

@@ -74,15 +74,17 @@ extension StreamReaders {
 
     /// Whether the current rules let the client read the stream. Turns on the checks of its topics.
     func mayRead(_ filter: ReplayFilter, _ qos: QoS, _ session: SessionHandle) -> Bool {
-        guard !worker.isAccessRevoked(session) else { return false }
-        worker.checkAllDeliveries(session)
+        guard !worker.accessChecker.isAccessRevoked(session) else { return false }
+        worker.accessChecker.checkAllDeliveries(session)
         if let access = session.pointee.access,
             access.rules?.lineDenyingPrefix(
                 .subscribe, filter.parsed, qos: qos.rawValue, of: access.identity) != nil
         {
             return false
         }
-        return filter.accessTopic.withUnsafeBytes { worker.authorizeDelivery(of: $0, qos, session) }
+        return filter.accessTopic.withUnsafeBytes {
+            worker.accessChecker.authorizeDelivery(of: $0, qos, session)
+        }
     }
 
     /// Passes on the messages of a page, and then the notice of a gap if one is due.
@@ -126,7 +128,7 @@ extension StreamReaders {
         var message = Message(record: item.record, tenant: subscription.tenant)
         guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
             message.remainingSeconds(worker.services.messageTime) != 0,
-            worker.authorizeDelivery(
+            worker.accessChecker.authorizeDelivery(
                 of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
         else { return .skipped }
         (message.publisher, message.qos, message.retain) = (publisher, options.maximumQoS, false)

@@ -24,7 +24,9 @@ extension Worker {
     func keepSubscriptions(
         _ page: [StoredSubscription], skip: Int, hasMore: Bool, _ session: SessionHandle
     ) {
-        session.pointee.cold?.handshake.pending?.keep(page) { subscription(meantBy: $0, session) }
+        session.pointee.cold?.handshake.pending?.keep(page) {
+            accessChecker.subscription(meantBy: $0, session)
+        }
         // If the query fails, the connect timeout ends the connection.
         if hasMore { return querySubscriptions(skip: skip + page.count, session) }
         subscribeAutomatically(session)

@@ -44,7 +44,7 @@ extension Worker {
             task.entries.append(judged)
         }
         task.isAutomatic = isAutomatic
-        guard queryFilterPermissions(task, session) else { return }
+        guard accessChecker.queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)
         services.pauseInput(session, for: .controlPacket)
@@ -80,10 +80,11 @@ extension Worker {
     ) {
         let isAlias =
             TopicPrefix(of: entry.filter)?.isGroupAlias == true
-            && allowsExtendedTopic(entry.filter, session)
+            && accessChecker.allowsExtendedTopic(entry.filter, session)
         let parsed: ParsedTopic
         do throws(TopicSyntax.Fault) {
-            parsed = try syntax(of: session.pointee.tenant).parse(filter: entry.filter)
+            parsed = try accessChecker.syntax(of: session.pointee.tenant).parse(
+                filter: entry.filter)
             if isAlias, requested.noLocal { throw .groupAlias }
         } catch {
             return entry.refuse(.topicFilterInvalid, error.remedy)
@@ -108,7 +109,9 @@ extension Worker {
     ) {
         let requested = entry.options.maximumQoS
         entry.code = filter.withRawSpan { grant($0, requested, packet, settings, session) }
-        if !entry.code.isFailure, !permits(.subscribe, parsed, entry.grantedQoS, session) {
+        if !entry.code.isFailure,
+            !accessChecker.permits(.subscribe, parsed, entry.grantedQoS, session)
+        {
             entry.code = .notAuthorized
         }
     }

@@ -27,11 +27,11 @@ extension Worker {
             let name = bytes.array(filter)
             task.entries.append(
                 SubscribeTask.Entry(
-                    filter: subscription(meantBy: name, session),
+                    filter: accessChecker.subscription(meantBy: name, session),
                     options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }
-        guard queryFilterPermissions(task, session),
+        guard accessChecker.queryFilterPermissions(task, session),
             !disconnectIfDenied(task, session)
         else {
             return

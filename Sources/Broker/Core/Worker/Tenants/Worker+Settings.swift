@@ -90,7 +90,7 @@ extension Worker {
         let name = services.sessionName(session)
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
-        if services.sweep.renewsLogins { command.login = sessionLogin(session) }
+        if services.sweep.renewsLogins { command.login = accessChecker.sessionLogin(session) }
         let isAccepted = services.propose(.inbox, InboxKeys.routingKey(name), .limits) {
             InboxCommand.limits(command).encode(into: &$0)
         }

@@ -4,22 +4,22 @@ import KV
 import Policy
 
 /// Connects the `QueueScreen` to the ranges and to the sessions of this worker.
-extension Worker {
+extension AccessChecker {
     /// Called at the start, and when the rules of these tenants have changed; nil stands for all.
     func reviewQueueScreen(for changed: [TenantName]?) {
         let inspector = services.port.accessInspector
         authorizations.deniedPublish = inspector?.deniedPublish ?? .auto
         let ruleFile = inspector?.fileRules?.fingerprint ?? 0
-        if queueScreen.rulesChanged(for: changed, ruleFile: ruleFile), host.isClustered {
+        if queueScreen.rulesChanged(for: changed, ruleFile: ruleFile), services.host.isClustered {
             services.sweep.tenants.formUnion(
                 (0..<services.tenants.count).map { TenantSlot(Int32($0)) })
             services.sweep.next = 0
             services.sweep.renewsLogins = true
         }
         // Without rules, an insert costs nothing more.
-        guard services.port.hasAccessRules else { return host.annotateCommand = nil }
+        guard services.port.hasAccessRules else { return services.host.annotateCommand = nil }
         let owner = Unmanaged.passUnretained(self)
-        host.annotateCommand = { owner.takeUnretainedValue().screen($0, for: $1) }
+        services.host.annotateCommand = { owner.takeUnretainedValue().screen($0, for: $1) }
     }
 
     private func screen(_ command: UnsafeMutableRawBufferPointer, for machine: any RangeMachine) {
@@ -40,7 +40,7 @@ extension Worker {
 
     /// See `AttachCommand.login`.
     func sessionLogin(_ session: SessionHandle) -> [UInt8] {
-        guard sendBuffer.versions.active.screensQueues else { return [] }
+        guard services.sendBuffer.versions.active.screensQueues else { return [] }
         return SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
     }
 }

@@ -3,7 +3,7 @@ import MQTT
 import Policy
 
 /// Applies a tenant's `TopicSyntax`.
-extension Worker {
+extension AccessChecker {
     func syntax(of tenant: TenantSlot) -> TopicSyntax {
         let record = services.tenants[tenant]
         return TopicSyntax(
@@ -21,7 +21,7 @@ extension Worker {
     @discardableResult
     func allowsExtendedTopic(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {
         if services.tenants[session.pointee.tenant].pointee.settings.extendedTopics { return true }
-        guard events.isFirstExtendedTopic(of: session.pointee.tenant) else { return false }
+        guard services.events.isFirstExtendedTopic(of: session.pointee.tenant) else { return false }
         let topic = String(decoding: name, as: UTF8.self)
         services.report(.distError, session, because: .extendedTopicsOff) {
             .dist(.distError(topic: topic, messages: 0, code: "ordinaryTopic"))
