@@ -27,7 +27,7 @@ extension Worker {
         findings.expectNone(services.sessions.count, "connections")
         findings.expectNone(trackers.count, "tracked publishes")
         findings.expectNone(fanOuts.count, "fan-out queues")
-        findings.expectNone(downloads.count, "downloads")
+        findings.expectNone(deliverer.downloads.count, "downloads")
         for owner in pauseOwners {
             findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
         }

@@ -73,8 +73,8 @@ extension Worker {
                 BootstrapStatus.encode(.bootstrapped, into: &$0)
             }
         case .streamResponse: client.receiveStreamResponse(body, sendBuffer, now: now)
-        case .inboxPush: receivePush(body, from: sender)
-        case .inboxPushShared: receiveSharedPush(body, from: sender)
+        case .inboxPush: deliverer.receivePush(body, from: sender)
+        case .inboxPushShared: deliverer.receiveSharedPush(body, from: sender)
         case .outboxReady: receiveOutboxReady(body)
         case .intentReady: receiveIntentReady(body)
         case .ownerEvict: receiveEvict(body, from: sender)

@@ -68,4 +68,10 @@ extension Worker {
     package func reviewWakeUps(isCarried: Bool) -> Duration {
         services.reviewWakeUps(isCarried: isCarried)
     }
+
+    // MARK: Deliverer
+
+    package var pinnedRecordCount: Int { deliverer.pinnedRecordCount }
+
+    package func outputDrained(_ index: Int32) { deliverer.outputDrained(index) }
 }

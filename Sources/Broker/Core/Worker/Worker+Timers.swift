@@ -60,7 +60,7 @@ extension Worker {
         case .retry: retryAll()
         case .rebalance: rebalancer.rebalanceTimerFired()
         case .shed: rebalancer.shedTimerFired()
-        case .heldAcknowledgements: heldAcknowledgementsTimerFired()
+        case .heldAcknowledgements: deliverer.heldAcknowledgementsTimerFired()
         case .groupCredit:
             if groupMembers.timerFired(services.timers) { regrantGroups(isTimer: true) }
         case .groupCreditSlice:
@@ -72,12 +72,13 @@ extension Worker {
                 services.withSession(publisher) { services.resumeInput($0, from: .memoryPressure) }
             }
         case .routeLease: refuseUnleased()
-        case .cleanDelays: services.withSession(SessionRef(token: due.token)) { checkDelays($0) }
+        case .cleanDelays:
+            services.withSession(SessionRef(token: due.token)) { deliverer.checkDelays($0) }
         case .storedDelays: storedDelaysTimerFired(due.token)
         case .diversion: diversionTimerFired(due.token)
         case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
         case .sourceSurvey: survey.timerFired(&seenSources)
-        case .memoryReview: reviewMemory()
+        case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
         case .streams: streams?.tick()
         case .sharedReplays: storeSharedReplays()
@@ -89,7 +90,7 @@ extension Worker {
         case .input:
             services.withSession(SessionRef(token: due.token)) { services.inputTimerFired($0) }
         case .output:
-            services.withSession(SessionRef(token: due.token)) { outputTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { deliverer.outputTimerFired($0) }
         case .claim:
             services.withSession(SessionRef(token: due.token)) { claim($0) }
         case .connect, .keepAlive, nil: return false

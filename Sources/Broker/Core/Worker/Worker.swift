@@ -29,6 +29,7 @@ import Retain
 package final class Worker {
     let services: WorkerServices
     let accessChecker: AccessChecker
+    let deliverer: Deliverer
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -70,9 +71,7 @@ package final class Worker {
 
     // Fan-out and delivery.
     var trackers = PublishTrackerTable()
-    var frames = FrameCache()
-    /// The current message has several receivers, so its encoded frames are worth sharing.
-    var isFanOut = false
+
     var merging = MergeTable()
     var awaited = AwaitedDeliveries()
     /// Messages with many receivers, which are delivered in slices; see `Worker+FanOutSlices`.
@@ -89,17 +88,11 @@ package final class Worker {
 
     /// A buffer that is reused for each message, and empty between messages.
     var receiverList: [StoredReceiver] = []
-    var acknowledging = AcknowledgingSessions()
-    /// The downloads that have bytes in memory. Their sessions' credit bounds them.
-    var downloads: [Download] = []
-    var pinnedRecords = PinnedRecords()
+
     var readProgress = ReadProgress()
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
-
-    // Sinks and sources.
-    var sinkPushes = ConnectorPushes()
 
     // Streams.
     var streams: StreamReaders?
@@ -116,11 +109,11 @@ package final class Worker {
     var pageQueries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
     var pageSizes = PageSizes()
     var sharedReplays = SharedReplays()
-    var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)
 
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
         accessChecker = AccessChecker(services)
+        deliverer = Deliverer(services, accessChecker)
         routing = RouteResolver(
             address: options.address, patches: options.routePatches, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
@@ -203,15 +196,15 @@ package final class Worker {
         client.tick(now: now, completions: services.completions)
         drainCompletions()
         reviewInputGates()
-        if services.storageReads.hasWaiters { resumeStorageReads() }
+        if services.storageReads.hasWaiters { deliverer.resumeStorageReads() }
         let isReplaying = (!localPages.isEmpty || pageQueries.hasWaiters) && advanceReplays()
         if services.replays.hasChanges { keepChangedReplays() }
         streams?.advance()
         flushAcknowledgements()
         sendDeliveryDone()
-        if !sinkPushes.isEmpty { sinkPushes.flush(to: services.port) }
+        if !deliverer.sinkPushes.isEmpty { deliverer.sinkPushes.flush(to: services.port) }
         if events.hasOverflows { services.reportOverflows() }
-        if services.cleanBackpressure.hasOverflowed { endSlowConsumers() }
+        if services.cleanBackpressure.hasOverflowed { deliverer.endSlowConsumers() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
         if seenSources.wantsSurvey { survey.add(&seenSources) }
@@ -219,7 +212,7 @@ package final class Worker {
         if client.unlogged.nextDeadline <= now { reviewUnlogged() }
         if !departures.isEmpty { advanceDepartures() }
         client.flush(sendBuffer, now: now)
-        acknowledging.endTurn()
+        deliverer.acknowledging.endTurn()
         if services.tenants.hasUnpublishedUsage { services.publishUsage() }
         services.output.settleAll()
         if services.output.memory.isDue { services.publishMemory() }

@@ -148,7 +148,7 @@ extension Worker {
         }
         // Only the previous leader knew what had been pushed and how much credit was left, so
         // restart the credit.
-        if let session, let credit = credit(session, restarts: true) {
+        if let session, let credit = deliverer.credit(session, restarts: true) {
             services.respond(to: wanted, .inboxCredit, key: key) { credit.encode(into: &$0) }
         }
     }

@@ -150,7 +150,7 @@ extension Worker {
         session.pointee.timer = .none
         accessChecker.authorizations.expiries.cancel(session.index, &services.timers)
         accessChecker.authorizations.requests.end(session.index)
-        abandonDownload(session)
+        deliverer.abandonDownload(session)
         readProgress.remove(session.ref)
         services.output.stopWatching(session)
         services.largePackets.remove(session.ref)

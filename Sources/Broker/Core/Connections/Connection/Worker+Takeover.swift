@@ -64,10 +64,11 @@ extension Worker {
                 session, .sessionTakenOver,
                 .disconnect(.takenOver),
                 because: EventCause("taken over: another connection uses the same client id"))
-        case .slowConsumer: disconnectSlowConsumer(session, because: .publisherTimedOut)
-        case .queueFull: disconnectSlowConsumer(session, because: DropReason.overflow.cause)
+        case .slowConsumer: deliverer.disconnectSlowConsumer(session, because: .publisherTimedOut)
+        case .queueFull:
+            deliverer.disconnectSlowConsumer(session, because: DropReason.overflow.cause)
         case .overBudget:
-            disconnectSlowConsumer(
+            deliverer.disconnectSlowConsumer(
                 session, because: services.backlogAllowance(session.pointee.tenant).cause)
         case .terminated:
             // The session is still detached as usual, because its attach may have been applied

@@ -97,7 +97,7 @@ extension Worker {
     func deliverLocal(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
-        frames.removeAll()
+        deliverer.frames.removeAll()
         services.recordDelivered(message.tenant, tokens.count)
         if tokens.count == 1 {
             let subscribers = services.filters.subscribers(FilterToken(tokens[0]))
@@ -105,90 +105,14 @@ extension Worker {
                 let verdict = sliceIfNeeded(&message, tokens, subscribers)
                 if verdict != .now { return verdict }
             }
-            isFanOut = subscribers.count > 1
-            deliverAll(&message, subscribers)
+            deliverer.isFanOut = subscribers.count > 1
+            deliverer.deliverAll(&message, subscribers)
         } else {
             let verdict = deliverMerged(&message, tokens)
             if verdict != .now { return verdict }
         }
-        isFanOut = false
+        deliverer.isFanOut = false
         return .now
-    }
-
-    /// The caller must have set `isFanOut` to whether there is more than one receiver.
-    @inline(__always)
-    func deliverAll(
-        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
-    ) {
-        let isShared = isFanOut || message.original.variant >= 0
-        let isPlain = message.expirySeconds == nil && message.retainVersion == 0
-        if isShared, isPlain, !accessChecker.authorizations.isReauthorizing,
-            !services.tenants.isAnyDebugged
-        {
-            deliverCopies(&message, subscribers)
-        } else {
-            for subscriber in subscribers { deliver(&message, to: subscriber) }
-        }
-    }
-
-    /// Copies the message's frame to each receiver that needs no individual handling. The other
-    /// receivers take the general delivery path.
-    private func deliverCopies(
-        _ message: inout Message, _ subscribers: UnsafeBufferPointer<Subscriber>
-    ) {
-        let isSmall = message.payload.count < WorkerLimits.sharedPayloadMin
-        var frame = BorrowedFrame()
-        var copied = 0
-        var copiedBytes = 0
-        for subscriber in subscribers {
-            let session = services.sessions[subscriber.session]
-            let options = SubscriptionOptions(rawValue: subscriber.options)
-            let qos = min(message.qos, options.maximumQoS)
-            guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
-                subscriber.subscriptionID == 0
-            else {
-                deliver(&message, to: subscriber)
-                // `deliver` may have moved the cached frames in memory.
-                frame.variant = -1
-                continue
-            }
-            let retain = options.retainAsPublished && message.retain
-            let variant = FrameCache.variant(session.pointee.windows.version, qos, retain: retain)
-            if variant != frame.variant {
-                let delivery = Delivery(
-                    qos: qos, retain: retain, subscriptionIDs: SubscriptionIDs())
-                frame = locateFrame(variant, &message, delivery, nil, session)
-            }
-            guard frame.count <= Int(session.pointee.packetSizeMax) else {
-                dropOversize(message, session)
-                continue
-            }
-            frame.copy(to: services.output.reserve(frame.count, session))
-            services.output.wrote(frame.count, messages: 1, session)
-            copied &+= 1
-            copiedBytes &+= frame.count
-            checkOutput(session)
-        }
-        metrics.publishesOut &+= UInt64(copied)
-        metrics.bytesOut &+= UInt64(copiedBytes)
-        metrics.latency.recordDeliveries(
-            copied, publishedAt: message.publishedAt, now: services.messageTime)
-        events.count(.qos0Pushed, message.tenant, by: copied)
-    }
-
-    @inline(__always)
-    private func deliver(_ message: inout Message, to subscriber: Subscriber) {
-        let options = SubscriptionOptions(rawValue: subscriber.options)
-        if options.noLocal,
-            services.sessions[subscriber.session].pointee.publisherHash == message.publisherHash
-        {
-            return
-        }
-        let delivery = Delivery(
-            qos: min(message.qos, options.maximumQoS),
-            retain: options.retainAsPublished && message.retain,
-            subscriptionIDs: SubscriptionIDs(one: subscriber.subscriptionID))
-        deliver(&message, delivery, to: services.sessions[subscriber.session])
     }
 
     /// Delivers a message that matches several filters. A session that subscribes to more than one
@@ -214,14 +138,14 @@ extension Worker {
             let verdict = sliceMergedIfNeeded(&message, tokens)
             if verdict != .now { return verdict }
         }
-        isFanOut = merging.count > 1
+        deliverer.isFanOut = merging.count > 1
         for position in 0..<merging.count {
             let entry = merging[position]
             let delivery = Delivery(
                 qos: min(message.qos, entry.maximumQoS),
                 retain: entry.retainAsPublished && message.retain,
                 subscriptionIDs: merging.subscriptionIDs(entry))
-            deliver(&message, delivery, to: services.sessions[entry.session])
+            deliverer.deliver(&message, delivery, to: services.sessions[entry.session])
             delivery.subscriptionIDs.free()
         }
         return .now

@@ -222,8 +222,8 @@ extension Worker {
             record: task.record.bytes, tenant: task.tenant, block: task.record)
         services.cleanBackpressure.swapCurrent(with: &task.delayed)
         defer { services.cleanBackpressure.swapCurrent(with: &task.delayed) }
-        frames.removeAll()
-        isFanOut = true
+        deliverer.frames.removeAll()
+        deliverer.isFanOut = true
         let receivers = task.receivers
         let mayHaveLeft = receivers.unsubscriptions != services.unsubscriptions
         var start = range.lowerBound
@@ -232,12 +232,12 @@ extension Worker {
                 at: position, mayHaveLeft: mayHaveLeft, services.sessions, services.filters)
             let identifiers = isHere ? receivers.identifiers(at: position) : nil
             if isHere, identifiers == nil { continue }
-            deliverAll(&message, receivers.subscribers(start..<position))
+            deliverer.deliverAll(&message, receivers.subscribers(start..<position))
             start = position + 1
             if let identifiers { deliver(&message, receivers[position].subscriber, identifiers) }
         }
-        deliverAll(&message, receivers.subscribers(start..<range.upperBound))
-        isFanOut = false
+        deliverer.deliverAll(&message, receivers.subscribers(start..<range.upperBound))
+        deliverer.isFanOut = false
     }
 
     private func deliver(
@@ -247,7 +247,7 @@ extension Worker {
         let delivery = Delivery(
             qos: min(message.qos, options.maximumQoS),
             retain: options.retainAsPublished && message.retain, subscriptionIDs: identifiers)
-        deliver(&message, delivery, to: services.sessions[subscriber.session])
+        deliverer.deliver(&message, delivery, to: services.sessions[subscriber.session])
     }
 
     // MARK: Between workers

@@ -38,7 +38,8 @@ extension Worker {
             services.recordConfirmed(type, packetID, isRefused: isRefused, session)
             var wasLeased = false
             if session.pointee.windows.isStored {
-                acknowledgeStored(sequence, type == .puback ? .puback : .finished, session)
+                deliverer.acknowledgeStored(
+                    sequence, type == .puback ? .puback : .finished, session)
             } else if let share = session.pointee.cold?.share {
                 wasLeased = finishFlight(sequence, isRefused: isRefused, share, session)
             }
@@ -54,7 +55,7 @@ extension Worker {
                 reasonCode: .success)
         case .commitReceived(let sequence):
             services.recordPubrec(packetID, session)
-            acknowledgeStored(sequence, .received, session)
+            deliverer.acknowledgeStored(sequence, .received, session)
         case .releaseUnknown:
             services.sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
@@ -175,7 +176,7 @@ extension Worker {
             session.pointee.windows.queue.isEmpty
                 || session.pointee.cold?.share?.isolationTicks ?? 0 == 0
         {
-            sendWaiting(stored, session)
+            deliverer.sendWaiting(stored, session)
             guard stored.waiting.isEmpty else { return }
         }
         while !session.pointee.windows.queue.isEmpty {

@@ -106,7 +106,7 @@ extension Worker {
         if let firstStored {
             let last = firstStored + UInt64(count - 1)
             if count > 1 { session.pointee.stored?.finish(firstStored..<last) }
-            acknowledgeStored(last, .puback, session)
+            deliverer.acknowledgeStored(last, .puback, session)
         }
         sendQueued(session)
         return count

@@ -213,7 +213,7 @@ extension Worker {
                 session.pointee.windows.pacer.recordSent(bytes: packets.count, now: now)
             }
             services.output.wrote(packets.count, messages: count, session)
-            checkOutput(session)
+            deliverer.checkOutput(session)
         }
         metrics.publishesOut &+= UInt64(count &* receivers.count)
         metrics.bytesOut &+= UInt64(packets.count &* receivers.count)

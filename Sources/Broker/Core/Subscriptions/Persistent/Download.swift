@@ -43,7 +43,7 @@ final class Download {
     var isListed = false
     /// A client may acknowledge as soon as it has the header. That takes effect when the download
     /// ends, because it deletes the stored message.
-    var earlyAcknowledgement: Worker.StoredAcknowledgement?
+    var earlyAcknowledgement: Deliverer.StoredAcknowledgement?
 
     init(_ record: HeldRecord, key: UInt64, sequence: UInt64, session: SessionRef) {
         self.key = key

@@ -82,7 +82,7 @@ extension Worker {
         finishConnect(
             session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }
-        grantCredit(session, restarts: true)
+        deliverer.grantCredit(session, restarts: true)
         restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
         resume(result.unfinishedReplays, session)

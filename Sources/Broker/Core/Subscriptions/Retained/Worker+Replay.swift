@@ -118,7 +118,7 @@ extension Worker {
             if outcome != nil {
                 // The message was not stored, so a live copy of it is not a duplicate.
                 stored.replayed.cancel(copy.topic)
-                replayedVersions.forget(replayKey(copy.topic, session))
+                deliverer.replayedVersions.forget(deliverer.replayKey(copy.topic, session))
             }
             stored.depthEstimate.refuse(copy.size, isFull: isFull, rest: replaysMax(session))
             resumeReplays(session)
@@ -539,7 +539,7 @@ extension Worker {
         } else {
             var delivery = delivery
             delivery.isReplay = true
-            deliver(&message, delivery, to: session)
+            deliverer.deliver(&message, delivery, to: session)
         }
     }
 
@@ -552,26 +552,6 @@ extension Worker {
         defer { copy.release() }
         MessageRecord.markAsCopy(of: version, copy.mutableBytes)
         return services.share(copy.bytes, tenant)
-    }
-
-    /// Whether a live message has already been sent in a replay, or is outdated by one. A message
-    /// that arrives while the client is subscribing is recorded, because the replay may find it.
-    func wasReplayed(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
-        let flags = session.pointee.flags
-        let isSubscribing = flags.contains(.replays) || session.pointee.pause.isFor(.busy)
-        guard isSubscribing || !replayedVersions.isEmpty else { return false }
-        if !session.pointee.windows.isStored, isOutdated(message, session) { return true }
-        let isKnown = replayedVersions.recordLive(
-            replayKey(message, session), version: message.retainVersion, qos: qos.rawValue,
-            now: now)
-        if isKnown { return true }
-        // Do not record the message for a slow client, which may not be sent it.
-        if isSubscribing, !flags.contains(.outputFull) {
-            let note = LiveRetainedVersion(version: message.retainVersion, qos: qos.rawValue)
-            services.replays.recordLive(
-                note, topicHash: services.hash.hash(message.topicName), session)
-        }
-        return false
     }
 
     /// Whether this retained message, or a newer one on its topic, was delivered live while the
@@ -591,19 +571,10 @@ extension Worker {
             return false
         }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
-        replayedVersions.note(
-            replayKey(message, session), version: version, qos: qos.rawValue,
+        deliverer.replayedVersions.note(
+            deliverer.replayKey(message, session), version: version, qos: qos.rawValue,
             start: task.subscriptionStart(now: services.messageTime), now: now)
         return false
-    }
-
-    func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
-        replayKey(services.hash.hash(message.topicName), session)
-    }
-
-    func replayKey(_ topic: UInt64, _ session: SessionHandle) -> UInt64 {
-        topic
-            &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 
     /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large

@@ -457,10 +457,10 @@ extension Worker {
         {
             return false
         }
-        frames.removeAll()
-        isFanOut = false
+        deliverer.frames.removeAll()
+        deliverer.isFanOut = false
         if delivery.qos == .atMostOnce {
-            deliver(&message, delivery, to: session)
+            deliverer.deliver(&message, delivery, to: session)
             return true
         }
         let record = message.record()
@@ -470,7 +470,7 @@ extension Worker {
                 && services.tenants.queuePolicy(session.pointee.tenant).accepts(
                     session, adding: record.count)
         guard hasRoom else { return false }
-        guard permitsDelivery(message, delivery.qos, session) else { return true }
+        guard deliverer.permitsDelivery(message, delivery.qos, session) else { return true }
         if session.pointee.flags.contains(.metersFanOut), services.exceedsFanOut(message, session) {
             return true
         }
@@ -479,7 +479,7 @@ extension Worker {
             membership: membership, sequence: 0, qos: delivery.qos, record: record)
         send(&message, delivery, flight, share, session)
         if !session.pointee.windows.queue.isEmpty {
-            delayPublisherIfNearlyFull(message, session)
+            deliverer.delayPublisherIfNearlyFull(message, session)
         }
         return true
     }
@@ -516,7 +516,7 @@ extension Worker {
         if session.pointee.windows.isStored {
             let packetID = share.nextLeasedID()
             delivery.packetID = packetID
-            guard write(&message, delivery, to: session) else {
+            guard deliverer.write(&message, delivery, to: session) else {
                 return services.groupAcknowledgements.finish(flight)
             }
             share.leased[packetID] = flight
@@ -526,7 +526,7 @@ extension Worker {
         }
         let sequence = session.pointee.windows.outbound.next
         delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
-        guard write(&message, delivery, to: session) else {
+        guard deliverer.write(&message, delivery, to: session) else {
             session.pointee.windows.cancelNewestOutbound()
             return services.groupAcknowledgements.finish(flight)
         }

@@ -51,7 +51,8 @@ extension Worker {
             if waited >= group.acknowledgementTimeout {
                 reportIsolatedLease(of: membership, share)
                 let text = "it has not acknowledged a message within the ackTimeout of the "
-                return disconnectSlowConsumer(session, because: EventCause(text + group.subject))
+                return deliverer.disconnectSlowConsumer(
+                    session, because: EventCause(text + group.subject))
             }
             let interval = AcknowledgementDeadline.interval(for: group.acknowledgementTimeout)
             next = min(next ?? interval, interval)

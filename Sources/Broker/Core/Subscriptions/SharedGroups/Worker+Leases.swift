@@ -85,7 +85,7 @@ extension Worker {
         if delivery.qos == .atMostOnce, !mustTake {
             entry.record.withUnsafeBytes { record in
                 var message = Message(record: record, tenant: session.pointee.tenant)
-                deliver(&message, delivery, to: session)
+                deliverer.deliver(&message, delivery, to: session)
             }
             guard entry.sequence != 0 else { return }
             membership.finishedCount += 1
@@ -188,12 +188,12 @@ extension Worker {
             record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
         let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
         if lease.qos == .atMostOnce {
-            deliver(&message, delivery, to: session)
+            deliverer.deliver(&message, delivery, to: session)
             return services.groupAcknowledgements.add(
                 lease.membership, lease.sequence, .acknowledged)
         }
         guard let share = session.pointee.cold?.share,
-            permitsDelivery(message, lease.qos, session)
+            deliverer.permitsDelivery(message, lease.qos, session)
         else {
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             return
@@ -202,8 +202,8 @@ extension Worker {
         let flight = SharedInFlightMessage(
             membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
             record: lease.record)
-        frames.removeAll()
-        isFanOut = false
+        deliverer.frames.removeAll()
+        deliverer.isFanOut = false
         send(&message, delivery, flight, share, session)
     }
 
@@ -328,8 +328,9 @@ extension Worker {
         let key = membership.routingKey
         guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else { return false }
         membership.marks.insert(.held)
-        proposeHeld(
-            acknowledging.held.add(.member(membership), in: range, &services.timers, now: now))
+        deliverer.proposeHeld(
+            deliverer.acknowledging.held.add(
+                .member(membership), in: range, &services.timers, now: now))
         return true
     }
 

@@ -55,7 +55,7 @@ extension StreamReaders {
             subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
             isReplay: true)
         let isAcknowledged = delivery.qos != .atMostOnce
-        worker.isFanOut = false
+        worker.deliverer.isFanOut = false
         let firstSequence = session.pointee.windows.outbound.next
         offer(page, subscription, session) { message in
             guard !session.pointee.flags.contains(.outputHeld),
@@ -64,7 +64,7 @@ extension StreamReaders {
             if isAcknowledged {
                 delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
             }
-            if worker.write(&message, delivery, to: session) { return .taken }
+            if worker.deliverer.write(&message, delivery, to: session) { return .taken }
             if isAcknowledged { session.pointee.windows.cancelNewestOutbound() }
             return .lost
         }
@@ -140,7 +140,7 @@ extension StreamReaders {
                 &message, item, keyLevel: subscription.stored.cursor.layout.keyLevel,
                 hasProperties: hasProperties, withOthers: withOthers, in: &scratch)
         else {
-            worker.countOversize(message, session)
+            worker.deliverer.countOversize(message, session)
             return .lost
         }
         return take(&message)
@@ -168,8 +168,8 @@ extension StreamReaders {
                     || insert.messageCount <= messagesMax
                         && insert.bytes.count < min(bytesMax, Self.feedBytesMax)
             else { return .refused }
-            guard worker.fits(message, identifiers, session) else {
-                worker.countOversize(message, session)
+            guard worker.deliverer.fits(message, identifiers, session) else {
+                worker.deliverer.countOversize(message, session)
                 return .lost
             }
             insert.beginMessage(

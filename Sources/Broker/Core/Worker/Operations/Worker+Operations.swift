@@ -70,7 +70,7 @@ extension Worker {
         case .insert(let task): handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
-            services.withSession(ref) { acknowledged(received, finished, statuses, $0) }
+            services.withSession(ref) { deliverer.acknowledged(received, finished, statuses, $0) }
         case .outboxPut(let ref, let serial):
             services.withSession(ref) {
                 outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0)
@@ -94,9 +94,9 @@ extension Worker {
             if !isDone { services.retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
             if !isDone { services.withSession(ref) { resumedReleaseFailed($0) } }
-        case .slice(let download): sliceRead(download, isDone ? result.array : [])
+        case .slice(let download): deliverer.sliceRead(download, isDone ? result.array : [])
         case .retain(let task): retainDone(task, completion.status, result)
-        case .retainedCheck(let check): retainedChecked(check, result, isDone: isDone)
+        case .retainedCheck(let check): deliverer.retainedChecked(check, result, isDone: isDone)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }

@@ -29,7 +29,7 @@ extension Worker {
             case .routeRemoval(let vacated): removeRoute(vacated)
             case .departure(let task): depart(task)
             case .replacedWill(let task): queryReplacedWill(task)
-            case .slice(let download): resume(download)
+            case .slice(let download): deliverer.resume(download)
             case .replay(let task): replayAgain(task)
             case .outboxPut(let ref, let serial, let pause):
                 acknowledgeLater(serial, pause: pause, ref)

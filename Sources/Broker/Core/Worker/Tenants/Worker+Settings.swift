@@ -58,7 +58,7 @@ extension Worker {
     /// Returns false if the update must be retried.
     private func applySettings(_ session: SessionHandle) -> Bool {
         guard refreshSessionSettings(session) else { return false }
-        if session.pointee.phase == .live { resumeOutput(session) }
+        if session.pointee.phase == .live { deliverer.resumeOutput(session) }
         return true
     }
 
@@ -116,6 +116,6 @@ extension Worker {
         session.pointee.flags.set(.metersFanOut, to: fanOut != 0 && !isStored)
         session.pointee.flags.set(.metersOutput, to: output != 0 || hasMeteredQueue)
         if session.pointee.pause.isFor(.bandwidth) { services.inputDue(session) }
-        if session.pointee.flags.contains(.outputHeld) { outputDue(session) }
+        if session.pointee.flags.contains(.outputHeld) { deliverer.outputDue(session) }
     }
 }

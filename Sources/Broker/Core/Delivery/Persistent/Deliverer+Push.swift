@@ -6,7 +6,7 @@ import Policy
 
 /// Receives the entries that a leader pushes from a persistent session's queue, sends them to the
 /// client, and grants credit for more.
-extension Worker {
+extension Deliverer {
     /// Grants the inbox leader credit to push, sized so that everything pushed can be sent at once.
     func grantCredit(_ session: SessionHandle, restarts: Bool) {
         guard let message = credit(session, restarts: restarts) else { return }
@@ -14,9 +14,11 @@ extension Worker {
         // A grant that is lost with a leader is repeated during the next leader's owner resync. If
         // a leader has already run a resync, send the grant there, because the worker that handled
         // the attach may no longer be the leader.
-        let leader = services.cluster.resyncLeader(at: key, client)
+        let leader = services.cluster.resyncLeader(at: key, services.client)
         _ = key.withRawSpan { key in
-            client.send(.inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer) {
+            services.client.send(
+                .inboxCredit, .inbox, key: key, to: leader, sendBuffer: services.sendBuffer
+            ) {
                 message.encode(into: &$0)
             }
         }
@@ -66,7 +68,7 @@ extension Worker {
     func receivePush(_ bytes: RawSpan, from sender: WorkerAddress) {
         let message = bytes.withUnsafeBytes { PushedEntries($0) }
         guard let message else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         receive(message, nil, from: sender)
@@ -76,7 +78,7 @@ extension Worker {
     /// send it immediately share one copy of its record.
     func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
         guard let (record, messages) = bytes.withUnsafeBytes({ PushedEntries.shared($0) }) else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         // Smaller records are copied into the output instead of being shared.
@@ -117,7 +119,7 @@ extension Worker {
             let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in
                 if entry.sequence == 0, !isInOrder {
-                    metrics.deliveriesLost &+= 1
+                    services.metrics.deliveriesLost &+= 1
                     return true
                 }
                 guard stored.take(entry) else { return true }
@@ -217,7 +219,7 @@ extension Worker {
         let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
         var isReturned = false
         if let mark, !isOvertaken {
-            isReturned = returnIfDenied(&message, entry, mark: mark, session)
+            isReturned = services.callUp { $0.returnIfDenied(&message, entry, mark: mark, session) }
         }
         let isSent =
             !isOvertaken && !isReturned && permitsDelivery(message, qos, session)

@@ -1,7 +1,8 @@
 import MQTT
 import Policy
 
-extension Worker {
+/// Checks each message for a client that may not read all of its subscribed topics.
+extension Deliverer {
     /// Whether a message may be delivered to this client. Checked only if a rule denies some of its
     /// subscribed topics, or while sessions are being re-authorized.
     @inline(__always)
@@ -14,7 +15,7 @@ extension Worker {
             return true
         }
         if authorizeDelivery(message, qos, session) { return true }
-        services.isolation.recordDenial(of: message, to: session, now: now)
+        services.isolation.recordDenial(of: message, to: session, now: services.now)
         services.drop(.noSubPermission, message, session)
         return false
     }
@@ -30,7 +31,7 @@ extension Worker {
             accessChecker.authorizeDelivery(of: $0, qos, session)
         }
         guard mayReadStream else {
-            recordStreamLoss(of: message, session)
+            services.callUp { $0.recordStreamLoss(of: message, session) }
             return false
         }
         return origin.inner.withUnsafeBytes {

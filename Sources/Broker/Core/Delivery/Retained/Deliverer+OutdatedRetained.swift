@@ -11,7 +11,7 @@ import Retain
 ///   [5 replayed] [4 live]    4 is skipped if it precedes the only subscription of its topic
 ///   [5 live] [4 replayed]    4 is skipped; a later connection has to ask the store
 /// ```
-extension Worker {
+extension Deliverer {
     /// Returns the start of a subscription that began after this live message was published, and
     /// whose replay has found a newer one.
     private func laterSubscription(than message: borrowing Message, _ session: SessionHandle)
@@ -22,7 +22,7 @@ extension Worker {
                 than: message.retainVersion, replayKey(message, session)),
             message.publishedAt < start.time,
             // A stream's history is old too, and looks like live messages.
-            !readsStreams(session)
+            !services.callUp({ $0.readsStreams(session) })
         else { return nil }
         return start
     }
@@ -85,7 +85,7 @@ extension Worker {
         // The complement keeps these entries apart from those of replays.
         let key = ~replayKey(message, session)
         if message.retainVersion != 0 {
-            replayedVersions.note(key, version: message.retainVersion, qos: 0, now: now)
+            replayedVersions.note(key, version: message.retainVersion, qos: 0, now: services.now)
         }
         guard copied != 0, replayedVersions.newer(than: copied, key) != nil else { return nil }
         let check = RetainedCheck(.replayedCopy(version: copied), message, session.ref)
@@ -94,7 +94,7 @@ extension Worker {
     }
 
     private func sendQuery(for check: RetainedCheck, _ session: SessionHandle) -> Bool {
-        guard client.canRetryQuery else { return false }
+        guard services.client.canRetryQuery else { return false }
         let name = services.sessionName(session)
         switch check.subject {
         case .replayedCopy:
@@ -122,7 +122,7 @@ extension Worker {
                 if sendQuery(for: check, session) { return }
                 check.verdict = .send
             }
-            sendQueued(session)
+            services.callUp { $0.sendQueued(session) }
         }
     }
 
@@ -164,5 +164,34 @@ extension Worker {
         }
         stored.sentThrough = max(stored.sentThrough, entry.sequence)
         finishStored(entry.sequence, size: entry.size, session)
+    }
+
+    /// Whether a live message has already been sent in a replay, or is outdated by one. A message
+    /// that arrives while the client is subscribing is recorded, because the replay may find it.
+    func wasReplayed(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
+        let flags = session.pointee.flags
+        let isSubscribing = flags.contains(.replays) || session.pointee.pause.isFor(.busy)
+        guard isSubscribing || !replayedVersions.isEmpty else { return false }
+        if !session.pointee.windows.isStored, isOutdated(message, session) { return true }
+        let isKnown = replayedVersions.recordLive(
+            replayKey(message, session), version: message.retainVersion, qos: qos.rawValue,
+            now: services.now)
+        if isKnown { return true }
+        // Do not record the message for a slow client, which may not be sent it.
+        if isSubscribing, !flags.contains(.outputFull) {
+            let note = LiveRetainedVersion(version: message.retainVersion, qos: qos.rawValue)
+            services.replays.recordLive(
+                note, topicHash: services.hash.hash(message.topicName), session)
+        }
+        return false
+    }
+
+    func replayKey(_ message: borrowing Message, _ session: SessionHandle) -> UInt64 {
+        replayKey(services.hash.hash(message.topicName), session)
+    }
+
+    func replayKey(_ topic: UInt64, _ session: SessionHandle) -> UInt64 {
+        topic
+            &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
 }

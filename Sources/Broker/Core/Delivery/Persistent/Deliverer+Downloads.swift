@@ -8,7 +8,7 @@ import Policy
 ///
 /// The packet's header is written as usual, and its payload fills a gap in the output. The
 /// session's later entries wait meanwhile.
-extension Worker {
+extension Deliverer {
     /// Returns nil if the entry is sent in one piece: it is small, widely shared, not kept in the
     /// queue, or its client has just acknowledged as much.
     @inline(never)
@@ -16,9 +16,9 @@ extension Worker {
         -> Download?
     {
         guard entry.flags.qos > 0, !Download.isCheap(block),
-            sendBuffer.versions.active.downloadsInSlices,
+            services.sendBuffer.versions.active.downloadsInSlices,
             block.count + services.output.unsentCount(session)
-                > session.pointee.windows.pacer.windowBytes(at: now),
+                > session.pointee.windows.pacer.windowBytes(at: services.now),
             Message(record: entry.record, tenant: session.pointee.tenant).payload.count
                 >= WorkerLimits.sharedPayloadMin
         else { return nil }
@@ -98,7 +98,7 @@ extension Worker {
     /// has room.
     func reviewDownloads() {
         guard !downloads.isEmpty || !pinnedRecords.isEmpty else { return }
-        let shares = services.nodeLoad.shares(limits)
+        let shares = services.nodeLoad.shares(services.limits)
         var freed = 0
         for download in downloads.reversed() {
             if let session = services.find(download.session) {
@@ -115,7 +115,7 @@ extension Worker {
         }
     }
 
-    package var pinnedRecordCount: Int { pinnedRecords.count }
+    var pinnedRecordCount: Int { pinnedRecords.count }
 
     /// Returns the bytes that become free.
     private func review(_ download: Download, hasRoom: Bool, _ session: SessionHandle) -> Int {
@@ -131,8 +131,8 @@ extension Worker {
             hasRoom
             || pinnedRecords.admit(
                 download, of: session.pointee.tenant,
-                bytesMax: limits.memory / PinnedRecords.limitDivisor / host.workers,
-                &services.output.memory)
+                bytesMax: services.limits.memory / PinnedRecords.limitDivisor
+                    / services.host.workers, &services.output.memory)
         return download.recordIdle(isMemoryFull: isFull, hasRoom: mayKeep)
     }
 
@@ -150,24 +150,25 @@ extension Worker {
         if pinnedRecords.contains(download.key) { return 0..<download.size }
         let added =
             services.sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
-        return mayCache(added, session.pointee.tenant, services.nodeLoad.shares(limits))
+        return mayCache(added, session.pointee.tenant, services.nodeLoad.shares(services.limits))
             ? 0..<download.size : download.nextRead
     }
 
     // MARK: Reading
 
     func readSlice(of download: Download, _ session: SessionHandle) {
-        guard !download.isReading, services.storageReads.begin(download.size, session, now: now)
+        guard !download.isReading,
+            services.storageReads.begin(download.size, session, now: services.now)
         else {
             return
         }
         let name = services.sessionName(session)
         let mayReadAll =
             pinnedRecords.contains(download.key)
-            || services.nodeLoad.shares(limits).hasRoom(forResponse: download.size)
+            || services.nodeLoad.shares(services.limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
-            sendBuffer.versions.active.hasSliceQueries
+            services.sendBuffer.versions.active.hasSliceQueries
             ? .slice(
                 name, sequence: download.sequence, offset: UInt32(part.lowerBound),
                 count: UInt32(part.count))
@@ -213,14 +214,15 @@ extension Worker {
             return resume(download)
         }
         let cause = EventCause("a message was removed from the queue while it was being sent")
-        closeConnection(session, .disconnect(.serverBusy(reason: cause.text)), because: cause)
+        services.closeConnection(
+            session, .disconnect(.serverBusy(reason: cause.text)), because: cause)
     }
 
     /// Continues whatever a persistent session's output has waited for.
     func resumeStoredOutput(_ session: SessionHandle) {
         guard session.pointee.phase == .live, let stored = session.pointee.stored else { return }
         if let download = stored.download { return continueDownload(download, session) }
-        sendQueued(session)
+        services.callUp { $0.sendQueued(session) }
         if session.pointee.phase == .live { renewCredit(stored, session) }
     }
 }

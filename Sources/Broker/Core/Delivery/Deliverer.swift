@@ -1,0 +1,27 @@
+import Base
+
+/// Writes messages to one session at a time, and commits the acknowledgements of persistent ones.
+///
+/// It owns the encoded frames of the current message, the downloads, the pushes to sinks and the
+/// held acknowledgements. It calls `WorkerServices` and `AccessChecker`. It calls `UpperLayers` when
+/// a client has room again, and for messages that came from a group or a stream.
+///
+/// Confined to the worker's loop. Bounded by the sessions' windows and credit.
+final class Deliverer {
+    let services: WorkerServices
+    let accessChecker: AccessChecker
+    var frames = FrameCache()
+    /// The current message has several receivers, so its encoded frames are worth sharing.
+    var isFanOut = false
+    var acknowledging = AcknowledgingSessions()
+    /// The downloads that have bytes in memory. Their sessions' credit bounds them.
+    var downloads: [Download] = []
+    var pinnedRecords = PinnedRecords()
+    var sinkPushes = ConnectorPushes()
+    var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)
+
+    init(_ services: WorkerServices, _ accessChecker: AccessChecker) {
+        self.services = services
+        self.accessChecker = accessChecker
+    }
+}
