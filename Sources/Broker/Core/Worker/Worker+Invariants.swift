@@ -9,8 +9,8 @@ extension Worker {
         var findings = Findings()
         checkSessions(&findings)
         checkPauses(&findings)
-        lines.checkInvariants(&findings)
-        fanOuts.checkInvariants(&findings)
+        router.lines.checkInvariants(&findings)
+        router.fanOuts.checkInvariants(&findings)
         services.largePackets.checkInvariants(&findings)
         var sentences = findings.sentences
         host.forEachMachine { range, machine in
@@ -25,23 +25,23 @@ extension Worker {
     package func leftovers() -> [String] {
         var findings = Findings()
         findings.expectNone(services.sessions.count, "connections")
-        findings.expectNone(trackers.count, "tracked publishes")
-        findings.expectNone(fanOuts.count, "fan-out queues")
+        findings.expectNone(router.trackers.count, "tracked publishes")
+        findings.expectNone(router.fanOuts.count, "fan-out queues")
         findings.expectNone(deliverer.downloads.count, "downloads")
         for owner in pauseOwners {
             findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
         }
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
         connecting.findLeftovers(&findings)
-        departures.findLeftovers(&findings)
+        router.departures.findLeftovers(&findings)
         uploads.findLeftovers(&findings)
         services.largePackets.findLeftovers(&findings)
-        lines.findLeftovers(&findings)
+        router.lines.findLeftovers(&findings)
         readProgress.findLeftovers(&findings)
-        fanOuts.stored.findLeftovers(&findings)
-        awaited.findLeftovers(&findings)
-        deferred.findLeftovers(&findings)
-        pausedPublishers.findLeftovers(&findings)
+        router.fanOuts.stored.findLeftovers(&findings)
+        router.awaited.findLeftovers(&findings)
+        router.deferred.findLeftovers(&findings)
+        router.pausedPublishers.findLeftovers(&findings)
         services.storageReads.findLeftovers(&findings)
         services.output.memory.findLeftovers(&findings)
         services.tenants.findLeftovers(&findings)
@@ -92,13 +92,13 @@ extension Worker {
         let uploading = uploads.pausedConnections + services.largePackets.pausedConnections
         return [
             (.memoryPressure, "memory", services.overload.slowed.all),
-            (.publishLine, "a publish line", lines.pausedConnections),
-            (.fanOutQueue, "a fan-out queue", fanOuts.pausedConnections),
+            (.publishLine, "a publish line", router.lines.pausedConnections),
+            (.fanOutQueue, "a fan-out queue", router.fanOuts.pausedConnections),
             (.turnShare, "the next turn", services.input.pausedForTurn),
             (.routeLookups, "route lookups", services.input.pausedForRoutes),
-            (.congestedRange, "a congested range", pausedPublishers.pausedForRanges),
+            (.congestedRange, "a congested range", router.pausedPublishers.pausedForRanges),
             (.mailBacklog, "a backlog of mail", services.input.mail.pausedConnections),
-            (.storedFanOut, "a stored fan-out", fanOuts.stored.pausedConnections),
+            (.storedFanOut, "a stored fan-out", router.fanOuts.stored.pausedConnections),
             (.subscriptionChange, "a subscription change", changing),
             (.largePacket, "a large packet", uploading),
         ]

@@ -24,7 +24,7 @@ extension Worker {
             }
         }
         if !isWhole { metrics.damagedFrames &+= 1 }
-        if routeLease.isReviewDue { reviewRouteLeases() }
+        if router.routeLease.isReviewDue { router.reviewRouteLeases() }
         drainCompletions()
     }
 
@@ -46,17 +46,17 @@ extension Worker {
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: services.completions)
             hasRangeUpdates = true
-            routeLease.requestReview()
+            router.routeLease.requestReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
         case .rangeReport: receiveRangeReport(body, from: sender)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
-        case .routePatch: routing.catchUp()
+        case .routePatch: router.routing.catchUp()
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
-        case .cacheLeaseGrant: receiveCacheLeaseGrant(body, from: sender)
-        case .cacheInvalidation: receiveCacheInvalidation(body, from: sender)
+        case .cacheLeaseGrant: router.receiveCacheLeaseGrant(body, from: sender)
+        case .cacheInvalidation: router.receiveCacheInvalidation(body, from: sender)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
         case .clusterView:
             host.receive(kind, body, from: sender, now: now)
@@ -75,20 +75,20 @@ extension Worker {
         case .streamResponse: client.receiveStreamResponse(body, sendBuffer, now: now)
         case .inboxPush: deliverer.receivePush(body, from: sender)
         case .inboxPushShared: deliverer.receiveSharedPush(body, from: sender)
-        case .outboxReady: receiveOutboxReady(body)
+        case .outboxReady: router.receiveOutboxReady(body)
         case .intentReady: receiveIntentReady(body)
         case .ownerEvict: receiveEvict(body, from: sender)
         case .inboxDropped: receiveDropped(body)
         case .groupPush: receiveGroupPush(body)
         case .inboxCommand: receiveLeaderCommand(body)
-        case .memberRoom: receiveMemberRoom(body, from: sender)
+        case .memberRoom: router.receiveMemberRoom(body, from: sender)
         case .outboxOutcome: receiveOutboxOutcome(body)
-        case .isolation: receiveIsolation(body, from: sender)
-        case .delivery: receiveDelivery(body, from: sender)
-        case .deliveryDone: receiveDeliveryDone(body, from: sender)
-        case .deliveryReturned: receiveDeliveryReturned(body, from: sender)
-        case .deliveryDeferred: receiveDeliveryDeferred(body, from: sender)
-        case .deliveryFinished: receiveDeliveryFinished(body, from: sender)
+        case .isolation: router.receiveIsolation(body, from: sender)
+        case .delivery: router.receiveDelivery(body, from: sender)
+        case .deliveryDone: router.receiveDeliveryDone(body, from: sender)
+        case .deliveryReturned: router.receiveDeliveryReturned(body, from: sender)
+        case .deliveryDeferred: router.receiveDeliveryDeferred(body, from: sender)
+        case .deliveryFinished: router.receiveDeliveryFinished(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
         case .flapping: flapping.receiveFlapReport(body)

@@ -74,4 +74,11 @@ extension Worker {
     package var pinnedRecordCount: Int { deliverer.pinnedRecordCount }
 
     package func outputDrained(_ index: Int32) { deliverer.outputDrained(index) }
+
+    // MARK: PublishRouter
+
+    package var groupReturns: GroupReturnTable {
+        _read { yield router.groupReturns }
+        _modify { yield &router.groupReturns }
+    }
 }

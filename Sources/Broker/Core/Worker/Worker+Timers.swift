@@ -52,7 +52,7 @@ extension Worker {
     /// two kinds.
     private func handleTimer(_ due: DueTimer) -> Bool {
         switch TimerKind(rawValue: due.kind) {
-        case .outbox: retryOutboxes()
+        case .outbox: router.retryOutboxes()
         case .access: authorizationTimedOut(due.token)
         case .loginExpiry:
             services.withSession(SessionRef(token: due.token)) { loginExpiryTimerFired($0) }
@@ -71,22 +71,22 @@ extension Worker {
             for publisher in services.overload.slowed.takeDue(&services.timers, now: now) {
                 services.withSession(publisher) { services.resumeInput($0, from: .memoryPressure) }
             }
-        case .routeLease: refuseUnleased()
+        case .routeLease: router.refuseUnleased()
         case .cleanDelays:
             services.withSession(SessionRef(token: due.token)) { deliverer.checkDelays($0) }
-        case .storedDelays: storedDelaysTimerFired(due.token)
-        case .diversion: diversionTimerFired(due.token)
-        case .delayReview: reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
-        case .sourceSurvey: survey.timerFired(&seenSources)
+        case .storedDelays: router.storedDelaysTimerFired(due.token)
+        case .diversion: router.diversionTimerFired(due.token)
+        case .delayReview: router.reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
+        case .sourceSurvey: router.survey.timerFired(&router.seenSources)
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
         case .streams: streams?.tick()
         case .sharedReplays: storeSharedReplays()
-        case .readAhead: resumeBlockedSubscribers()
+        case .readAhead: router.resumeBlockedSubscribers()
         case .outboxOutcome:
-            services.withSession(SessionRef(token: due.token)) { outcomeTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) { router.outcomeTimerFired($0) }
         case .earlierWill:
-            services.withSession(SessionRef(token: due.token)) { queryEarlierWill($0) }
+            services.withSession(SessionRef(token: due.token)) { router.queryEarlierWill($0) }
         case .input:
             services.withSession(SessionRef(token: due.token)) { services.inputTimerFired($0) }
         case .output:

@@ -30,6 +30,7 @@ package final class Worker {
     let services: WorkerServices
     let accessChecker: AccessChecker
     let deliverer: Deliverer
+    let router: PublishRouter
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -54,54 +55,13 @@ package final class Worker {
     var packetOrder = PacketOrder()
 
     var evictions = EvictionQueue()
-    var departures = Departures()
-
-    // Incoming publishes.
-    var publisherNames = PublisherNames()
-    var run = RepeatedPublishCache()
-    let packetIDOffsets = PacketIDOffsets()
-    /// A copy of the forwarded properties, if they are not contiguous in their packet.
-    var gathered = ByteWriter(capacity: 256)
-    /// The topic name of the current publish, if it uses a topic alias.
-    var aliasTopic = ByteWriter(capacity: 256)
-
-    var routing: RouteResolver
-    var routeLease: RouteLease
-    var lines = PublishLines()
-
-    // Fan-out and delivery.
-    var trackers = PublishTrackerTable()
-
-    var merging = MergeTable()
-    var awaited = AwaitedDeliveries()
-    /// Messages with many receivers, which are delivered in slices; see `Worker+FanOutSlices`.
-    var fanOuts: FanOutQueues
-    /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
-    /// while `fanOuts` is not empty.
-    var sliceAbove: Int
-    var deferred = DeferredDeliveries()
-    var seenSources: SeenSources
-    let survey: SourceSurvey
-
-    var storedBackpressure = StoredBackpressure()
-    var pausedPublishers = PausedPublishers()
-
-    /// A buffer that is reused for each message, and empty between messages.
-    var receiverList: [StoredReceiver] = []
 
     var readProgress = ReadProgress()
-    /// One queue for each publisher whose outbox this worker fans out.
-    var outboxQueues: OutboxDispatchQueues
-    var wills: WillDispatch
 
     // Streams.
     var streams: StreamReaders?
 
-    // Shared groups.
-    var groupOrder: GroupOrder
     var groupMembers = GroupMemberTable()
-
-    package var groupReturns = GroupReturnTable()
 
     /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
     var localPages = TenantRotation<ReplayTask>()
@@ -114,17 +74,7 @@ package final class Worker {
         services = WorkerServices(port: port, options: options, parts: parts)
         accessChecker = AccessChecker(services)
         deliverer = Deliverer(services, accessChecker)
-        routing = RouteResolver(
-            address: options.address, patches: options.routePatches, seed: options.seed)
-        routeLease = RouteLease(isClustered: options.isClustered)
-        fanOuts = FanOutQueues(options.fanOut)
-        sliceAbove = options.fanOut.receiversAtOnce
-        groupOrder = GroupOrder(hash: services.hash)
-        wills = WillDispatch(startedAt: services.messageTime)
-        seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
-        survey = SourceSurvey(services)
-        outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)
-
+        router = PublishRouter(services, accessChecker, deliverer)
         uploads = Uploads(options.load)
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
@@ -134,7 +84,6 @@ package final class Worker {
         admin.worker = self
         rebalancer.worker = self
         flapping.worker = self
-        services.client.splitter = self
         accessChecker.reviewQueueScreen(for: nil)
         startBalancer()
     }
@@ -153,7 +102,7 @@ package final class Worker {
     /// Call it for every input, after that has been read and before it is passed in. Otherwise a
     /// PUBLISH could miss a subscription whose SUBACK has preceded it.
     package func beginTurn(now: Instant, wallTime: WallTime) {
-        routing.catchUp()
+        router.routing.catchUp()
         guard services.clock.advance(now: now, wallTime: wallTime) else { return }
         accessChecker.noticeChangedRules()
         events.history.milliseconds = wallTime.milliseconds
@@ -184,9 +133,9 @@ package final class Worker {
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         if services.draining.mayHaveWork { drainSome() }
         let isAnnouncing = !services.cluster.ownerScans.isEmpty && continueOwnerScans()
-        let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
-        let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
-        resumeYielded()
+        let isFanningOut = !router.fanOuts.isEmpty && router.advanceFanOuts()
+        let isStoring = router.fanOuts.stored.windows.hasWaiters && router.advanceStoredFanOuts()
+        router.resumeYielded()
         let hasMore =
             host.turn(now: now, wallTime: wallTime, steadyTime: services.clock.steadyTime)
             || isAuthorizing
@@ -201,26 +150,27 @@ package final class Worker {
         if services.replays.hasChanges { keepChangedReplays() }
         streams?.advance()
         flushAcknowledgements()
-        sendDeliveryDone()
+        router.sendDeliveryDone()
         if !deliverer.sinkPushes.isEmpty { deliverer.sinkPushes.flush(to: services.port) }
         if events.hasOverflows { services.reportOverflows() }
         if services.cleanBackpressure.hasOverflowed { deliverer.endSlowConsumers() }
-        if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
-        if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
-        if seenSources.wantsSurvey { survey.add(&seenSources) }
-        if routing.hasNewTopics { queryNewTopics() }
-        if client.unlogged.nextDeadline <= now { reviewUnlogged() }
-        if !departures.isEmpty { advanceDepartures() }
+        if router.groupOrder.hasFreedOutboxes { router.advanceFreedOutboxes() }
+        if services.cleanBackpressure.hasDue { router.sendDueAcknowledgements() }
+        if router.seenSources.wantsSurvey { router.survey.add(&router.seenSources) }
+        if router.routing.hasNewTopics { router.queryNewTopics() }
+        if client.unlogged.nextDeadline <= now { router.reviewUnlogged() }
+        if !router.departures.isEmpty { router.advanceDepartures() }
         client.flush(sendBuffer, now: now)
         deliverer.acknowledging.endTurn()
         if services.tenants.hasUnpublishedUsage { services.publishUsage() }
         services.output.settleAll()
         if services.output.memory.isDue { services.publishMemory() }
         return hasMore || isReplaying || !services.operations.refusedInserts.isEmpty
-            || canResumeRouteWaiters
-            || pausedPublishers.waitForRanges && pausedPublishers.hasRangeWithRoom(in: client)
+            || router.canResumeRouteWaiters
+            || router.pausedPublishers.waitForRanges
+                && router.pausedPublishers.hasRangeWithRoom(in: client)
             || !evictions.isEmpty && evictions.needsTurn(services.sessions, now: now)
-            || groupOrder.hasFreedOutboxes
+            || router.groupOrder.hasFreedOutboxes
     }
 
     /// The time at which `endTurn` must be called even if no event occurs.
@@ -235,10 +185,10 @@ package final class Worker {
                 services.storageReads.nextDeadline(now: now)),
             pageQueries.nextDeadline(now: now),
             min(
-                fanOuts.stored.windows.nextDeadline(now: now),
+                router.fanOuts.stored.windows.nextDeadline(now: now),
                 connecting.nextDeadline(now: now)),
             min(
-                departures.nextDeadline,
+                router.departures.nextDeadline,
                 host.nextDeadline(now: now, steadyTime: services.clock.steadyTime)))
     }
 }

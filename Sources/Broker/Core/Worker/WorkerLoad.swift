@@ -23,11 +23,11 @@ extension Worker {
     package var load: WorkerLoad {
         var load = WorkerLoad()
         load.sessions = services.sessions.count
-        load.trackers = trackers.count
-        load.fanOuts = fanOuts.count
+        load.trackers = router.trackers.count
+        load.fanOuts = router.fanOuts.count
         load.operations = services.operations.count
-        load.queries = routing.openQueryCount
-        load.parkedBytes = lines.byteCount
+        load.queries = router.routing.openQueryCount
+        load.parkedBytes = router.lines.byteCount
         load.subscriptions = Int(metrics.subscriptions)
         return load
     }

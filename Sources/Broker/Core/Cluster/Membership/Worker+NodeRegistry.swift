@@ -57,7 +57,7 @@ extension Worker {
         services.port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()
         services.updateDrainState()
-        reviewRepair()
+        router.reviewRepair()
         registerOwnAddress()
         registerOwnZoneAndRole()
         registerOwnVersions()

@@ -44,17 +44,18 @@ extension Worker {
     /// and its sessions are gone. Shared-group messages that may go to another member are returned
     /// to their groups.
     private func forgetDeliveries(of node: NodeID) {
-        let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
-        metrics.deliveriesLost &+= UInt64(lost.count { $0.tracker != departures.roundTracker })
+        let lost = router.awaited.removeAll(from: node) + router.deferred.removeAll(to: node)
+        metrics.deliveriesLost &+= UInt64(
+            lost.count { $0.tracker != router.departures.roundTracker })
         for block in sendBuffer.blocks where block.address.node == node {
             block.hasDeliveries = false
         }
         client.unlogged.forget(node, now: now)
         admin.peerLost(node)
-        groupOrder.forgetMembers(of: node)
+        router.groupOrder.forgetMembers(of: node)
         for one in lost {
-            if let message = one.message { returnToGroup(message, of: one.tracker) }
-            fanOutLegDone(one.tracker)
+            if let message = one.message { router.returnToGroup(message, of: one.tracker) }
+            router.fanOutLegDone(one.tracker)
         }
     }
 
@@ -120,10 +121,10 @@ extension Worker {
                 announce(owner(session), of: session, wanted)
                 // The previous leader may have finished the fan-out of this session's QoS 2
                 // publishes without reporting the outcome.
-                queryOutcome(session)
+                router.queryOutcome(session)
             case .finish(let wanted):
                 // These include the connections that closed before the scan reached them.
-                for owner in departures.owners { announce(owner, wanted) }
+                for owner in router.departures.owners { announce(owner, wanted) }
                 claimLeases(wanted)
                 regrantGroups(isTimer: false)
                 let done = OwnerResyncDone(

@@ -57,6 +57,6 @@ extension Worker {
         guard let ranges = try? RangeMapMessage.decode(body) else { return }
         host.receive(.remoteRanges, body, from: sender, now: now)
         if client.learn(ranges, now: now) { hasRangeUpdates = true }
-        routeLease.requestReview()
+        router.routeLease.requestReview()
     }
 }

@@ -12,13 +12,6 @@ extension Worker {
         services.cluster.isRegisteringVersions = isProposed
     }
 
-    /// Until the node registry arrives, a process that has started assumes the oldest version.
-    var knowsActiveVersion: Bool {
-        if sendBuffer.versions.active == sendBuffer.versions.supported.newest { return true }
-        if services.options.isClustered { return host.isKnown }
-        return services.options.versions == nil || host.nodeRegistry.activeVersion != nil
-    }
-
     /// A standalone node has no record. It registers only to choose its first version.
     private var needsToRegisterVersions: Bool {
         let registry = host.nodeRegistry

@@ -61,8 +61,9 @@ extension Worker {
             "\($0.store) range \($0.number)"
         }
         let groups =
-            groupReturns.isEmpty
-            ? "" : ", and for room in the inboxes of \(groupReturns.groupCount) shared groups"
+            router.groupReturns.isEmpty
+            ? ""
+            : ", and for room in the inboxes of \(router.groupReturns.groupCount) shared groups"
         return
             "\(services.sessions.count) clients and \(services.operations.count) pending operations"
             + (ranges.isEmpty ? "" : ", including some on " + ranges.joined(separator: ", "))
@@ -76,8 +77,9 @@ extension Worker {
         guard isDraining, services.sessions.count == 0, !host.clusterView.isNeeded else {
             return false
         }
-        return services.operations.count == 0 && groupReturns.isEmpty && fanOuts.stored.isEmpty
-            && departures.isEmpty
+        return services.operations.count == 0 && router.groupReturns.isEmpty
+            && router.fanOuts.stored.isEmpty
+            && router.departures.isEmpty
             || isPendingWorkFutile
     }
 

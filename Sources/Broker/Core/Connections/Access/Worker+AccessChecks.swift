@@ -77,7 +77,8 @@ extension Worker {
         case .delayed(let check):
             check.verdict = authorization.verdicts[0]
             guard let (task, tenant) = check.waiter.take() else { return }
-            isOutboxHome(task.publisher) ? startDelayed(task, tenant) : putBack(task)
+            router.isOutboxHome(task.publisher)
+                ? router.startDelayed(task, tenant) : router.putBack(task)
         }
     }
 

@@ -165,8 +165,8 @@ extension Worker {
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
         if command != nil || DepartureTask.isNeeded(for: session) {
             let task = DepartureTask(session, owner(session), command)
-            departures.add(task)
-            depart(task)
+            router.departures.add(task)
+            router.depart(task)
         } else if session.pointee.flags.contains(.owned) {
             services.release(services.sessionName(session), session.pointee.ownerEpoch)
         }

@@ -199,7 +199,7 @@ extension Worker {
     /// accepted either way.
     private func keepWill(_ will: WillMessage, _ session: SessionHandle) {
         if ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
-            || will.topic.withUnsafeBytes({ isDelayed($0, session) })
+            || will.topic.withUnsafeBytes({ router.isDelayed($0, session) })
         {
             return dropWill(will, .invalidTopic, session)
         }

@@ -34,7 +34,7 @@ extension Worker {
             services.subscribing.wait(.packet(session.ref), of: tenant, now: now)
             return true
         }
-        guard hasUnroutedPublishes(session.pointee.publisherHash),
+        guard router.hasUnroutedPublishes(session.pointee.publisherHash),
             services.beginYield(session, for: .subscriptionChange)
         else {
             return false
@@ -69,7 +69,7 @@ extension Worker {
     private func resumeOrderedInput() {
         for waiting in packetOrder.takeWaiting() {
             guard let session = services.find(waiting) else { continue }
-            if hasUnroutedPublishes(session.pointee.publisherHash) {
+            if router.hasUnroutedPublishes(session.pointee.publisherHash) {
                 packetOrder.wait(waiting)
             } else {
                 services.resumeInput(session, from: .subscriptionChange)
@@ -79,15 +79,16 @@ extension Worker {
 
     private func reviewLargePackets() {
         let resumed = services.largePackets.review(
-            now: now, committing: max(client.largeBatchBytes(at: now), fanOuts.stored.largeBytes),
+            now: now,
+            committing: max(client.largeBatchBytes(at: now), router.fanOuts.stored.largeBytes),
             fits: services.mayStartLarge,
             isBusy: { publisher in
                 guard let session = services.find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0
-                    || hasUnroutedPublishes(session.pointee.publisherHash)
+                    || router.hasUnroutedPublishes(session.pointee.publisherHash)
             })
-        if fanOuts.stored.hasCommitting {
-            fanOuts.stored.reviewCommitting(client, now: now)
+        if router.fanOuts.stored.hasCommitting {
+            router.fanOuts.stored.reviewCommitting(client, now: now)
             services.largePackets.requestReview(now: now)
         }
         for waiting in resumed {

@@ -11,8 +11,8 @@ extension Worker {
     ) -> Int {
         let session = services.sessions[index]
         session.pointee.lastReceived = now
-        publisherNames.session = nil
-        run.end()
+        router.publisherNames.session = nil
+        router.run.end()
         services.input.beginReading(index)
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
@@ -66,7 +66,7 @@ extension Worker {
                 if mustWait(header, session) { return offset }
                 last = offset
                 let passed =
-                    passBatch(
+                    router.passBatch(
                         PublishBatchStart(
                             header: header, offset: offset, packetSizeMax: limit,
                             yieldsAt: yieldsAt), span, session)
@@ -182,17 +182,17 @@ extension Worker {
     private func handleLive(
         _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) throws(DecodeFault) {
-        if header.type == .publish, run.isOpen, !services.overload.isShedding,
+        if header.type == .publish, router.run.isOpen, !services.overload.isShedding,
             let packet = PublishPacket.decode(
-                header, bytes, session.pointee.windows.version, like: run.first)
+                header, bytes, session.pointee.windows.version, like: router.run.first)
         {
-            return handleRepeated(packet, header, bytes, session)
+            return router.handleRepeated(packet, header, bytes, session)
         }
         switch header.type {
         case .publish:
             let options = decodeOptions(session)
             let packet = try PublishPacket.decode(header, bytes, options)
-            handlePublish(packet, header, bytes, session)
+            router.handlePublish(packet, header, bytes, session)
         case .puback, .pubrec, .pubrel, .pubcomp:
             let packet = try AckPacket.decode(header, bytes, decodeOptions(session))
             recordWindow(session)
@@ -229,7 +229,7 @@ extension Worker {
         case .auth:
             let packet = try AuthPacket.decode(header, bytes, options)
             // Re-authentication may change the client's permissions.
-            run.end()
+            router.run.end()
             handleAuth(packet, session)
         case .connect, .connack, .suback, .unsuback, .pingresp:
             // A second CONNECT is a protocol error [MQTT-3.1.0-2]. Only a server sends the other

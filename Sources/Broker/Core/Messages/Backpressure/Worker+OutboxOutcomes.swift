@@ -1,68 +1,6 @@
-import Base
 import Inbox
-import KV
-import MQTT
-import Policy
 
-/// Delays the PUBREC for a publisher with a persistent session until its outbox has fanned the
-/// message out, so that QoS 2 publishes are slowed and rejected in the same way as QoS 1.
-///
-/// The inbox sends each outcome once. The connection queries the outcome if it has not arrived
-/// after a while, if the leader has changed, or if the client has redelivered the message after a
-/// reconnect.
 extension Worker {
-    /// Waits for the outcome of a publish that the outbox stores under `sequence` (0 if the
-    /// sequence is not known).
-    func awaitOutcome(serial: UInt32, sequence: UInt64, _ session: SessionHandle) {
-        guard let stored = session.pointee.stored else { return }
-        stored.outcomes.add(serial: serial, sequence: sequence)
-        if sequence == 0 { queryOutcome(session) }
-        stored.outcomes.armTimer(token: session.token, &services.timers, now: now)
-    }
-
-    /// Handles a QoS 2 publish that the client first sent on an earlier connection. The client may
-    /// not have received its PUBREC, so the publish waits for the outcome like a new one.
-    func awaitRedelivered(_ packetID: UInt16, _ session: SessionHandle) {
-        _ = session.pointee.windows.releaseInbound(packetID)
-        guard
-            let serial = session.pointee.windows.openInbound(
-                packetID: packetID, qos: .exactlyOnce, readAt: LatencyMetrics.stamp(now))
-        else { return }
-        awaitOutcome(serial: serial, sequence: 0, session)
-    }
-
-    func outcomeTimerFired(_ session: SessionHandle) {
-        guard let stored = session.pointee.stored else { return }
-        if stored.outcomes.timerFired() { queryOutcome(session) }
-        stored.outcomes.armTimer(token: session.token, &services.timers, now: now)
-    }
-
-    /// Queries the outcome of the oldest waiting publish. PUBRECs are sent in order, so no later
-    /// publish could be acknowledged first.
-    func queryOutcome(_ session: SessionHandle) {
-        guard let stored = session.pointee.stored, !stored.outcomes.isQueryInFlight,
-            let serial = stored.outcomes.oldestSerial,
-            let packetID = session.pointee.windows.inbound.packetID(of: serial)
-        else { return }
-        let name = services.sessionName(session)
-        stored.outcomes.isQueryInFlight = services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), .outboxOutcome(session.ref, serial: serial),
-            InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
-    }
-
-    func handleOutcomeResponse(
-        _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: SessionHandle
-    ) {
-        guard let stored = session.pointee.stored else { return }
-        stored.outcomes.isQueryInFlight = false
-        guard let outcome else { return }
-        guard outcome.state != .pending else {
-            return stored.outcomes.setSequence(outcome.sequence, of: serial)
-        }
-        if stored.outcomes.remove(serial: serial) { complete(serial, outcome, session) }
-        if session.pointee.phase == .live { queryOutcome(session) }
-    }
-
     func receiveOutboxOutcome(_ body: RawSpan) {
         guard let (token, outcome) = body.withUnsafeBytes({ OutboxOutcome.decode(message: $0) })
         else {
@@ -72,18 +10,14 @@ extension Worker {
         // The response to the outbox put may have arrived in the same mail, so process it first.
         drainCompletions()
         services.withSession(SessionRef(token: token)) { session in
-            if outcome == .willsPublished { return handleEarlierWill(outcome, session) }
+            if outcome == .willsPublished { return router.handleEarlierWill(outcome, session) }
             guard let stored = session.pointee.stored,
                 let serial = stored.outcomes.remove(sequence: outcome.sequence)
             else { return }
-            complete(serial, outcome, session)
+            router.complete(serial, outcome, session)
             if stored.outcomes.isOldestSequenceUnknown, session.pointee.phase == .live {
-                queryOutcome(session)
+                router.queryOutcome(session)
             }
         }
-    }
-
-    private func complete(_ serial: UInt32, _ outcome: OutboxOutcome, _ session: SessionHandle) {
-        finishPublish(serial, outcome.state == .refused ? .queueFull : .success, session)
     }
 }

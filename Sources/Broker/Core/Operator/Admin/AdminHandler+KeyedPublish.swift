@@ -18,7 +18,7 @@ extension AdminHandler {
         guard !services.nodeLoad.isDiskFull else { return respond(ticket, .refused(.storageFull)) }
         var record: [UInt8] = []
         if let delayed = delayCommand(publish.message, tenant) {
-            guard worker.admitsDelayed(delayed, tenant, .none) else {
+            guard worker.router.admitsDelayed(delayed, tenant, .none) else {
                 return respond(ticket, .refused(.quotaExceeded))
             }
             record = delayed.outboxEntry

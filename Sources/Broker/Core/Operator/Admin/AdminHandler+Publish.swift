@@ -10,12 +10,12 @@ extension AdminHandler {
         guard services.failedBatches.admits(ticket) else { return respond(ticket, .refused(.busy)) }
         guard let tenant = admit(publish, ticket) else { return }
         if let command = delayCommand(publish.message, tenant) {
-            guard worker.admitsDelayed(command, tenant, .admin(ticket)) else { return }
-            return worker.store(command, tenant, .admin(ticket))
+            guard worker.router.admitsDelayed(command, tenant, .admin(ticket)) else { return }
+            return worker.router.store(command, tenant, .admin(ticket))
         }
         withMessage(publish.message, tenant, keepsStamps: publish.keepsStamps) { message in
             message.series = PublishSeries(ticket: ticket).rawValue
-            worker.publish(&message, .admin(ticket))
+            worker.router.publish(&message, .admin(ticket))
         }
     }
 

@@ -80,7 +80,8 @@ extension AdminHandler {
         let isProposed = services.client.map[.inbox].contains {
             services.client.hasPendingCommand(in: $0.id, proposedBy: moment)
         }
-        return isProposed || worker.fanOuts.stored.hasMessages(queuedBy: moment) ? .pending : .done
+        return isProposed || worker.router.fanOuts.stored.hasMessages(queuedBy: moment)
+            ? .pending : .done
     }
 
     private func listReaders(

@@ -605,7 +605,8 @@ extension Worker {
         let message = Message(record: record.bytes, tenant: tenant, block: record)
         services.inserts.begin(
             tenant: services.tenants.name(of: tenant), source: nil,
-            expiry: message.remainingSeconds(services.messageTime), terms: insertTerms(tenant))
+            expiry: message.remainingSeconds(services.messageTime),
+            terms: router.insertTerms(tenant))
         var byBatch: [ObjectIdentifier: [ReplayedCopy]] = [:]
         for copy in copies {
             copy.clientID.withUnsafeBytes { clientID in
@@ -623,7 +624,7 @@ extension Worker {
             let insert = InsertTask(tracker: nil, tenant: tenant, receivers: batch.receivers)
             insert.replay = byBatch[ObjectIdentifier(batch)] ?? copies
             // `mayStore` has admitted each of the copies.
-            if !propose(batch, insert, mayExceedLimits: true) {
+            if !router.propose(batch, insert, mayExceedLimits: true) {
                 services.operations.refusedInserts.append(insert)
             }
         }

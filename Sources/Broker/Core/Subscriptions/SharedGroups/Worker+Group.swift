@@ -108,8 +108,8 @@ extension Worker {
             let membership = share.membership(filter: filter)
         else { return }
         share.remove(membership)
-        announceRoom(share)
-        announce(.backlogEnded, to: share.backlog.takeNotified())
+        router.announceRoom(share)
+        router.announce(.backlogEnded, to: share.backlog.takeNotified())
         // Its keys must not move while the client works on their messages.
         if membership.hasKeys(services.options) {
             share.keepLeases(of: membership)
@@ -162,8 +162,8 @@ extension Worker {
         for membership in share.memberships { membership.isForcedOut = isForced }
         groupMembers.remove(session.ref)
         reportIsolatedLeases(share, session)
-        announceRoom(share)
-        announce(.backlogEnded, to: share.backlog.takeNotified())
+        router.announceRoom(share)
+        router.announce(.backlogEnded, to: share.backlog.takeNotified())
         // Return the messages in the order in which they were sent.
         var runs = share.takeRuns()
         for sequence in share.flights.keys.sorted() {
@@ -192,7 +192,7 @@ extension Worker {
     func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
         guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
         if flight.sequence == 0 {
-            returnToGroup(GroupReturn(flight))
+            router.returnToGroup(GroupReturn(flight))
         } else if countIfExpired(flight.record) {
             services.groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
         } else {
@@ -202,7 +202,9 @@ extension Worker {
     }
 
     private func endFlight(_ flight: SharedInFlightMessage) {
-        if flight.sequence == 0, flight.qos == .atLeastOnce { returnToGroup(GroupReturn(flight)) }
+        if flight.sequence == 0, flight.qos == .atLeastOnce {
+            router.returnToGroup(GroupReturn(flight))
+        }
         flight.record.release()
     }
 
@@ -211,7 +213,8 @@ extension Worker {
         var sequence = run.first
         func giveBack(_ message: inout Message) {
             if session.pointee.windows.outbound.phase(of: sequence) == .awaitsPuback {
-                returnToGroup(GroupReturn(group: run.membership.group, record: message.record()))
+                router.returnToGroup(
+                    GroupReturn(group: run.membership.group, record: message.record()))
             }
             sequence += 1
         }
@@ -223,68 +226,6 @@ extension Worker {
             EncodedPublishBatch(run.block.bytes).forEach(session.pointee.tenant, giveBack)
         }
         run.block.release()
-    }
-
-    func returnToGroup(_ task: GroupReturn) {
-        metrics.groupReturns &+= 1
-        sendReturns(groupReturns.append(task))
-    }
-
-    private func finish(_ task: GroupReturn, of queue: GroupReturnQueue) {
-        groupReturns.finish(task, of: queue)
-        if let completion = task.step?.finishOne() { services.propose(completion) }
-    }
-
-    /// Sends as many returned messages as the group's inbox may take now.
-    func sendReturns(_ queue: GroupReturnQueue) {
-        guard queue.beginRound() else { return }
-        while let task = queue.next() {
-            if !put(task) { finish(task, of: queue) }
-        }
-        groupReturns.removeIfDone(queue)
-    }
-
-    /// Stores a returned message in its group's inbox. Returns false if the message was dropped, in
-    /// which case no response follows.
-    private func put(_ task: GroupReturn) -> Bool {
-        if task.step?.dropsMessage(for: task.group.clientID) == true { return false }
-        var message = Message(
-            record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
-        guard let tenant = services.tenants.register(tenantOf: message) else { return false }
-        message.tenant = tenant
-        if message.qos == .exactlyOnce, task.source == nil {
-            task.source = OutboxSource(
-                identity: services.random.next(), origin: services.epoch.rawValue, sequence: 1)
-        }
-        let origin = PublishOrigin.group(task)
-        var progress = FanOutProgress(origin: origin, waits: true)
-        // Without a tag, an ordered group would spread one publisher's messages over its members.
-        let isOrdered =
-            InboxKeys.isOrderedGroup(task.group.clientID)
-            && sendBuffer.versions.active.tagsOrderedMembers
-        let tag = isOrdered ? MemberTag(keyHash: message.publisherHash) : .none
-        storeForGroup(&message, task.group.clientID, origin, &progress, tag: tag)
-        return progress.tracker != nil
-    }
-
-    /// Call it if the insert of a publish has found no inbox for its group.
-    @inline(never)
-    func foundNoGroup(_ tracker: TrackerRef) {
-        guard case .group(let task) = trackers[tracker].pointee.origin else { return }
-        task.step?.recordEnd(of: task.group.clientID)
-    }
-
-    /// Handles the outcome of returning a message to its group.
-    func finishReturn(_ task: GroupReturn, _ outcome: PublishOutcome) {
-        guard let queue = groupReturns[task.group] else { return }
-        switch outcome {
-        case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
-            finish(task, of: queue)
-        // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
-        // and QoS 2 has a source.
-        case .refused, .unknown: if queue.refuse(task) { services.retryLater(.returns(queue)) }
-        }
-        sendReturns(queue)
     }
 
     // MARK: Credit
@@ -465,7 +406,7 @@ extension Worker {
         }
         let record = message.record()
         let hasRoom =
-            canSendNow(session)
+            router.canSendNow(session)
             || mayQueue
                 && services.tenants.queuePolicy(session.pointee.tenant).accepts(
                     session, adding: record.count)
@@ -484,17 +425,11 @@ extension Worker {
         return true
     }
 
-    func canSendNow(_ session: SessionHandle) -> Bool {
-        session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull) && !services.isOutputBlocked(session)
-            && session.pointee.stored?.waiting.isEmpty != false
-    }
-
     func send(
         _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
         _ share: ShareState, _ session: SessionHandle
     ) {
-        guard canSendNow(session) else {
+        guard router.canSendNow(session) else {
             flight.record.retain()
             services.output.memory.recordEnqueued(flight.record, session.pointee.tenant)
             session.pointee.windows.enqueue(
@@ -533,7 +468,7 @@ extension Worker {
         if flight.sequence != 0 {
             share.flights[sequence] = flight
         } else if flight.qos == .atLeastOnce {
-            keep(
+            router.keep(
                 SharedInFlightBatch(
                     membership: flight.membership, first: sequence, count: 1,
                     block: flight.record, isRecord: true), share, session)
@@ -544,21 +479,12 @@ extension Worker {
         }
     }
 
-    /// Keeps sent messages for the group until the member has acknowledged them. Once their size
-    /// reaches the queue's byte limit, further messages go to other members.
-    @inline(__always)
-    func keep(_ run: SharedInFlightBatch, _ share: ShareState, _ session: SessionHandle) {
-        share.append(run)
-        let policy = services.tenants.queuePolicy(session.pointee.tenant)
-        if share.runBytes >= policy.sharedBytesMax { share.refreshIsFull(session, policy) }
-    }
-
     /// Releases the kept messages that the member has acknowledged. `count` is the number of new
     /// acknowledgements.
     func endRuns(_ count: Int, _ share: ShareState, _ session: SessionHandle) {
         share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
         if share.backlog.isAnnounced, !share.backlog.exists(session, now: now) {
-            announce(.backlogEnded, to: share.backlog.takeNotified())
+            router.announce(.backlogEnded, to: share.backlog.takeNotified())
         }
         if session.pointee.flags.contains(.sharesFull) {
             share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))

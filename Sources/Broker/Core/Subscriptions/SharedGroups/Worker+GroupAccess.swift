@@ -76,7 +76,7 @@ extension Worker {
             } else if isUnlogged {
                 // The inbox must know of the restriction before it chooses a member again.
                 grantGroupCredit(membership, session)
-                returnUnlogged(record, membership.group.clientID)
+                router.returnUnlogged(record, membership.group.clientID)
             } else {
                 membership.restriction.refuse(entry.sequence)
                 services.groupAcknowledgements.mark(membership)
@@ -108,15 +108,15 @@ extension Worker {
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
         guard session.pointee.flags.contains(.checksDelivery),
-            !entry.flags.isRedelivery || qos == .atLeastOnce, !groupReturns.isOverLimit,
+            !entry.flags.isRedelivery || qos == .atLeastOnce, !router.groupReturns.isOverLimit,
             let membership = session.pointee.cold?.share?.membership(mark: mark),
             !mayRead(message, qos, membership, session)
         else { return false }
         if entry.sequence == 0 {
             grantGroupCredit(membership, session)
-            returnUnlogged(entry.record, membership.group.clientID)
+            router.returnUnlogged(entry.record, membership.group.clientID)
         } else {
-            returnToGroup(GroupReturn(group: membership.group, record: message.record()))
+            router.returnToGroup(GroupReturn(group: membership.group, record: message.record()))
         }
         return true
     }

@@ -19,7 +19,7 @@ extension Worker {
                 task.source = OutboxSource(identity: message.identity, origin: 1, sequence: 1)
             }
             record.release()
-            returnToGroup(task)
+            router.returnToGroup(task)
         }
     }
 

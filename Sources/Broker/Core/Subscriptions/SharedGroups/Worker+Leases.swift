@@ -178,7 +178,7 @@ extension Worker {
             let tenant = services.tenants.register(tenantOf: message)
         else { return false }
         message.tenant = tenant
-        dropBeforeReceivers(.expired, message, 1, because: DropReason.expired.cause)
+        router.dropBeforeReceivers(.expired, message, 1, because: DropReason.expired.cause)
         return true
     }
 
@@ -222,7 +222,7 @@ extension Worker {
         guard let slot = services.tenants.register(tenantOf: message) else { return }
         services.inserts.begin(
             tenant: membership.group.tenant, source: source,
-            expiry: message.remainingSeconds(services.messageTime), terms: insertTerms(slot))
+            expiry: message.remainingSeconds(services.messageTime), terms: router.insertTerms(slot))
         membership.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
                 clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
@@ -235,7 +235,7 @@ extension Worker {
         services.inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease
-            if !propose(batch, task) { services.retryLater(.transfer(lease, incarnation)) }
+            if !router.propose(batch, task) { services.retryLater(.transfer(lease, incarnation)) }
         }
     }
 
@@ -257,10 +257,10 @@ extension Worker {
             // connection.
             guard let stored else { return }
             guard lease.record.count > stored.limits.bytesMax else { return wait(lease, stored) }
-            reportOverflow(task, 0, isOldest: false, 1)
+            router.reportOverflow(task, 0, isOldest: false, 1)
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .expired:
-            countStored(.expired, task, 1)
+            router.countStored(.expired, task, 1)
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
         case .duplicate, .storedDroppingOldest, .qos0NotQueued:
             // The client's queue did not grow, so no additional client acknowledgement will release

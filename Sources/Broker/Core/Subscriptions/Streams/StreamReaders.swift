@@ -235,7 +235,7 @@ final class StreamReaders {
                 subscription.awaitsStream = false
                 deliver(page, subscription, session)
             } else if InboxResult.status(of: result) == .noSession, !subscription.awaitsStream,
-                !worker.routeLease.isSuspended
+                !worker.router.routeLease.isSuspended
             {
                 // During a repair, a missing partition is about to be created again.
                 streamDeleted(subscription, session)

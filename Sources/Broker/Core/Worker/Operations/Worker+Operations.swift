@@ -5,38 +5,6 @@ import MQTT
 import Policy
 
 extension Worker {
-    /// Proposes a message for persistent sessions. `mayExceedLimits` means that its publisher will
-    /// be paused. A published message counts against its tenant's window, and pauses the
-    /// connection that is being read if the window is then full.
-    func propose(
-        _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false,
-        writeRecord: (inout ByteWriter) -> Void = { _ in }
-    ) -> Bool {
-        let isAccepted = services.submit(.insert(task)) { token in
-            InboxKeys.withRoutingKey(batch.bucket) { key in
-                client.propose(
-                    .inbox, key: key, token: token, now: now, mayExceedLimits: mayExceedLimits
-                ) { batch.write(into: &$0, writeRecord) }
-            }
-        }
-        // Replays and leases have their own flow control.
-        guard isAccepted, task.replay == nil, task.lease == nil else { return isAccepted }
-        task.charge = chargeStored(batch.weight, to: task.tenant)
-        return true
-    }
-
-    @inline(__always)
-    func chargeStored(_ weight: Int, to tenant: TenantSlot) -> WindowCharge {
-        let charge = fanOuts.stored.windows.charge(weight, to: tenant)
-        if !fanOuts.stored.windows.hasRoom(tenant), let reading = services.input.reading,
-            services.beginYield(services.sessions[reading], for: .storedFanOut)
-        {
-            let publisher = services.sessions[reading].ref
-            fanOuts.stored.windows.wait(.publisher(publisher), of: tenant, now: now)
-        }
-        return charge
-    }
-
     /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
         while !services.completions.isEmpty {
@@ -48,7 +16,7 @@ extension Worker {
             services.completions.removeAll()
         }
         // Their publishers must be stopped before they are read again.
-        if !services.operations.refusedInserts.isEmpty { failRefusedInserts() }
+        if !services.operations.refusedInserts.isEmpty { router.failRefusedInserts() }
     }
 
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
@@ -66,43 +34,48 @@ extension Worker {
             resubscribeDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
-        case .match(let batch): handleMatchResponse(batch, completion, result)
-        case .insert(let task): handleInsertResponse(task, completion.status, result)
+        case .match(let batch): router.handleMatchResponse(batch, completion, result)
+        case .insert(let task): router.handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
             let statuses = isDone ? BatchResult.decode(result.array) : nil
             services.withSession(ref) { deliverer.acknowledged(received, finished, statuses, $0) }
         case .outboxPut(let ref, let serial):
             services.withSession(ref) {
-                outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0)
+                router.outboxPutDone(serial, isDone ? .decode(result.array) : nil, $0)
             }
         case .pubrel(let ref, let packetID):
-            services.withSession(ref) { released(packetID, isDone: isDone, $0) }
+            services.withSession(ref) { router.released(packetID, isDone: isDone, $0) }
         case .outboxOutcome(let ref, let serial):
             services.withSession(ref) {
-                handleOutcomeResponse(serial, .decode(response: result.array), $0)
+                router.handleOutcomeResponse(serial, .decode(response: result.array), $0)
             }
         case .earlierWill(let ref):
-            services.withSession(ref) { handleEarlierWill(.decode(response: result.array), $0) }
-        case .queueProgress(let delays): handleProgressResponse(delays, .decode(result.array))
+            services.withSession(ref) {
+                router.handleEarlierWill(.decode(response: result.array), $0)
+            }
+        case .queueProgress(let delays):
+            router.handleProgressResponse(delays, .decode(result.array))
         case .groupProgress(let diversion):
-            groupOrder.endQuery(of: diversion, .decode(result.array), &services.timers, now: now)
+            router.groupOrder.endQuery(
+                of: diversion, .decode(result.array), &services.timers, now: now)
         case .ownQueueProgress(let ref):
-            services.withSession(ref) { handleOwnQueueResponse(.decode(result.array), $0) }
-        case .isolation(let query): handleIsolationResponse(query, isDone ? result.array : nil)
-        case .sourceSurvey: survey.receive(isDone ? result.array : [])
+            services.withSession(ref) { router.handleOwnQueueResponse(.decode(result.array), $0) }
+        case .isolation(let query):
+            router.handleIsolationResponse(query, isDone ? result.array : nil)
+        case .sourceSurvey: router.survey.receive(isDone ? result.array : [])
         case .leaderCommand(let message):
             if !isDone { services.retryLater(.leaderCommand(message)) }
         case .resumedRelease(let ref):
-            if !isDone { services.withSession(ref) { resumedReleaseFailed($0) } }
+            if !isDone { services.withSession(ref) { router.resumedReleaseFailed($0) } }
         case .slice(let download): deliverer.sliceRead(download, isDone ? result.array : [])
-        case .retain(let task): retainDone(task, completion.status, result)
+        case .retain(let task): router.retainDone(task, completion.status, result)
         case .retainedCheck(let check): deliverer.retainedChecked(check, result, isDone: isDone)
         case .retainedMatch(let task): retainedPage(task, completion, result)
         case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
-        case .departure(let task): departed(task, isDone: isDone)
+        case .departure(let task): router.departed(task, isDone: isDone)
         case .groupJoin(let task, let entry):
             joined(task, entry, isDone ? InboxResult.status(of: result.array) : nil)
         case .groupLeave(let membership): groupLeft(membership, isDone: isDone)
@@ -119,21 +92,12 @@ extension Worker {
         case .routeRemoval(let vacated, var charge):
             services.subscribing.release(&charge)
             if !isDone { removeRouteLater(vacated) }
-        case .outboxDone(let task): outboxDoneCompleted(task, completion.status)
+        case .outboxDone(let task): router.outboxDoneCompleted(task, completion.status)
         case .delay(let command, let tenant, let origin, let charge):
             let status = InboxResult.status(of: result.array)
-            delayStored(command, tenant, origin, charge, completion.status, status)
+            router.delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach, .limits, .responseIgnored: break
         }
-    }
-
-    private func handleInsertResponse(
-        _ task: InsertTask, _ status: CompletionStatus, _ result: RawSpan
-    ) {
-        fanOuts.stored.windows.release(&task.charge)
-        let outcomes = status == .done ? InsertResult(result) : nil
-        if !task.joined.isEmpty { return joinedInsertsDone(task, status, outcomes) }
-        insertDone(task, status, outcomes)
     }
 
     private func handleAttachResponse(

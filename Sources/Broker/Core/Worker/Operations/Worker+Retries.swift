@@ -5,8 +5,8 @@ extension Worker {
         for work in services.operations.takeRetries(&services.timers, now: now) {
             switch work {
             case .returns(let queue):
-                if queue.retry(isUrgent: groupReturns.isOverLimit) {
-                    sendReturns(queue)
+                if queue.retry(isUrgent: router.groupReturns.isOverLimit) {
+                    router.sendReturns(queue)
                 } else {
                     services.retryLater(work)
                 }
@@ -27,13 +27,13 @@ extension Worker {
             case .subscription(let task, let positions): retryBusyFilters(task, positions)
             case .intents(let message): carryOut(IntentTask(message, isOwn: true))
             case .routeRemoval(let vacated): removeRoute(vacated)
-            case .departure(let task): depart(task)
-            case .replacedWill(let task): queryReplacedWill(task)
+            case .departure(let task): router.depart(task)
+            case .replacedWill(let task): router.queryReplacedWill(task)
             case .slice(let download): deliverer.resume(download)
             case .replay(let task): replayAgain(task)
             case .outboxPut(let ref, let serial, let pause):
-                acknowledgeLater(serial, pause: pause, ref)
-            case .outboxDone(let task): outboxFinished(task)
+                router.acknowledgeLater(serial, pause: pause, ref)
+            case .outboxDone(let task): router.outboxFinished(task)
             case .nodeLeft: proposeNodeLeft()
             case .leaderCommand(let message): services.propose(message)
             case .storedChange(let change):

@@ -1,0 +1,235 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import NodeAPI
+import Policy
+
+/// Fans out the messages of outboxes whose home is this worker: QoS 2 messages of persistent
+/// publishers, wills, and publishes made through the API.
+///
+/// Receivers deduplicate by the highest sequence that they have seen from a source. A source's
+/// messages are therefore fanned out strictly in order: the next one starts only after the inserts
+/// of the current one are proposed. A message that fails before that point is retried, and no later
+/// message overtakes it. A proposed insert waits for its range without a timeout, and a queue that
+/// has dropped a message drops it again in a repeated fan-out. Neither arrives behind newer ones.
+///
+/// If another node becomes leader of the outbox's range, messages that have not started here are
+/// left to that node. Fanning them out here as well could replace retained messages with older
+/// ones.
+extension PublishRouter {
+    /// Queues a message of a local outbox for fan-out, in source order.
+    func receiveOutboxReady(_ bytes: RawSpan) {
+        guard let ready = bytes.withUnsafeBytes({ OutboxReadyMessage.decode($0) }) else {
+            services.metrics.damagedFrames &+= 1
+            return
+        }
+        let source = ready.source
+        var lane = outboxQueues[source.identity] ?? OutboxDispatchQueue(origin: source.origin)
+        if lane.origin != source.origin { lane = OutboxDispatchQueue(origin: source.origin) }
+        // The inbox has resent the message. Either its fan-out is in progress, or it is complete
+        // and the completion was lost, or its outcome is unknown.
+        if source.sequence <= lane.lastSequence, lane.unknown.remove(source.sequence) == nil {
+            if !lane.unfinished.contains(source.sequence) {
+                let task = OutboxTask(publisher: ready.publisher, source: source)
+                task.isQueueFull = lane.queueFull.contains(source.sequence)
+                outboxFinished(task)
+            }
+            return
+        }
+        lane.add(ready)
+        outboxQueues.evictIdle(for: source.identity)
+        outboxQueues[source.identity] = lane
+        advanceOutbox(source.identity)
+    }
+
+    /// Starts the next message of a source, unless one is already in progress.
+    private func advanceOutbox(_ identity: UInt64) {
+        guard let next = outboxQueues[identity]?.next else { return }
+        guard isOutboxHome(next.publisher) else {
+            outboxQueues[identity]?.giveUpQueue()
+            return
+        }
+        outboxQueues[identity]?.start()
+        startOutbox(next)
+    }
+
+    func isOutboxHome(_ publisher: SessionName) -> Bool {
+        services.host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
+    }
+
+    private func startOutbox(_ ready: OutboxReadyMessage) {
+        let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
+        guard let name else {
+            services.metrics.damagedFrames &+= 1
+            return
+        }
+        let task = OutboxTask(publisher: ready.publisher, source: ready.source)
+        task.ready = ready
+        services.clock.settleDowntime()
+        // An earlier process may have begun this fan-out. The rules of an older version would
+        // choose other receivers, which cannot recognize the repetition.
+        guard knowsActiveVersion else {
+            CoverageMark.outboxAwaitsVersion.reach()
+            return putBack(task)
+        }
+        guard let tenant = services.tenants.register(name) else { return putBack(task) }
+        if let command = DelayCommand(outboxEntry: ready.record) {
+            return store(command, tenant, for: task)
+        }
+        // The message is acknowledged and stored, so it waits for space instead of being dropped. A
+        // will must not wait, because the publishes of its client's next connection follow it.
+        if !ready.isWill, services.nodeLoad.isDiskFull,
+            services.nodeLoad.reserve.isSpent || !services.backlogAllowance(tenant).admitsEveryQueue
+        {
+            return putBack(task)
+        }
+        if QueueRole(ready.publisher.clientID).holdsDelayedMessages {
+            return startDelayed(task, tenant)
+        }
+        let will = ready.isWill ? MessageEnvelope(ready.record) : nil
+        if will?.hasIdentity == true, !services.port.hasCurrentAccessRules { return putBack(task) }
+        if let node = will?.node,
+            !wills.announceFence(of: node, ready.willCause, services.host, services.sendBuffer)
+        {
+            return putBack(task)
+        }
+        ready.record.withUnsafeBytes { stored in
+            let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
+            var message = Message(record: record, tenant: tenant)
+            if let will {
+                if services.sendBuffer.versions.active.storesWillContext {
+                    // The stored will has the time of its CONNECT.
+                    let end = wills.endTime(
+                        on: will.node, ready.willCause, services.host, now: services.messageTime)
+                    task.connectionEndedAt = max(end, message.publishedAt)
+                }
+                message.publishedAt = services.messageTime
+                message.wallOffset = services.clock.wallOffset
+                guard admitWill(message, will, of: ready.publisher.clientID) else {
+                    finishOutbox(task, .noMatchingSubscribers)
+                    return outboxFannedOut(task)
+                }
+                return message.withStamps(
+                    services.tenants[tenant].pointee.settings.stamps, user: will.user
+                ) { publish(&$0, .outbox(task)) }
+            }
+            publish(&message, .outbox(task))
+        }
+    }
+
+    /// Authorizes and reports a will that is due. Returns false if the will is dropped.
+    private func admitWill(
+        _ message: borrowing Message, _ will: MessageEnvelope, of clientID: [UInt8]
+    ) -> Bool {
+        let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
+        let qos = Int(message.qos.rawValue)
+        switch accessChecker.verdict(onWill: message, will) {
+        case .allowed: break
+        case .failed where services.tenants[tenant].pointee.settings.bypassPermissionCheckError:
+            break
+        case .denied(let cause), .failed(let cause):
+            let reason = DropReason.noPubPermission
+            services.countDrop(reason, kind: .willDistError, tenant) {
+                services.record(tenant, clientID, because: EventCause(cause)) {
+                    .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
+                }
+            }
+            return false
+        }
+        services.events.report(.willDisted, tenant) {
+            services.record(tenant, clientID) {
+                .publish(.willDisted(topic: topic, qos: qos, size: size))
+            }
+        }
+        return true
+    }
+
+    /// Called when all inserts of the message are proposed. Starts the source's next message.
+    func outboxFannedOut(_ task: OutboxTask) {
+        let identity = task.source.identity
+        guard outboxQueues[identity]?.origin == task.source.origin else { return }
+        outboxQueues[identity]?.fannedOut(task.source.sequence)
+        advanceOutbox(identity)
+    }
+
+    /// Handles the outcome of an outbox message.
+    func finishOutbox(_ task: OutboxTask, _ outcome: PublishOutcome) {
+        if task.holdsLane {
+            outboxQueues[task.source.identity]?.fannedOut(task.source.sequence)
+            groupOrder.freeOutbox(task.source.identity)
+        }
+        switch outcome {
+        case .success, .noMatchingSubscribers, .queueFull:
+            outboxQueues[task.source.identity]?.unfinished.remove(task.source.sequence)
+            task.isQueueFull = outcome.reasonCode.isFailure
+            if task.isQueueFull {
+                outboxQueues[task.source.identity]?.queueFull.insert(task.source.sequence)
+            }
+            outboxFinished(task)
+        case .refused: putBack(task)
+        case .unknown:
+            // The inbox resends the message after its timeout. Receivers that already have it drop
+            // the duplicate.
+            outboxQueues[task.source.identity]?.giveUp(task.source.sequence)
+            services.metrics.outcomesUnknown &+= 1
+        }
+    }
+
+    /// Schedules a retry of the message, at its original position among the messages of its source.
+    func putBack(_ task: OutboxTask) {
+        let identity = task.source.identity
+        guard let ready = task.ready, outboxQueues[identity]?.origin == task.source.origin,
+            outboxQueues[identity]?.putBack(ready) == true
+        else { return }
+        outboxQueues.retries.append(identity, &services.timers, now: services.now)
+    }
+
+    /// Called at the end of the turn. Starts the messages that were waiting for their predecessor
+    /// to complete.
+    func advanceFreedOutboxes() {
+        for identity in groupOrder.takeFreedOutboxes() { advanceOutbox(identity) }
+    }
+
+    func retryOutboxes() {
+        let retries = outboxQueues.retries.takeDue(&services.timers, now: services.now)
+        for identity in retries {
+            outboxQueues[identity]?.resume()
+            advanceOutbox(identity)
+        }
+    }
+
+    /// Reports to the outbox's range that the message is complete. Until the range has applied
+    /// this, the message occupies a slot in the outbox's window.
+    func outboxFinished(_ task: OutboxTask) {
+        let command = OutboxDoneCommand(
+            tenant: task.publisher.tenant,
+            items: [
+                OutboxDoneCommand.Item(
+                    clientID: task.publisher.clientID, sequences: [task.source.sequence])
+            ], isQueueFull: task.isQueueFull,
+            origin: services.sendBuffer.versions.active.namesOutboxOrigins
+                ? task.source.origin : nil)
+        let isAccepted = services.propose(
+            .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
+        ) { InboxCommand.outboxDone(command).encode(into: &$0) }
+        if !isAccepted { services.retryLater(.outboxDone(task)) }
+    }
+
+    func outboxDoneCompleted(_ task: OutboxTask, _ status: CompletionStatus) {
+        // A command that was proposed still reaches its range, so it needs no retry.
+        if status == .unavailable { services.retryLater(.outboxDone(task)) }
+        if status == .done, task.isQueueFull {
+            outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
+        }
+    }
+
+    /// Until the node registry arrives, a process that has started assumes the oldest version.
+    var knowsActiveVersion: Bool {
+        if services.sendBuffer.versions.active == services.sendBuffer.versions.supported.newest {
+            return true
+        }
+        if services.options.isClustered { return services.host.isKnown }
+        return services.options.versions == nil || services.host.nodeRegistry.activeVersion != nil
+    }
+}

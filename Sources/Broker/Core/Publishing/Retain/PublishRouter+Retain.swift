@@ -1,0 +1,298 @@
+import Base
+import Inbox
+import KV
+import MQTT
+import NodeAPI
+import Policy
+import Retain
+
+/// Incoming retained messages. A message is first committed in its range and then matched against
+/// subscriptions. Every subscriber therefore sees the latest message, either by replay or live.
+///
+/// A publisher's retained messages are proposed without waiting for each other, because a lane
+/// applies them in order. Their results may arrive in any order.
+extension PublishRouter {
+    /// Commits a retained message that has just joined its line.
+    @inline(never)
+    func retain(_ message: inout Message, _ publish: WaitingPublish) {
+        let task = RetainTask(publish)
+        let topicKey = services.hash.hash(message.topicName, salt: UInt64(message.tenant.index))
+        let previous = lines.follow(with: publish, topicKey: topicKey)
+        if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
+            // The range may have forgotten the outbox, and would then replace a newer message.
+            MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
+            return endCommit(task, isRouted: true)
+        }
+        let tenant = services.tenants.name(of: message.tenant)
+        let topic = [UInt8](message.topicName)
+        let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
+        let expiry = message.remainingSeconds(services.messageTime)
+        var command = RetainCommandEncoder()
+        var will: WillCondition?
+        if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
+            MessageRecord.markAsWill(record.mutableBytes)
+            will = WillCondition(
+                publisherHash: message.publisherHash, endedAt: endedAt,
+                dispatchedAt: message.publishedAt)
+        } else if services.host.isClustered, source == nil, let reading = services.input.reading,
+            services.sessions.wills.isRetained(on: topic, by: services.sessions[reading]),
+            services.sendBuffer.versions.active.ordersRetainedWills
+        {
+            will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
+        }
+        if message.payload.isEmpty {
+            command.clear(tenant: tenant, topic: topic, source: source, will: will)
+        } else {
+            let isStatistic = ReservedTopics.isBrokerStatistic(topic)
+            if services.nodeLoad.isDiskFull,
+                !services.mayRetainOnFullDisk(task, isStatistic: isStatistic)
+            {
+                return retainRefused(task, .diskFull)
+            }
+            if !isStatistic {
+                if let resource = exceedsRetainRate(record.count, message.tenant) {
+                    task.exhausted = resource
+                    reportExhausted(resource, task)
+                    retainRefused(task, .retainRefused)
+                    return
+                }
+                reserveRetained(task, after: previous)
+            }
+            command.set(
+                tenant: tenant, topic: topic, record: RawSpan(_unsafeBytes: record.bytes),
+                expirySeconds: expiry ?? RetainCommandEncoder.never,
+                topicsMax: task.exhausted == .totalRetainTopics || task.isOnFullDisk ? 0 : .max,
+                bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
+                source: source, will: will)
+        }
+        let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
+        let accepted = services.propose(.retain, key, .retain(task)) {
+            $0.append(command.writer.bytes)
+        }
+        if !accepted {
+            task.releaseQuota(&services.tenants)
+            retainRefused(task, .storeError)
+        }
+    }
+
+    /// Meters a retained message. Returns the exhausted rate limit, if any.
+    private func exceedsRetainRate(_ size: Int, _ tenant: TenantSlot) -> ResourceType? {
+        guard services.take(.totalRetainedMessagesPerSeconds, 1, tenant) else {
+            return .totalRetainedMessagesPerSeconds
+        }
+        guard services.take(.totalRetainedBytesPerSecond, size, tenant) else {
+            return .totalRetainedBytesPerSecond
+        }
+        return nil
+    }
+
+    /// Reserves quota for a retained message until its range has accounted for it. If the quota is
+    /// exhausted, the message may only replace an existing retained message on its topic that is at
+    /// least as large.
+    private func reserveRetained(_ task: RetainTask, after previous: WaitingPublish?) {
+        let tenant = services.tenants[task.tenant]
+        // The message takes the place of the one before it, which has its own reservation.
+        let replaced = previous?.coveredBytes
+        if tenant.pointee.settings.totalRetainTopics != 0, replaced == nil {
+            if services.take(.totalRetainTopics, 1, task.tenant) {
+                task.reservedTopics = 1
+            } else {
+                task.exhausted = .totalRetainTopics
+            }
+        }
+        let growth = task.record.count - (replaced ?? 0)
+        if tenant.pointee.settings.totalRetainMessageSpaceBytes != 0, growth > 0 {
+            if services.take(.totalRetainMessageSpaceBytes, growth, task.tenant) {
+                task.reservedBytes = growth
+            } else {
+                task.exhausted = task.exhausted ?? .totalRetainMessageSpaceBytes
+            }
+        }
+        if task.exhausted == nil, !task.isOnFullDisk {
+            // Nobody repeats a will, and without it a device's status would stay "online".
+            let isSmallWill = task.isWill && task.record.count <= WorkerLimits.resumedWillBytesMax
+            if growth > 0, !isSmallWill, !services.backlogAllowance(task.tenant).hasDiskSpace {
+                task.exhausted = .totalRetainMessageSpaceBytes
+            } else if replaced == nil, !services.mayGrow(task.tenant) {
+                task.exhausted = .totalRetainTopics
+            }
+            task.isShareExhausted = task.exhausted != nil
+        }
+        guard task.exhausted == nil, !task.isOnFullDisk else { return }
+        task.publish.coveredBytes = task.record.count
+    }
+
+    private func reportExhausted(_ resource: ResourceType, _ task: RetainTask) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let publisher = message.publisher
+        services.events.report(.outOfTenantResource, task.tenant) {
+            services.record(
+                task.tenant, [UInt8](publisher),
+                because: task.isShareExhausted ? task.refusalCause : nil
+            ) {
+                .session(.outOfTenantResource(resource: resource))
+            }
+        }
+    }
+
+    /// Handles the result of a task's command, and then those of its `queryReplacedWill`.
+    func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
+        if task.replacedWill != nil {
+            let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
+            if isDue {
+                endCommit(task, isRouted: true)
+            } else {
+                services.retryLater(.replacedWill(task))
+            }
+            return
+        }
+        task.releaseQuota(&services.tenants)
+        switch status {
+        case .unknown:
+            reportRetainFailure(task)
+            if case .outbox = task.origin {
+                // Retry before any other message of the outbox. A later retry could replace a newer
+                // retained message.
+                finish(task.origin, .refused(.implementationSpecificError))
+            } else {
+                finish(task.origin, .unknown)
+            }
+            endCommit(task, isRouted: false)
+        case .unavailable: retainRefused(task, .storeError)
+        case .done:
+            let first = RetainResultDecoder.results(result)?.first
+            let code = first?.code ?? .malformed
+            if code == .kept, case .outbox(let outbox) = task.origin {
+                willOutdated(task, outbox)
+            } else if code.isDone {
+                if code != .overtaken { reportRetained(task, code) }
+                MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
+                let isRouted = !task.isRetainOnly
+                if !isRouted { finish(task.origin, .noMatchingSubscribers) }
+                if isRouted, let bucket = first?.willBucket {
+                    task.replacedWill = (bucket, services.now + WorkerLimits.replacedWillTimeMax)
+                    return queryReplacedWill(task)
+                }
+                endCommit(task, isRouted: isRouted)
+            } else if task.isOnFullDisk, code == .topicsFull {
+                retainRefused(task, .diskFull)
+            } else {
+                if let resource = task.exhausted { reportExhausted(resource, task) }
+                retainRefused(task, .retainRefused)
+            }
+        }
+    }
+
+    /// Asks whether the will that a message has replaced has reached its subscribers. If the
+    /// message overtook it, they would end up with the will, and the store with the message.
+    func queryReplacedWill(_ task: RetainTask) {
+        guard let (bucket, deadline) = task.replacedWill, services.now < deadline else {
+            return endCommit(task, isRouted: true)
+        }
+        let query = InboxQuery.pendingWills(
+            tenant: services.tenants.name(of: task.tenant), bucket: bucket)
+        let isSent =
+            services.client.canRetryQuery
+            && services.sendQuery(
+                .inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
+        if !isSent { services.retryLater(.replacedWill(task)) }
+    }
+
+    /// Handles a will whose topic has a newer retained message. A will that was held back is
+    /// dropped, so that subscribers agree with the store. Any other is still delivered.
+    private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
+        let endedAt = outbox.connectionEndedAt ?? .zero
+        let isLate =
+            services.messageTime.milliseconds > endedAt.milliseconds
+            + WorkerLimits.promptWillMilliseconds
+        // A partition closes connections whose clients return at once.
+        let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
+        let isFailover = services.host.clusterView.outside.contains { $0 == node }
+        guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
+            return endCommit(task, isRouted: true)
+        }
+        let message = Message(record: task.record.bytes, tenant: task.tenant)
+        let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
+        let cause = EventCause("the will is late, and its topic has a newer retained message")
+        let reason = DropReason.willSuppressed
+        services.countDrop(reason, kind: .willDistError, task.tenant) {
+            services.record(task.tenant, outbox.publisher.clientID, because: cause) {
+                .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
+            }
+        }
+        endCommit(task, isRouted: false)
+        finishOutbox(outbox, .noMatchingSubscribers)
+        outboxFannedOut(outbox)
+    }
+
+    /// Handles a message that cannot be retained because a quota is exceeded or the disk is full.
+    /// If no publisher waits for it, or it was already acknowledged, it is still delivered but not
+    /// retained. Otherwise the publisher gets an error and the message has no effect.
+    private func retainRefused(_ task: RetainTask, _ reason: DropReason) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let topic = message.topicText
+        let isRefused = reason != .storeError
+        let kind: EventKind = isRefused ? .retainedDropped : .msgRetainedError
+        let cause = reason == .retainRefused ? task.refusalCause : nil
+        services.countDrop(reason, kind: kind, task.tenant, client: message.publisherHash) {
+            services.record(task.tenant, [UInt8](message.publisher), because: cause) {
+                isRefused
+                    ? .session(.retainedDropped(topic: topic, reason: reason))
+                    : .retain(
+                        .msgRetainedError(
+                            topic: topic, isWill: task.isWill, reason: reason.name))
+            }
+        }
+        switch task.origin {
+        case .none: endCommit(task, isRouted: true)
+        // A source would repeat the message for as long as the quota lasts, and send no other.
+        case .outbox where isRefused, .group where isRefused,
+            .admin where reason == .retainRefused && task.origin.isConnector:
+            endCommit(task, isRouted: true)
+        case .outbox, .session, .batch, .group, .admin:
+            finish(
+                task.origin,
+                .refused(isRefused ? .quotaExceeded : .implementationSpecificError))
+            endCommit(task, isRouted: false)
+        }
+    }
+
+    private func reportRetainFailure(_ task: RetainTask) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        let topic = message.topicText
+        services.events.report(.msgRetainedError, task.tenant) {
+            services.record(task.tenant, [UInt8](message.publisher)) {
+                .retain(
+                    .msgRetainedError(
+                        topic: topic, isWill: task.isWill, reason: "the outcome is unknown"))
+            }
+        }
+    }
+
+    private func reportRetained(_ task: RetainTask, _ code: RetainCode) {
+        let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
+        guard !ReservedTopics.isBrokerStatistic(message.topicName) else { return }
+        services.metrics.retainedSet &+= 1
+        let topic = message.topicText
+        let qos = Int(message.qos.rawValue)
+        let size = message.payload.count
+        let isCleared = code == .cleared || code == .absent
+        let kind: EventKind = isCleared ? .retainMsgCleared : .msgRetained
+        services.events.report(
+            kind, task.tenant, debugMode: services.tenants.isDebugged(task.tenant)
+        ) {
+            services.record(task.tenant, [UInt8](message.publisher)) {
+                isCleared
+                    ? .retain(.retainMsgCleared(topic: topic, isWill: task.isWill))
+                    : .retain(.msgRetained(topic: topic, isWill: task.isWill, qos: qos, size: size))
+            }
+        }
+    }
+
+    /// Ends a commit. A message that is not routed must have its outcome already.
+    private func endCommit(_ task: RetainTask, isRouted: Bool) {
+        guard isRouted else { return settle(task.publish, as: .finished) }
+        var message = task.publish.message()
+        findRoutes(of: task.publish, &message)
+    }
+}

@@ -1,0 +1,70 @@
+import Base
+import KV
+import MQTT
+import Policy
+
+/// The publishes that wait for the route lease; see `RouteLease`.
+extension PublishRouter {
+    /// Recomputes how long the routes are valid. A node that lacks a replica of some `dist` range
+    /// needs no lease. It queries the leaders until it again has a leased replica of every `dist`
+    /// range, and caches their responses under cache leases.
+    func reviewRouteLeases() {
+        if routeLease.isOutdated(services.client) {
+            _ = routeLease.reviewRepair(services.client.map, services.host)
+        }
+        let queriesLeaders = routeLease.review(
+            services.client, node: services.address.node, readTime: services.clock.readTime)
+        routing.setQueriesLeaders(queriesLeaders, services.client)
+        if services.draining.lacksRoutes, services.now < routeLease.expiresAt {
+            setLacksRoutes(false)
+        }
+        reviewCacheLeases()
+        releaseLeased()
+    }
+
+    /// Called when the node registry has changed.
+    func reviewRepair() {
+        guard routeLease.reviewRepair(services.client.map, services.host) else { return }
+        if services.host.isClustered { reviewRouteLeases() } else { releaseLeased() }
+    }
+
+    private func releaseLeased() {
+        for publish in routeLease.takeReleased(at: services.clock.readTime) {
+            var message = publish.message()
+            findRoutes(of: publish, &message)
+        }
+    }
+
+    /// Whether a message must wait for the route lease. Returns false for QoS 0, which is delivered
+    /// to the known subscribers, and if only a cache lease has expired.
+    func lacksLease(_ message: inout Message) -> Bool {
+        if services.clock.readTime < routeLease.expiresAt {
+            reviewCacheLeases()
+            return false
+        }
+        if message.qos == .atMostOnce {
+            services.metrics.publishesStale &+= 1
+            return false
+        }
+        return !routeLease.covers(message, at: services.clock.readTime)
+    }
+
+    /// Rejects the publishes that have waited for `unleasedTimeMax`. Their messages were not
+    /// delivered to anyone.
+    func refuseUnleased() {
+        let late = routeLease.takeTimedOut(now: services.now)
+        for publish in late { giveUp(publish) }
+        routeLease.armTimer(&services.timers)
+        // The clients gain from moving only if this node is the one that is behind.
+        if !late.isEmpty, services.host.clusterView.lagging == [services.address.node],
+            services.draining.service == .serving
+        {
+            setLacksRoutes(true)
+        }
+    }
+
+    private func setLacksRoutes(_ lacks: Bool) {
+        services.draining.lacksRoutes = lacks
+        services.updateDrainState()
+    }
+}

@@ -1,0 +1,81 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Keeps a publisher's messages in order for each member of a `$share` group.
+///
+/// A message reaches a member either directly or through the group's queue, and direct delivery is
+/// faster. Two rules prevent reordering:
+/// - A publisher with a message in the queue sends its later ones there too (`GroupDiversion`).
+/// - A member on another worker never returns a message for lack of room, because later ones may
+///   have reached other members by then. It queues the message and reports that it is busy.
+///
+/// ```
+///  memberRoom:  route token u64 | `MemberRoom` u8
+/// ```
+extension PublishRouter {
+    // MARK: Publishers with messages in the group's queue
+
+    func diversionTimerFired(_ key: UInt64) {
+        guard !services.isDraining, let diversion = groupOrder.timerFired(key) else { return }
+        if queryProgress(diversion.name, .groupProgress(diversion)) {
+            diversion.beginQuery()
+        } else {
+            groupOrder.scheduleQuery(diversion, &services.timers, now: services.now)
+        }
+    }
+
+    // MARK: Busy members on other workers
+
+    /// Called after another worker has offered a member a message. Tells that worker if the member
+    /// has a backlog. If the member has no room for the next message or is revoked, tells it to
+    /// skip the member until `announceRoom` is called.
+    func announceIfBusy(_ token: FilterToken, to sender: WorkerAddress, isDelivered: Bool) {
+        guard let subscriber = services.filters.subscribers(token).first else { return }
+        let session = services.sessions[subscriber.session]
+        guard let share = session.pointee.cold?.share else { return }
+        let notified = RemoteMember(address: sender, token: token.rawValue)
+        if isDelivered, share.backlog.exists(session, now: services.now),
+            sender.node == services.address.node
+                || services.sendBuffer.versions.active.announcesMemberBacklogs,
+            share.backlog.announce(to: notified)
+        {
+            announce(.backlogBegan, to: [notified])
+        }
+        guard isDelivered ? !canSendNow(session) : share.isRevoked(slot: token.slot),
+            !share.workersNotifiedBusy.contains(notified)
+        else { return }
+        share.workersNotifiedBusy.append(notified)
+        announce(.exhausted, to: [notified])
+    }
+
+    /// Tells the workers that skip this member to stop doing so, because it has room again or is
+    /// leaving.
+    func announceRoom(_ share: ShareState) {
+        announce(.available, to: share.workersNotifiedBusy)
+        share.workersNotifiedBusy = []
+    }
+
+    func announce(_ room: MemberRoom, to workers: [RemoteMember]) {
+        for notified in workers where !services.cluster.isLost(notified.address.node) {
+            services.sendBuffer.send(.memberRoom, to: notified.address) { writer in
+                writer.append(bigEndian: notified.token)
+                writer.append(room.rawValue)
+            }
+        }
+    }
+
+    func receiveMemberRoom(_ body: RawSpan, from sender: WorkerAddress) {
+        var reader = ByteReader(body)
+        guard let token = try? reader.readUInt64(body), let state = try? reader.readUInt8(body),
+            let room = MemberRoom(rawValue: state)
+        else {
+            services.metrics.damagedFrames &+= 1
+            return
+        }
+        groupOrder.record(RemoteMember(address: sender, token: token), room)
+    }
+}
