@@ -79,7 +79,7 @@ extension Worker {
         case .intentReady: receiveIntentReady(body)
         case .ownerEvict: receiveEvict(body, from: sender)
         case .inboxDropped: receiveDropped(body)
-        case .groupPush: receiveGroupPush(body)
+        case .groupPush: groupHandler.receiveGroupPush(body)
         case .inboxCommand: receiveLeaderCommand(body)
         case .memberRoom: router.receiveMemberRoom(body, from: sender)
         case .outboxOutcome: receiveOutboxOutcome(body)

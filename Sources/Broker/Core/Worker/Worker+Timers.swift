@@ -62,11 +62,15 @@ extension Worker {
         case .shed: rebalancer.shedTimerFired()
         case .heldAcknowledgements: deliverer.heldAcknowledgementsTimerFired()
         case .groupCredit:
-            if groupMembers.timerFired(services.timers) { regrantGroups(isTimer: true) }
+            if groupHandler.groupMembers.timerFired(services.timers) {
+                groupHandler.regrantGroups(isTimer: true)
+            }
         case .groupCreditSlice:
-            regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
+            groupHandler.regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
         case .groupDeadline:
-            services.withSession(SessionRef(token: due.token)) { groupDeadlineTimerFired($0) }
+            services.withSession(SessionRef(token: due.token)) {
+                groupHandler.groupDeadlineTimerFired($0)
+            }
         case .slowedPublishers:
             for publisher in services.overload.slowed.takeDue(&services.timers, now: now) {
                 services.withSession(publisher) { services.resumeInput($0, from: .memoryPressure) }

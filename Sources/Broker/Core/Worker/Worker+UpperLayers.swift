@@ -3,5 +3,19 @@ import Inbox
 import Policy
 
 extension Worker: UpperLayers {
+    func deliverToMember(_ message: inout Message, _ token: FilterToken, mayQueue: Bool) -> Bool {
+        groupHandler.deliverToMember(&message, token, mayQueue: mayQueue)
+    }
 
+    func returnIfDenied(
+        _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
+    ) -> Bool { groupHandler.returnIfDenied(&message, entry, mark: mark, session) }
+
+    func flushAcknowledgements(of membership: GroupMembership) {
+        groupHandler.flushAcknowledgements(of: membership)
+    }
+
+    func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
+        groupHandler.transferred(lease, outcome, task)
+    }
 }

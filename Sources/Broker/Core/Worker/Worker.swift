@@ -31,6 +31,7 @@ package final class Worker {
     let accessChecker: AccessChecker
     let deliverer: Deliverer
     let router: PublishRouter
+    let groupHandler: GroupHandler
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -61,8 +62,6 @@ package final class Worker {
     // Streams.
     var streams: StreamReaders?
 
-    var groupMembers = GroupMemberTable()
-
     /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
     var localPages = TenantRotation<ReplayTask>()
     /// The pages that other workers are searching for, and the replays that wait to ask.
@@ -75,6 +74,7 @@ package final class Worker {
         accessChecker = AccessChecker(services)
         deliverer = Deliverer(services, accessChecker)
         router = PublishRouter(services, accessChecker, deliverer)
+        groupHandler = GroupHandler(services, accessChecker, deliverer, router)
         uploads = Uploads(options.load)
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
@@ -127,7 +127,7 @@ package final class Worker {
         fireTimers()
         if hasRangeUpdates {
             hasRangeUpdates = false
-            regrantGroups(isTimer: false)
+            groupHandler.regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
         }
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.

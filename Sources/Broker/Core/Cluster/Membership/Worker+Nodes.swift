@@ -125,8 +125,8 @@ extension Worker {
             case .finish(let wanted):
                 // These include the connections that closed before the scan reached them.
                 for owner in router.departures.owners { announce(owner, wanted) }
-                claimLeases(wanted)
-                regrantGroups(isTimer: false)
+                groupHandler.claimLeases(wanted)
+                groupHandler.regrantGroups(isTimer: false)
                 let done = OwnerResyncDone(
                     range: wanted.range, term: wanted.term, workers: UInt16(host.workers))
                 sendBuffer.send(.ownerResyncDone, to: wanted.leader) { done.encode(into: &$0) }

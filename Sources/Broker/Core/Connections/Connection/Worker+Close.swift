@@ -144,7 +144,7 @@ extension Worker {
         if session.pointee.phase == .live {
             metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
-            recordSessionEnd(session)
+            groupHandler.recordSessionEnd(session)
         }
         services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
@@ -156,7 +156,7 @@ extension Worker {
         services.largePackets.remove(session.ref)
         if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
         services.cleanBackpressure.endDelays(session, &services.timers)
-        leaveGroups(session, isForced: isForced)
+        groupHandler.leaveGroups(session, isForced: isForced)
         suspendReplays(session)
         services.replays.remove(session)
         streams?.remove(session.ref)

@@ -9,7 +9,9 @@ extension Worker {
         if let request = ForgetSourcesCommand(requestIn: message) {
             return router.survey.add(request)
         }
-        if let step = HandOverCommand(requestIn: message) { return returnToGroups(step) }
+        if let step = HandOverCommand(requestIn: message) {
+            return groupHandler.returnToGroups(step)
+        }
         services.propose(message)
     }
 }

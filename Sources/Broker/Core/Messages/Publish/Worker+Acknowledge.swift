@@ -19,7 +19,7 @@ extension Worker {
             return
         }
         if type == .puback, session.pointee.windows.isStored,
-            finishLeased(packetID, isRefused: packet.reasonCode.isFailure, session)
+            groupHandler.finishLeased(packetID, isRefused: packet.reasonCode.isFailure, session)
         {
             sendQueued(session)
             return
@@ -41,14 +41,17 @@ extension Worker {
                 deliverer.acknowledgeStored(
                     sequence, type == .puback ? .puback : .finished, session)
             } else if let share = session.pointee.cold?.share {
-                wasLeased = finishFlight(sequence, isRefused: isRefused, share, session)
+                wasLeased = groupHandler.finishFlight(
+                    sequence, isRefused: isRefused, share, session)
             }
             if isRefused, !wasLeased {
                 services.countRefused(type == .puback ? .atLeastOnce : .exactlyOnce, nil, session)
             }
             sendQueued(session)
         case .release(let sequence):
-            if let share = session.pointee.cold?.share { finishFlight(sequence, share, session) }
+            if let share = session.pointee.cold?.share {
+                groupHandler.finishFlight(sequence, share, session)
+            }
             services.recordPubrec(packetID, session)
             services.sendAcknowledgement(
                 .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
@@ -109,7 +112,7 @@ extension Worker {
             let queued = session.pointee.windows.dequeue()
             services.output.memory.recordDequeued(
                 bytes: queued.record.count, session.pointee.tenant)
-            deliverQueued(queued, session)
+            groupHandler.deliverQueued(queued, session)
             queued.releaseAll()
         }
         if !session.pointee.flags.contains(.outputFull) {

@@ -102,7 +102,7 @@ extension Worker {
         guard count > 0 else { return 0 }
         session.pointee.windows.recordFinished(count, now: now)
         events.count(kind, session.pointee.tenant, by: count)
-        if let share = session.pointee.cold?.share { endRuns(count, share, session) }
+        if let share = session.pointee.cold?.share { groupHandler.endRuns(count, share, session) }
         if let firstStored {
             let last = firstStored + UInt64(count - 1)
             if count > 1 { session.pointee.stored?.finish(firstStored..<last) }

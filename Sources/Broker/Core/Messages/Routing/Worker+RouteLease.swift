@@ -10,7 +10,9 @@ extension Worker {
             services.cluster.quorum.recordLease()
             host.serviceGaps.recordLease(at: now)
             if host.isClustered, !host.isOver {
-                for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
+                for push in groupHandler.groupMembers.record(update) {
+                    push.withRawSpan(groupHandler.receiveGroupPush)
+                }
             }
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             router.renewCacheLeases()

@@ -83,7 +83,7 @@ extension Worker {
             session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }
         deliverer.grantCredit(session, restarts: true)
-        restoreMemberships(
+        groupHandler.restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
         resume(result.unfinishedReplays, session)
         if result.hasReplays { streamReaders().restore(session) }

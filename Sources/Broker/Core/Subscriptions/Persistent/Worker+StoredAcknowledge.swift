@@ -9,7 +9,7 @@ extension Worker {
             for ref in deliverer.acknowledging.due { deliverer.flushAcknowledgements(of: ref) }
             deliverer.acknowledging.removeDue()
         }
-        if !services.groupAcknowledgements.isEmpty { flushGroupAcknowledgements() }
+        if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
         guard deliverer.acknowledging.held.mayHoldSessions else { return }
         client.forEachRangeWithNewCommands { range in
             deliverer.proposeHeld(

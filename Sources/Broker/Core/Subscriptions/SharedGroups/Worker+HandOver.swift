@@ -1,44 +1,7 @@
 import Base
 import Inbox
-import KV
-import MQTT
-import Policy
 
-/// Carries out the steps of an ended session's hand-over, and makes its client wait for the first.
 extension Worker {
-    /// Returns the messages that a member's ended session has left.
-    func returnToGroups(_ command: HandOverCommand) {
-        let step = HandOverStep(command)
-        for group in command.groupsToLeave { leave(group, for: step) }
-        for message in command.messages {
-            let record = message.record.withUnsafeBytes(SharedBlock.copy(of:))
-            let group = SessionName(tenant: command.session.tenant, clientID: message.group)
-            let task = GroupReturn(group: group, record: record)
-            task.step = step
-            if Message(record: record.bytes, tenant: TenantSlot(0)).qos == .exactlyOnce {
-                task.source = OutboxSource(identity: message.identity, origin: 1, sequence: 1)
-            }
-            record.release()
-            router.returnToGroup(task)
-        }
-    }
-
-    func leave(_ group: [UInt8], for step: HandOverStep) {
-        let command = step.leaveCommand(for: group)
-        let isAccepted = services.propose(
-            .inbox, InboxKeys.routingKey(command.group), .handOverLeave(step, group: group)
-        ) { InboxCommand.groupLeave(command).encode(into: &$0) }
-        if !isAccepted { services.retryLater(.handOverLeave(step, group: group)) }
-    }
-
-    /// `result` is nil if the outcome is unknown.
-    func left(_ group: [UInt8], for step: HandOverStep, _ result: [UInt8]?) {
-        guard let result else { return services.retryLater(.handOverLeave(step, group: group)) }
-        let members = NumberResult.decode(result)?.number ?? 0
-        if members == 0 { step.recordEnd(of: group) }
-        if let completion = step.finishOne() { services.propose(completion) }
-    }
-
     /// Continues a CONNECT once its client's earlier session has left its groups. The connect
     /// timeout ends the wait.
     func awaitHandOver(_ attachment: AttachResult, _ session: SessionHandle) {

@@ -28,7 +28,7 @@ extension Worker {
             accessChecker.subscription(meantBy: $0, session)
         }
         // If the query fails, the connect timeout ends the connection.
-        if hasMore { return querySubscriptions(skip: skip + page.count, session) }
+        if hasMore { return groupHandler.querySubscriptions(skip: skip + page.count, session) }
         subscribeAutomatically(session)
     }
 

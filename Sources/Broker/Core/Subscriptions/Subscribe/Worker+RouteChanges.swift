@@ -78,7 +78,7 @@ extension Worker {
                 task.entries[position].prefixed = .init(
                     refusal: "another session has this exclusive subscription")
             }
-            if code?.isDone == true { proposeJoin(task, position) }
+            if code?.isDone == true { groupHandler.proposeJoin(task, position) }
         }
         services.withSession(task.session) { session in
             if task.isSubscribe || code?.isDone == true {

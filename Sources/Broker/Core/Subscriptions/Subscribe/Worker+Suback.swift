@@ -14,7 +14,9 @@ extension Worker {
         removeRejectedFilters(task)
         if let ticket = task.admin {
             if task.isSubscribe {
-                services.withSession(task.session) { session in grantJoined(task, session) }
+                services.withSession(task.session) { session in
+                    groupHandler.grantJoined(task, session)
+                }
             }
             return finishAdmin(ticket, task)
         }
@@ -95,7 +97,7 @@ extension Worker {
     func startDeliveries(of task: SubscribeTask, _ session: SessionHandle) {
         reportResponse(task, session)
         reportRefusedFilters(task, session)
-        if task.isSubscribe { grantJoined(task, session) }
+        if task.isSubscribe { groupHandler.grantJoined(task, session) }
         streams?.start(task, session)
         // Send the retained messages right after the SUBACK, before reading more input, as far as
         // the client can accept them immediately.

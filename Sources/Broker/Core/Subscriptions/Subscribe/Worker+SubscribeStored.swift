@@ -147,9 +147,9 @@ extension Worker {
             }
             guard !task.entries[position].code.isFailure else { continue }
             if task.isSubscribe {
-                join(task, position, slot: nil, session)
+                groupHandler.join(task, position, slot: nil, session)
             } else {
-                leaveGroup(task.entries[position].filter, session)
+                groupHandler.leaveGroup(task.entries[position].filter, session)
             }
         }
         if !busy.isEmpty {

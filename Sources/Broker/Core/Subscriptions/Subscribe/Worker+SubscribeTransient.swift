@@ -30,7 +30,7 @@ extension Worker {
                 metrics.subscriptions &+= 1
             }
             addRoute(task, position, change.token, session)
-            join(task, position, slot: change.token.slot, session)
+            groupHandler.join(task, position, slot: change.token.slot, session)
         }
         arrived(task)
     }

@@ -77,7 +77,7 @@ extension Worker {
     /// Unsubscribes a session from a filter and from its shared group. Returns false if it was not
     /// subscribed.
     func leaveFilter(_ filter: [UInt8], _ session: SessionHandle) -> Bool {
-        leaveGroup(filter, session)
+        groupHandler.leaveGroup(filter, session)
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
         let removal = filter.withUnsafeBytes {
             services.filters.unsubscribe(

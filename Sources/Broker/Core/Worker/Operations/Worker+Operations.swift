@@ -78,14 +78,15 @@ extension Worker {
         case .departure(let task): router.departed(task, isDone: isDone)
         case .groupJoin(let task, let entry):
             joined(task, entry, isDone ? InboxResult.status(of: result.array) : nil)
-        case .groupLeave(let membership): groupLeft(membership, isDone: isDone)
+        case .groupLeave(let membership): groupHandler.groupLeft(membership, isDone: isDone)
         case .handOverLeave(let step, let group):
-            left(group, for: step, isDone ? result.array : nil)
+            groupHandler.left(group, for: step, isDone ? result.array : nil)
         case .handOverCheck(let ref, let attachment):
             services.withSession(ref) { handOverChecked(attachment, result.array, $0) }
-        case .groupTake(let lease): taken(lease, BatchResult.decode(result.array), isDone: isDone)
+        case .groupTake(let lease):
+            groupHandler.taken(lease, BatchResult.decode(result.array), isDone: isDone)
         case .groupAcknowledge(let membership, let entries):
-            groupAcknowledged(membership, entries, isDone: isDone)
+            groupHandler.groupAcknowledged(membership, entries, isDone: isDone)
         case .sessionSubscriptions(let ref, let skip):
             if isDone { subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
@@ -132,7 +133,8 @@ extension Worker {
             if session.pointee.phase == .subscribing {
                 keepSubscriptions(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
             } else {
-                restoreMemberships(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+                groupHandler.restoreMemberships(
+                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
             }
         }
     }

@@ -10,18 +10,22 @@ extension Worker {
                 } else {
                     services.retryLater(work)
                 }
-            case .leave(let membership): leaveWhenSettled(membership)
-            case .handOverLeave(let step, let group): leave(group, for: step)
+            case .leave(let membership): groupHandler.leaveWhenSettled(membership)
+            case .handOverLeave(let step, let group): groupHandler.leave(group, for: step)
             case .handOverCheck(let ref, let attachment):
                 services.withSession(ref) { awaitHandOver(attachment, $0) }
-            case .take(let lease): take(lease)
+            case .take(let lease): groupHandler.take(lease)
             case .finalCredit(let message):
                 let isEarly = services.groupAcknowledgements.isClosing(message.connectionToken)
-                if isEarly { services.retryLater(work) } else { sendGroupCredit(message) }
-            case .transfer(let lease, let incarnation): transfer(lease, incarnation)
+                if isEarly {
+                    services.retryLater(work)
+                } else {
+                    groupHandler.sendGroupCredit(message)
+                }
+            case .transfer(let lease, let incarnation): groupHandler.transfer(lease, incarnation)
             case .refusedTransfers(let member, let pause) where pause > 0:
                 services.retryLater(.refusedTransfers(member, pause: pause - 1))
-            case .refusedTransfers(let member, _): transferRefused(member)
+            case .refusedTransfers(let member, _): groupHandler.transferRefused(member)
             case .acknowledge(let membership):
                 services.groupAcknowledgements.mark(membership)
             case .subscription(let task, let positions): retryBusyFilters(task, positions)

@@ -75,7 +75,7 @@ extension Worker {
         }
         guard applyQueueLimits(session) else { return false }
         refreshMeters(session)
-        session.pointee.windows.receiveMaximum = sendWindow(of: session)
+        session.pointee.windows.receiveMaximum = groupHandler.sendWindow(of: session)
         session.pointee.setPacing(windowMin: tenant.pointee.settings.sendWindowMin)
         return true
     }

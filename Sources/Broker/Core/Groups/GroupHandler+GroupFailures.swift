@@ -6,7 +6,7 @@ import Policy
 
 /// Applies a declared group's `ackTimeout` and `maxDeliveries` to its members on this worker. The
 /// group's leader counts the deliveries; see `DeliveryFailures`.
-extension Worker {
+extension GroupHandler {
     /// Starts to sample the member's deadline, if its group has one.
     func watchDeadline(of membership: GroupMembership, _ session: SessionHandle) {
         guard let share = session.pointee.cold?.share, !share.hasDeadlineTimer,
@@ -20,7 +20,7 @@ extension Worker {
     {
         share.hasDeadlineTimer = true
         _ = services.timers.schedule(
-            at: now + span, token: session.token, kind: TimerKind.groupDeadline.rawValue)
+            at: services.now + span, token: session.token, kind: TimerKind.groupDeadline.rawValue)
     }
 
     /// MQTT cannot take a message back from a client, so a member that misses its deadline is
@@ -33,7 +33,7 @@ extension Worker {
         // The acknowledgement may be waiting in a socket that this node does not read.
         let isRead =
             !session.pointee.pause.isFor(.delaysAcknowledgements)
-            && now >= services.timeoutsDeferredUntil
+            && services.now >= services.timeoutsDeferredUntil
         let windows = (
             open: session.pointee.windows.openCount, queued: session.pointee.windows.queue.count,
             finished: session.pointee.windows.outbound.next
@@ -47,7 +47,7 @@ extension Worker {
             let oldest = isRead ? share.oldestLease(of: membership) : nil
             let waited = membership.deadline.sample(
                 oldest: oldest, unfinished: windows.open + windows.queued,
-                finishedTotal: windows.finished &+ share.finishedLeaseCount, now: now)
+                finishedTotal: windows.finished &+ share.finishedLeaseCount, now: services.now)
             if waited >= group.acknowledgementTimeout {
                 reportIsolatedLease(of: membership, share)
                 let text = "it has not acknowledged a message within the ackTimeout of the "
@@ -79,7 +79,7 @@ extension Worker {
         share.isolationTicks = isNeeded ? share.isolationTicks - elapsedTicks : 0
         guard share.isolationTicks == 0, session.pointee.phase != .closing else { return }
         session.pointee.windows.receiveMaximum = sendWindow(of: session)
-        sendQueued(session)
+        services.callUp { $0.sendQueued(session) }
     }
 
     /// The send window of a connection that is not isolating a message.
@@ -116,7 +116,7 @@ extension Worker {
     func finishRefused(_ flight: SharedInFlightMessage, _ session: SessionHandle) {
         guard flight.sequence != 0, flight.qos == .atLeastOnce,
             flight.membership.declaration(services.options)?.deliveriesMax ?? 0 > 0,
-            sendBuffer.versions.active.hasGroupFailures
+            services.sendBuffer.versions.active.hasGroupFailures
         else {
             services.countRefused(flight.qos, flight.record, session)
             return services.groupAcknowledgements.finish(flight)

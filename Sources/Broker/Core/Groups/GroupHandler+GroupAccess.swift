@@ -15,7 +15,7 @@ import Policy
 /// | through its own queue (`$oshare`) | returns it to the group's inbox |
 ///
 /// Before `ClusterVersion.isolation`, only the first row applies, and the member drops the others.
-extension Worker {
+extension GroupHandler {
     /// Whether a member may read a message. Unlike `permitsDelivery`, this drops nothing. A denial
     /// is reported to the group's inbox at the end of the turn.
     func mayRead(
@@ -28,7 +28,7 @@ extension Worker {
         let isAllowed = accessChecker.authorizeDelivery(
             of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
         )
-        if !isAllowed, sendBuffer.versions.active.returnsDeniedMessages,
+        if !isAllowed, services.sendBuffer.versions.active.returnsDeniedMessages,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {
             reviewAccess(membership, ifSubscribable: .partial, session)
@@ -63,7 +63,7 @@ extension Worker {
         _ session: SessionHandle
     ) -> Bool {
         let isUnlogged = entry.sequence == 0
-        guard sendBuffer.versions.active.returnsDeniedMessages,
+        guard services.sendBuffer.versions.active.returnsDeniedMessages,
             isUnlogged || !membership.held.contains(entry.sequence)
         else { return false }
         return entry.record.withUnsafeBytes { record in
@@ -71,7 +71,7 @@ extension Worker {
             if mayRead(message, qos, membership, session) { return false }
             if isUnlogged, entry.flags.isRedelivery {
                 // No member has more access. `deliver` would miss a rule that denies the group.
-                services.isolation.recordDenial(of: message, to: session, now: now)
+                services.isolation.recordDenial(of: message, to: session, now: services.now)
                 services.drop(.noSubPermission, message, session)
             } else if isUnlogged {
                 // The inbox must know of the restriction before it chooses a member again.
@@ -91,7 +91,7 @@ extension Worker {
     func returnIfDenied(
         _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
     ) -> Bool {
-        guard sendBuffer.versions.active.returnsDeniedMessages,
+        guard services.sendBuffer.versions.active.returnsDeniedMessages,
             let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
             !mayRead(message, queued.qos, membership, session)
         else { return false }

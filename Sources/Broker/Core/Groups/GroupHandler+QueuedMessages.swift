@@ -1,7 +1,9 @@
 import Base
 import MQTT
+import Policy
 
-extension Worker {
+/// Sends or ends the messages in a connection's queue. Those of a group may go back to it.
+extension GroupHandler {
     /// Sends a message taken from the queue. The send window and the socket must have room.
     func deliverQueued(_ queued: QueuedMessage, _ session: SessionHandle) {
         var message = Message(
@@ -29,6 +31,32 @@ extension Worker {
         }
         if !deliverer.write(&message, options, to: session), queued.qos != .atMostOnce {
             session.pointee.windows.cancelNewestOutbound()
+        }
+    }
+
+    /// Called when an established connection ends. Counts and reports everything that is lost with
+    /// it.
+    func recordSessionEnd(_ session: SessionHandle) {
+        services.events.lastSeen.record(
+            session.pointee.publisherHash, at: services.wallTime.milliseconds)
+        services.dropAcknowledgements(session)
+        guard !session.pointee.windows.isStored else { return }
+        while !session.pointee.windows.queue.isEmpty {
+            let queued = session.pointee.windows.dequeue()
+            services.output.memory.recordDequeued(
+                bytes: queued.record.count, session.pointee.tenant)
+            let message = Message(
+                record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
+            if queued.flight == 0 {
+                services.drop(.sessionClosed, message, session)
+            } else {
+                returnQueuedToGroup(queued.flight, session)
+            }
+            queued.releaseAll()
+        }
+        services.reportUnconfirmed(session)
+        services.report(.mqttSessionStop, session) {
+            .session(.sessionStop(sessionID: session.pointee.eventID, isStored: false))
         }
     }
 }

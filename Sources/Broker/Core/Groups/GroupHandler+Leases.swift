@@ -18,11 +18,11 @@ import Policy
 /// A message that was published with QoS 2, or with QoS 0 and then stored, is taken first even if
 /// it is sent with QoS 0. Otherwise a new leader would lease it again, and it must never be
 /// delivered twice (MQTT 5.0, 3.8.4).
-extension Worker {
+extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     func receiveGroupPush(_ body: RawSpan) {
         guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         let member = SessionRef(token: push.connectionToken)
@@ -43,9 +43,9 @@ extension Worker {
                 return services.disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }
-            metrics.groupPushes &+= UInt64(push.entries.count)
+            services.metrics.groupPushes &+= UInt64(push.entries.count)
             guard membership.leader.acceptsPush(in: push.term) else {
-                metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
+                services.metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
                 return
             }
             for entry in push.entries
@@ -160,7 +160,7 @@ extension Worker {
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = services.find(membership.session), session.pointee.phase == .live,
             !accessChecker.isAccessRevoked(session),
-            !sendBuffer.versions.active.returnsDeniedMessages
+            !services.sendBuffer.versions.active.returnsDeniedMessages
                 || mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
@@ -230,7 +230,7 @@ extension Worker {
                 subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
             let options = DeliveryOptions(
                 qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
-            services.inserts.add(receiver, options, message, by: client)
+            services.inserts.add(receiver, options, message, by: services.client)
         }
         services.inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
@@ -326,11 +326,13 @@ extension Worker {
         else { return false }
         if membership.marks.contains(.held) { return true }
         let key = membership.routingKey
-        guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else { return false }
+        guard let range = key.withRawSpan({ services.client.range(.inbox, at: $0) }) else {
+            return false
+        }
         membership.marks.insert(.held)
         deliverer.proposeHeld(
             deliverer.acknowledging.held.add(
-                .member(membership), in: range, &services.timers, now: now))
+                .member(membership), in: range, &services.timers, now: services.now))
         return true
     }
 
@@ -339,7 +341,8 @@ extension Worker {
         guard !entries.isEmpty else { return }
         membership.acknowledgements = []
         membership.finished = FinishedEntries()
-        let token = sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
+        let token =
+            services.sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [

@@ -1,0 +1,532 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// The member side of shared subscriptions: joining a group, sending to a member, and returning
+/// messages to the group when the member's connection ends.
+///
+/// ```
+///   publisher --------------------> transient member with room   direct: kept until PUBACK
+///       \--> group's inbox -lease-> transient member   QoS 1: sent; QoS 2: taken, sent
+///                         \-lease-> persistent member  QoS 1: sent; QoS 2: taken, then
+///                                                      inserted into its own inbox
+/// ```
+/// A lease ends with the client's acknowledgement. When a connection ends, its QoS 1 leases and the
+/// leases that it has not taken go to other members. Messages that it received directly go into the
+/// group's inbox, except QoS 2 messages that were already sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
+extension GroupHandler {
+    // MARK: Joining and leaving
+
+    /// Adds the session to a group, or updates its membership. `task` waits for the response from
+    /// the group's inbox.
+    func join(_ task: SubscribeTask, _ position: Int, slot: UInt32?, _ session: SessionHandle) {
+        let entry = task.entries[position]
+        let options = entry.grantedOptions
+        if let known = session.pointee.cold?.share?.membership(filter: entry.filter) {
+            known.options = options
+            known.subscriptionID = task.subscriptionID
+        } else if !services.hasRoomForRetry {
+            // Each membership ends with a leave that is never dropped. A client that repeats its
+            // SUBSCRIBE during an outage must not pile those up.
+            task.entries[position].code = .implementationSpecificError
+            return
+        } else {
+            // A failing initializer would allocate the object first.
+            guard SharedName(entry.filter) != nil else { return }
+            let membership = GroupMembership(
+                session, tenant: services.tenants.name(of: session.pointee.tenant),
+                services.address, services.epoch,
+                filter: entry.filter, slot: slot, options: options,
+                subscriptionID: task.subscriptionID)
+            guard let membership else { return }
+            shareState(session).add(membership)
+        }
+        task.entries[position].joinsAfterRoute = services.tenants.isExclusive(
+            entry.filter, session.pointee.tenant)
+        if !task.entries[position].joinsAfterRoute { proposeJoin(task, position) }
+    }
+
+    func proposeJoin(_ task: SubscribeTask, _ position: Int) {
+        guard let session = services.find(task.session),
+            let membership = session.pointee.cold?.share?.membership(
+                filter: task.entries[position].filter)
+        else { return services.deferIntents(task, [position]) }
+        task.waiting += 1
+        let command = GroupJoinCommand(
+            group: membership.group, member: membership.name,
+            limits: services.tenants.queuePolicy(session.pointee.tenant).storedLimits.forGroup)
+        let isAccepted = services.propose(
+            .inbox, membership.routingKey, .groupJoin(task, entry: position)
+        ) { InboxCommand.groupJoin(command).encode(into: &$0) }
+        if !isAccepted {
+            task.waiting -= 1
+            task.entries[position].code = .unspecifiedError
+        }
+    }
+
+    private func shareState(_ session: SessionHandle) -> ShareState {
+        let cold = services.coldState(session)
+        if let share = cold.share { return share }
+        let share = ShareState()
+        cold.share = share
+        session.pointee.setPacing(
+            windowMin: services.tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
+        groupMembers.armTimer(&services.timers, now: services.now)
+        groupMembers.insert(session.ref)
+        return share
+    }
+
+    /// Grants credit to the joined groups after SUBACK was sent, so that their messages can be
+    /// delivered.
+    func grantJoined(_ task: SubscribeTask, _ session: SessionHandle) {
+        guard let share = session.pointee.cold?.share else { return }
+        for entry in task.entries where !entry.code.isFailure {
+            guard let membership = share.membership(filter: entry.filter) else { continue }
+            // An earlier membership of this connection has ignored its leases while it was leaving.
+            if !membership.isGranted, membership.hasKeys(services.options) {
+                sendGroupCredit(membership, session, 0)
+            }
+            membership.isGranted = true
+            grantGroupCredit(membership, session)
+        }
+    }
+
+    /// Removes the session from one group while its connection stays open.
+    func leaveGroup(_ filter: [UInt8], _ session: SessionHandle) {
+        guard let share = session.pointee.cold?.share,
+            let membership = share.membership(filter: filter)
+        else { return }
+        share.remove(membership)
+        router.announceRoom(share)
+        router.announce(.backlogEnded, to: share.backlog.takeNotified())
+        // Its keys must not move while the client works on their messages.
+        if membership.hasKeys(services.options) {
+            share.keepLeases(of: membership)
+            return leaveWhenSettled(membership)
+        }
+        // The member keeps the messages that it holds, whether sent or queued. This connection will
+        // acknowledge them.
+        for sequence in share.flights.keys.sorted() {
+            services.groupAcknowledgements.endLease(&share.flights[sequence], of: membership)
+        }
+        for packetID in share.leased.keys.sorted() {
+            services.groupAcknowledgements.endLease(&share.leased[packetID], of: membership)
+        }
+        for number in share.waiting.keys.sorted() {
+            services.groupAcknowledgements.endLease(&share.waiting[number], of: membership)
+        }
+        leaveWhenSettled(membership)
+    }
+
+    /// Proposes the leave command after all of the member's takes and acknowledgements. The command
+    /// is skipped if the session has subscribed again, because the new membership has the same
+    /// name.
+    func leaveWhenSettled(_ membership: GroupMembership) {
+        membership.isLeaving = true
+        let share = services.find(membership.session).flatMap { $0.pointee.cold?.share }
+        guard membership.openTakes == 0, share?.membership(group: membership.group) == nil else {
+            return
+        }
+        flushAcknowledgements(of: membership)
+        if share?.oldestLease(of: membership) != nil, membership.hasKeys(services.options) {
+            return services.retryLater(.leave(membership))
+        }
+        let command = GroupLeaveCommand(
+            group: membership.group, member: membership.name,
+            isForced: membership.isForcedOut
+                && services.sendBuffer.versions.active.awaitsAbsentMembers)
+        let isAccepted = services.propose(
+            .inbox, membership.routingKey, .groupLeave(membership)
+        ) { InboxCommand.groupLeave(command).encode(into: &$0) }
+        if !isAccepted { services.retryLater(.leave(membership)) }
+    }
+
+    func groupLeft(_ membership: GroupMembership, isDone: Bool) {
+        if !isDone { services.retryLater(.leave(membership)) }
+    }
+
+    /// Leaves all groups when the connection ends. The member's unfinished messages go to other
+    /// members.
+    func leaveGroups(_ session: SessionHandle, isForced: Bool) {
+        guard let share = session.pointee.cold?.share else { return }
+        for membership in share.memberships { membership.isForcedOut = isForced }
+        groupMembers.remove(session.ref)
+        reportIsolatedLeases(share, session)
+        router.announceRoom(share)
+        router.announce(.backlogEnded, to: share.backlog.takeNotified())
+        // Return the messages in the order in which they were sent.
+        var runs = share.takeRuns()
+        for sequence in share.flights.keys.sorted() {
+            while let run = runs.first, run.first < sequence {
+                runs = runs.dropFirst()
+                endRun(run, session)
+            }
+            share.flights.removeValue(forKey: sequence).map { endFlight($0) }
+        }
+        for run in runs { endRun(run, session) }
+        for packetID in share.leased.keys.sorted() {
+            share.leased.removeValue(forKey: packetID).map { endFlight($0) }
+        }
+        for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
+        session.pointee.stored.map { services.groupAcknowledgements.addTransferred($0) }
+        for membership in services.groupAcknowledgements.close(share) {
+            if session.pointee.windows.isStored {
+                sendGroupCredit(membership, session, 0)
+            } else {
+                leaveWhenSettled(membership)
+            }
+        }
+    }
+
+    /// Returns to its group a message that is still queued, and so unsent.
+    func returnQueuedToGroup(_ number: UInt32, _ session: SessionHandle) {
+        guard let flight = session.pointee.cold?.share?.takeWaiting(number) else { return }
+        if flight.sequence == 0 {
+            router.returnToGroup(GroupReturn(flight))
+        } else if countIfExpired(flight.record) {
+            services.groupAcknowledgements.add(flight.membership, flight.sequence, .acknowledged)
+        } else {
+            services.groupAcknowledgements.add(flight.membership, flight.sequence, .released)
+        }
+        flight.record.release()
+    }
+
+    private func endFlight(_ flight: SharedInFlightMessage) {
+        if flight.sequence == 0, flight.qos == .atLeastOnce {
+            router.returnToGroup(GroupReturn(flight))
+        }
+        flight.record.release()
+    }
+
+    /// Returns the batch's unacknowledged messages to the group.
+    private func endRun(_ run: SharedInFlightBatch, _ session: SessionHandle) {
+        var sequence = run.first
+        func giveBack(_ message: inout Message) {
+            if session.pointee.windows.outbound.phase(of: sequence) == .awaitsPuback {
+                router.returnToGroup(
+                    GroupReturn(group: run.membership.group, record: message.record()))
+            }
+            sequence += 1
+        }
+        if run.isRecord {
+            var message = Message(
+                record: run.block.bytes, tenant: session.pointee.tenant, block: run.block)
+            giveBack(&message)
+        } else {
+            EncodedPublishBatch(run.block.bytes).forEach(session.pointee.tenant, giveBack)
+        }
+        run.block.release()
+    }
+
+    // MARK: Credit
+
+    /// Resends the credit of every member, because a credit message may have been lost or the
+    /// leader may have changed.
+    func regrantGroups(isTimer: Bool, from cell: Int = 0) {
+        let slice = groupMembers.slice(
+            from: cell, isPeriodic: isTimer, services.sessions, &services.timers, now: services.now)
+        for ref in slice {
+            services.withSession(ref) { session in
+                // Transferred messages may have expired unsent. The client will never acknowledge
+                // those, so acknowledge them here.
+                if isTimer, let stored = session.pointee.stored, stored.isIdle {
+                    services.groupAcknowledgements.addTransferred(stored)
+                }
+                if isTimer { reviewIsolation(session, elapsedTicks: 1) }
+                for membership in session.pointee.cold?.share?.memberships ?? []
+                where membership.isGranted {
+                    if isTimer { membership.adjustCreditToRate() }
+                    membership.restriction.parsedFilter = nil
+                    if membership.restriction.isOutdated(session.pointee.access) {
+                        reviewAccess(membership, ifSubscribable: .full, session)
+                    }
+                    grantGroupCredit(membership, session, repeatsRefusals: isTimer)
+                }
+            }
+        }
+        if isTimer, !groupMembers.isEmpty {
+            groupMembers.armTimer(&services.timers, now: services.now)
+        }
+    }
+
+    /// Tells a new leader what the members hold. From now on they ignore the leases of its
+    /// predecessors.
+    func claimLeases(_ wanted: OwnerResyncRequest) {
+        guard services.sendBuffer.versions.active.claimsLeases else { return }
+        for session in groupMembers.all(in: services.sessions) {
+            for membership in session.pointee.cold?.share?.memberships ?? []
+            where wanted.bounds.contains(membership.routingKey) {
+                membership.leader.recordClaim(in: wanted.term)
+                guard membership.isGranted, !membership.claims(services.options).isEmpty else {
+                    continue
+                }
+                grantGroupCredit(membership, session, claimingIn: wanted)
+            }
+        }
+    }
+
+    /// Sends a member's credit without waiting for the next credit timer, if the member finishes
+    /// its leases quickly enough for more credit or has been denied a message.
+    func updateCredit(_ membership: GroupMembership) {
+        guard membership.isGranted, !membership.isLeaving,
+            let session = services.find(membership.session),
+            session.pointee.phase == .live,
+            membership.raiseCredit() || membership.restriction.hasNews
+        else { return }
+        grantGroupCredit(membership, session)
+    }
+
+    func grantGroupCredit(
+        _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false,
+        claimingIn resync: OwnerResyncRequest? = nil
+    ) {
+        let credit = min(Int(sendWindow(of: session)), membership.creditMax)
+        let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
+        sendGroupCredit(membership, session, UInt32(credit), access, claimingIn: resync)
+        watchDeadline(of: membership, session)
+    }
+
+    private func sendGroupCredit(
+        _ membership: GroupMembership, _ session: SessionHandle, _ credit: UInt32,
+        _ access: GroupMemberAccess? = nil, claimingIn resync: OwnerResyncRequest? = nil
+    ) {
+        var message = GroupCreditMessage(
+            group: membership.group, member: membership.name,
+            connectionToken: session.token, credit: credit,
+            ownerEpoch: session.pointee.ownerEpoch)
+        message.access = access
+        if !membership.held.isEmpty, services.sendBuffer.versions.active.namesMembers {
+            message.clientID = membership.clientID
+        }
+        if resync != nil { message.held = membership.claims(services.options) }
+        if services.sendBuffer.versions.active.tagsOrderedMembers,
+            InboxKeys.isOrderedGroup(membership.group.clientID)
+        {
+            message.tag =
+                membership.slot.map { MemberTag(services.address, slot: $0) }
+                ?? MemberTag(storedClientID: membership.clientID)
+        }
+        if let resync, credit > 0 {
+            return services.respond(to: resync, .groupCredit, key: membership.routingKey) {
+                message.encode(into: &$0)
+            }
+        }
+        guard credit == 0 else { return sendGroupCredit(message) }
+        membership.finalCredit = message
+        sendFinalCredit(of: membership)
+    }
+
+    /// Sends the final, zero credit, which ends all of the member's leases. It must not overtake
+    /// the member's pending acknowledgements and takes, or those messages would also go to another
+    /// member.
+    func sendFinalCredit(of membership: GroupMembership) {
+        services.groupAcknowledgements.forgetIfSettled(membership)
+        guard let finalCredit = membership.finalCredit else { return }
+        flushAcknowledgements(of: membership)
+        guard membership.openAcknowledgements == 0, membership.openTakes == 0 else { return }
+        membership.finalCredit = nil
+        sendGroupCredit(finalCredit)
+    }
+
+    func sendGroupCredit(_ message: GroupCreditMessage) {
+        let key = InboxKeys.routingKey(message.group)
+        // During an owner resync, the credit must arrive ahead of this worker's response.
+        let leader = services.cluster.resyncLeader(at: key, services.client)
+        _ = key.withRawSpan { key in
+            services.client.send(
+                .groupCredit, .inbox, key: key, to: leader, sendBuffer: services.sendBuffer
+            ) {
+                message.encode(into: &$0)
+            }
+        }
+    }
+
+    /// Restores the group memberships of a resumed persistent session from one page of its
+    /// subscriptions, and requests the next page.
+    func restoreMemberships(
+        _ subscriptions: [StoredSubscription], skip: Int, hasMore: Bool, _ session: SessionHandle
+    ) {
+        for one in subscriptions where SharedName(one.filter) != nil {
+            guard
+                let membership = GroupMembership(
+                    session, tenant: services.tenants.name(of: session.pointee.tenant),
+                    services.address, services.epoch,
+                    filter: one.filter, slot: nil,
+                    options: SubscriptionOptions(rawValue: one.options),
+                    subscriptionID: one.subscriptionID),
+                session.pointee.cold?.share?.membership(filter: one.filter) == nil
+            else { continue }
+            membership.isGranted = true
+            shareState(session).add(membership)
+            grantGroupCredit(membership, session)
+        }
+        if hasMore { querySubscriptions(skip: skip + subscriptions.count, session) }
+    }
+
+    func querySubscriptions(skip next: Int, _ session: SessionHandle) {
+        let name = services.sessionName(session)
+        services.sendQuery(
+            .inbox, InboxKeys.routingKey(name),
+            .sessionSubscriptions(session.ref, skip: next),
+            InboxQuery.subscriptions(name, skip: UInt32(next)).encoded)
+    }
+
+    // MARK: Direct deliveries
+
+    /// Delivers a message to one member on this worker. Returns false if the member has gone, is
+    /// about to be disconnected, may not read the message, or has no room. With `mayQueue`, the
+    /// member queues a message that cannot be sent yet.
+    func deliverToMember(
+        _ message: inout Message, _ token: FilterToken, mayQueue: Bool
+    ) -> Bool {
+        guard let subscriber = services.filters.subscribers(token).first else { return false }
+        let session = services.sessions[subscriber.session]
+        guard session.pointee.phase == .live,
+            let share = session.pointee.cold?.share,
+            let membership = share.membership(slot: token.slot),
+            !accessChecker.isAccessRevoked(session)
+        else { return false }
+        let delivery = membership.delivery(message.qos, retain: message.retain)
+        if session.pointee.flags.contains(.checksDelivery),
+            !mayRead(message, delivery.qos, membership, session)
+        {
+            return false
+        }
+        deliverer.frames.removeAll()
+        deliverer.isFanOut = false
+        if delivery.qos == .atMostOnce {
+            deliverer.deliver(&message, delivery, to: session)
+            return true
+        }
+        let record = message.record()
+        let hasRoom =
+            router.canSendNow(session)
+            || mayQueue
+                && services.tenants.queuePolicy(session.pointee.tenant).accepts(
+                    session, adding: record.count)
+        guard hasRoom else { return false }
+        guard deliverer.permitsDelivery(message, delivery.qos, session) else { return true }
+        if session.pointee.flags.contains(.metersFanOut), services.exceedsFanOut(message, session) {
+            return true
+        }
+        record.retain()
+        let flight = SharedInFlightMessage(
+            membership: membership, sequence: 0, qos: delivery.qos, record: record)
+        send(&message, delivery, flight, share, session)
+        if !session.pointee.windows.queue.isEmpty {
+            deliverer.delayPublisherIfNearlyFull(message, session)
+        }
+        return true
+    }
+
+    func send(
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
+        _ share: ShareState, _ session: SessionHandle
+    ) {
+        guard router.canSendNow(session) else {
+            flight.record.retain()
+            services.output.memory.recordEnqueued(flight.record, session.pointee.tenant)
+            session.pointee.windows.enqueue(
+                QueuedMessage(
+                    record: flight.record, qos: delivery.qos, retain: delivery.retain,
+                    subscriptionIDs: delivery.subscriptionIDs, flight: share.addWaiting(flight)))
+            services.metrics.queued &+= 1
+            return
+        }
+        sendShared(&message, delivery, flight, share, session)
+    }
+
+    /// Sends a shared message to a member. The send window and the socket must have room.
+    func sendShared(
+        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
+        _ share: ShareState, _ session: SessionHandle
+    ) {
+        var delivery = delivery
+        if session.pointee.windows.isStored {
+            let packetID = share.nextLeasedID()
+            delivery.packetID = packetID
+            guard deliverer.write(&message, delivery, to: session) else {
+                return services.groupAcknowledgements.finish(flight)
+            }
+            share.leased[packetID] = flight
+            session.pointee.windows.leasedCount += 1
+            if !share.hasLeasedID { session.pointee.flags.insert(.sharesFull) }
+            return
+        }
+        let sequence = session.pointee.windows.outbound.next
+        delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
+        guard deliverer.write(&message, delivery, to: session) else {
+            session.pointee.windows.cancelNewestOutbound()
+            return services.groupAcknowledgements.finish(flight)
+        }
+        if flight.sequence != 0 {
+            share.flights[sequence] = flight
+        } else if flight.qos == .atLeastOnce {
+            router.keep(
+                SharedInFlightBatch(
+                    membership: flight.membership, first: sequence, count: 1,
+                    block: flight.record, isRecord: true), share, session)
+        } else {
+            // A direct QoS 2 message must not go to another member once it has been sent
+            // [MQTT-4.8.2-5].
+            services.groupAcknowledgements.finish(flight)
+        }
+    }
+
+    /// Releases the kept messages that the member has acknowledged. `count` is the number of new
+    /// acknowledgements.
+    func endRuns(_ count: Int, _ share: ShareState, _ session: SessionHandle) {
+        share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
+        if share.backlog.isAnnounced, !share.backlog.exists(session, now: services.now) {
+            router.announce(.backlogEnded, to: share.backlog.takeNotified())
+        }
+        if session.pointee.flags.contains(.sharesFull) {
+            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
+        }
+    }
+
+    /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
+    /// the PUBACK is for the session's own queue.
+    func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool {
+        guard InboxLimits.leasedPacketIDs.contains(packetID),
+            let share = session.pointee.cold?.share,
+            let flight = share.leased.removeValue(forKey: packetID)
+        else { return false }
+        session.pointee.windows.leasedCount -= 1
+        share.finishedLeaseCount &+= 1
+        session.pointee.windows.recordFinished(1, now: services.now)
+        flight.membership.finishedCount += 1
+        if flight.sequence != 0 {
+            flight.membership.finished.messages += 1
+            flight.membership.finished.bytes += flight.record.count
+        }
+        if session.pointee.flags.contains(.sharesFull) {
+            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
+        }
+        if isRefused {
+            finishRefused(flight, session)
+        } else {
+            services.groupAcknowledgements.finish(flight)
+        }
+        return true
+    }
+
+    /// Finishes a shared message that the client has acknowledged. Returns whether it was leased.
+    @discardableResult
+    func finishFlight(
+        _ sequence: UInt64, isRefused: Bool = false, _ share: ShareState, _ session: SessionHandle
+    ) -> Bool {
+        endRuns(1, share, session)
+        guard let flight = share.flights.removeValue(forKey: sequence) else { return false }
+        flight.membership.finishedCount += 1
+        if isRefused {
+            finishRefused(flight, session)
+        } else {
+            services.groupAcknowledgements.finish(flight)
+        }
+        return true
+    }
+}

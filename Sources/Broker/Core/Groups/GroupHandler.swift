@@ -1,0 +1,24 @@
+/// Serves the members of shared groups that are connected to this worker: their credit, their
+/// leases and their acknowledgements.
+///
+/// It owns the table of members. It calls the layers from `WorkerServices` to `PublishRouter`, and
+/// `UpperLayers` to send a member's queued messages.
+///
+/// Confined to the worker's loop. Bounded by the members' credit.
+final class GroupHandler {
+    let services: WorkerServices
+    let accessChecker: AccessChecker
+    let deliverer: Deliverer
+    let router: PublishRouter
+    var groupMembers = GroupMemberTable()
+
+    init(
+        _ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer,
+        _ router: PublishRouter
+    ) {
+        self.services = services
+        self.accessChecker = accessChecker
+        self.deliverer = deliverer
+        self.router = router
+    }
+}
