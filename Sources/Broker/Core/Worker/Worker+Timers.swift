@@ -85,7 +85,7 @@ extension Worker {
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
         case .streams: streams?.tick()
-        case .sharedReplays: storeSharedReplays()
+        case .sharedReplays: replayer.storeSharedReplays()
         case .readAhead: router.resumeBlockedSubscribers()
         case .outboxOutcome:
             services.withSession(SessionRef(token: due.token)) { router.outcomeTimerFired($0) }

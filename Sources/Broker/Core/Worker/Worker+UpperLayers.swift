@@ -18,4 +18,8 @@ extension Worker: UpperLayers {
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
         groupHandler.transferred(lease, outcome, task)
     }
+
+    func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
+        replayer.replayInserted(copy, outcome)
+    }
 }

@@ -32,6 +32,7 @@ package final class Worker {
     let deliverer: Deliverer
     let router: PublishRouter
     let groupHandler: GroupHandler
+    let replayer: RetainedReplayer
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -62,19 +63,13 @@ package final class Worker {
     // Streams.
     var streams: StreamReaders?
 
-    /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
-    var localPages = TenantRotation<ReplayTask>()
-    /// The pages that other workers are searching for, and the replays that wait to ask.
-    var pageQueries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
-    var pageSizes = PageSizes()
-    var sharedReplays = SharedReplays()
-
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
         accessChecker = AccessChecker(services)
         deliverer = Deliverer(services, accessChecker)
         router = PublishRouter(services, accessChecker, deliverer)
         groupHandler = GroupHandler(services, accessChecker, deliverer, router)
+        replayer = RetainedReplayer(services, deliverer, router)
         uploads = Uploads(options.load)
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
@@ -146,8 +141,10 @@ package final class Worker {
         drainCompletions()
         reviewInputGates()
         if services.storageReads.hasWaiters { deliverer.resumeStorageReads() }
-        let isReplaying = (!localPages.isEmpty || pageQueries.hasWaiters) && advanceReplays()
-        if services.replays.hasChanges { keepChangedReplays() }
+        let isReplaying =
+            (!replayer.localPages.isEmpty || replayer.pageQueries.hasWaiters)
+            && replayer.advanceReplays()
+        if services.replays.hasChanges { replayer.keepChangedReplays() }
         streams?.advance()
         flushAcknowledgements()
         router.sendDeliveryDone()
@@ -183,7 +180,7 @@ package final class Worker {
             min(
                 services.subscribing.nextDeadline(now: now),
                 services.storageReads.nextDeadline(now: now)),
-            pageQueries.nextDeadline(now: now),
+            replayer.pageQueries.nextDeadline(now: now),
             min(
                 router.fanOuts.stored.windows.nextDeadline(now: now),
                 connecting.nextDeadline(now: now)),

@@ -157,7 +157,7 @@ extension Worker {
         if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
         services.cleanBackpressure.endDelays(session, &services.timers)
         groupHandler.leaveGroups(session, isForced: isForced)
-        suspendReplays(session)
+        replayer.suspendReplays(session)
         services.replays.remove(session)
         streams?.remove(session.ref)
         for slot in session.pointee.filters.array { dropFilter(slot, session) }

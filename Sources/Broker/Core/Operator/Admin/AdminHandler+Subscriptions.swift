@@ -258,11 +258,11 @@ extension AdminHandler {
             let entry = SubscribeTask.Entry(
                 filter: subscription.filter, options: subscription.options,
                 code: .granted(subscription.options.maximumQoS), isNew: false)
-            guard worker.mayReplay(entry, session) else { return }
+            guard worker.replayer.mayReplay(entry, session) else { return }
             let task = SubscribeTask(session: session.ref, packetID: 0, isSubscribe: true)
             task.admin = ticket
-            worker.cancelReplays(of: [entry.filter], session)
-            worker.startReplays([entry], task, session)
+            worker.replayer.cancelReplays(of: [entry.filter], session)
+            worker.replayer.startReplays([entry], task, session)
         }
     }
 
@@ -285,7 +285,7 @@ extension AdminHandler {
                 SubscribeTask.Entry(
                     filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
             ]
-            worker.cancelReplays(of: [filter], session)
+            worker.replayer.cancelReplays(of: [filter], session)
             worker.unsubscribeTransient(task, session)
         }
     }

@@ -85,7 +85,7 @@ extension Worker {
         deliverer.grantCredit(session, restarts: true)
         groupHandler.restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
-        resume(result.unfinishedReplays, session)
+        replayer.resume(result.unfinishedReplays, session)
         if result.hasReplays { streamReaders().restore(session) }
     }
 }

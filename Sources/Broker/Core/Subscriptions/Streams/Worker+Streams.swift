@@ -18,6 +18,6 @@ extension Worker {
     /// Resumes the replays of streams and of retained messages after the client has consumed some.
     func resumeReplays(_ session: SessionHandle) {
         streams?.resume(session)
-        resumeRetainedReplays(session)
+        replayer.resumeRetainedReplays(session)
     }
 }

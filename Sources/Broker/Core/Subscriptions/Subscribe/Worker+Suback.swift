@@ -28,8 +28,8 @@ extension Worker {
         let awaitsReplays =
             task.isSubscribe && refused.isEmpty
             && sendBuffer.versions.active.keepsReplaysOfLostNodes
-        if !awaitsReplays { completeIntents(task) }
-        defer { if task.replaying == 0 { completeIntents(task) } }
+        if !awaitsReplays { replayer.completeIntents(task) }
+        defer { if task.replaying == 0 { replayer.completeIntents(task) } }
         services.withSession(task.session) { session in
             if refused.isEmpty {
                 respond(task.origin ?? task, session)
@@ -53,16 +53,6 @@ extension Worker {
                 code: .success)
         }
         removeSubscriptions(removal, Array(removal.entries.indices), session)
-    }
-
-    /// Has no effect if it is called again.
-    func completeIntents(_ task: SubscribeTask) {
-        guard task.admin == nil, !task.hasCompletedIntents else { return }
-        task.hasCompletedIntents = true
-        let done = task.entries.indices.filter { task.entries[$0].intent != 0 }
-        guard !done.isEmpty, let message = task.intents(done) else { return }
-        if services.replays.hasChange(of: task.session) { keepChangedReplays() }
-        services.complete(IntentTask(message, isOwn: true))
     }
 
     func respond(_ task: SubscribeTask, _ session: SessionHandle) {
@@ -103,13 +93,13 @@ extension Worker {
         // the client can accept them immediately.
         task.replaying = 1
         let changed = task.entries.filter {
-            !$0.code.isFailure && (!task.isSubscribe || mayReplay($0, session))
+            !$0.code.isFailure && (!task.isSubscribe || replayer.mayReplay($0, session))
         }
         if session.pointee.flags.contains(.replays) {
-            cancelReplays(of: Set(changed.map(\.filter)), session)
+            replayer.cancelReplays(of: Set(changed.map(\.filter)), session)
         }
-        if task.isSubscribe { startReplays(changed, task, session) }
-        replaySettled(task, session)
+        if task.isSubscribe { replayer.startReplays(changed, task, session) }
+        replayer.replaySettled(task, session)
     }
 
     /// Logs the rejected filters, except those that the access rules denied, which

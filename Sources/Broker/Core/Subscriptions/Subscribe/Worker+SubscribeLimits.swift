@@ -30,7 +30,7 @@ extension Worker {
             if !(hasAll ?? services.take(rate, 1, tenant)) {
                 exhausted = rate
             } else if isMatchLimited, settings.retainEnabled, entry.mayMatchRetained,
-                let used = exceedsMatchRate(tenant)
+                let used = replayer.exceedsMatchRate(tenant)
             {
                 exhausted = used
             } else {

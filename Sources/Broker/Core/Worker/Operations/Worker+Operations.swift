@@ -70,7 +70,7 @@ extension Worker {
         case .slice(let download): deliverer.sliceRead(download, isDone ? result.array : [])
         case .retain(let task): router.retainDone(task, completion.status, result)
         case .retainedCheck(let check): deliverer.retainedChecked(check, result, isDone: isDone)
-        case .retainedMatch(let task): retainedPage(task, completion, result)
+        case .retainedMatch(let task): replayer.retainedPage(task, completion, result)
         case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)

@@ -34,7 +34,7 @@ extension Worker {
             case .departure(let task): router.depart(task)
             case .replacedWill(let task): router.queryReplacedWill(task)
             case .slice(let download): deliverer.resume(download)
-            case .replay(let task): replayAgain(task)
+            case .replay(let task): replayer.replayAgain(task)
             case .outboxPut(let ref, let serial, let pause):
                 router.acknowledgeLater(serial, pause: pause, ref)
             case .outboxDone(let task): router.outboxFinished(task)

@@ -8,7 +8,7 @@ import Retain
 /// Replays retained messages to a new subscription, range by range and page by page, as fast as the
 /// client consumes them. The replay is not truncated for a slow client; its pages are just fetched
 /// later.
-extension Worker {
+extension RetainedReplayer {
     /// Whether a new subscription is sent retained messages.
     func mayReplay(_ entry: SubscribeTask.Entry, _ session: SessionHandle) -> Bool {
         let settings = services.tenants[session.pointee.tenant].pointee.settings
@@ -53,7 +53,7 @@ extension Worker {
         guard !ReplayTask.hasWildcard(filter), !SharedName.hasPrefix(filter) else { return false }
         let tenant = services.tenants.name(of: slot)
         let key = RetainKeys.routingKey(tenant: tenant, topic: filter)
-        let machine = host.home(of: .retain, at: key)?.machine as? RetainMachine
+        let machine = services.host.home(of: .retain, at: key)?.machine as? RetainMachine
         return machine?.mayHold(topic: filter, of: tenant) == false
     }
 
@@ -121,7 +121,7 @@ extension Worker {
                 deliverer.replayedVersions.forget(deliverer.replayKey(copy.topic, session))
             }
             stored.depthEstimate.refuse(copy.size, isFull: isFull, rest: replaysMax(session))
-            resumeReplays(session)
+            services.callUp { $0.resumeReplays(session) }
         }
         if task.inserting == 0, task.hasEnded { settle(task, session) }
     }
@@ -149,7 +149,7 @@ extension Worker {
         let free = room - services.replays.requestedCount(session)
         if free <= 0 {
             services.replays.waitForPages(task)
-        } else if host.hasHome(of: .retain, at: task.position.key) {
+        } else if services.host.hasHome(of: .retain, at: task.position.key) {
             // Read page by page, so that other clients do not wait for the whole replay.
             localPages.append(task, for: session.pointee.tenant)
         } else {
@@ -162,7 +162,7 @@ extension Worker {
     private func waitsForMemory(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
         return services.output.memory.isFull(tenant)
-            && pageSizes.expected(task.sizeKey(tenant, services.hash), tenant, now: now)
+            && pageSizes.expected(task.sizeKey(tenant, services.hash), tenant, now: services.now)
                 >= StorageReads.bytesMin
             && services.waitsForMemory(session)
     }
@@ -182,7 +182,7 @@ extension Worker {
         guard pageQueries.hasRoom(slot) else {
             // Further SUBSCRIBE packets wait too, which bounds this backlog.
             task.charge = services.subscribing.charge(1, to: slot)
-            return pageQueries.wait(task, of: slot, now: now)
+            return pageQueries.wait(task, of: slot, now: services.now)
         }
         let tenant = services.tenants.name(of: session.pointee.tenant)
         // The filters of one SUBSCRIBE share the capacity. A replay whose range is not responding
@@ -202,7 +202,7 @@ extension Worker {
             return
         }
         services.replays.beginPage(of: task, messagesMax: messagesMax)
-        let share = pageSizes.begin(task.sizeKey(slot, services.hash), slot, now: now)
+        let share = pageSizes.begin(task.sizeKey(slot, services.hash), slot, now: services.now)
         task.charge = pageQueries.charge(share, to: slot)
     }
 
@@ -219,7 +219,7 @@ extension Worker {
             walkPage(task, session, &visitsLeft)
         }
         for _ in 0..<WorkerLimits.replayQueriesMax {
-            guard let task = pageQueries.next(now: now) else { break }
+            guard let task = pageQueries.next(now: services.now) else { break }
             services.subscribing.release(&task.charge)
             guard !task.isCancelled, let session = services.find(task.session),
                 session.pointee.phase == .live
@@ -234,12 +234,12 @@ extension Worker {
     private func walkPage(_ task: ReplayTask, _ session: SessionHandle, _ visitsLeft: inout Int) {
         let room = replayRoom(session) - services.replays.requestedCount(session)
         guard room > 0, !waitsForMemory(task, session),
-            let home = host.home(of: .retain, at: task.position.key),
+            let home = services.host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
         else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
-        let lead = host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
+        let lead = services.host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
         let newest = RetainMachine.moment(of: snapshot).shifted(byMilliseconds: lead)
         if task.expectsLiveCopy(from: newest, now: services.messageTime) {
             return queryPage(task, room, session)
@@ -270,7 +270,7 @@ extension Worker {
             pageSizes.record(
                 page.bytes, task.sizeKey(session.pointee.tenant, services.hash),
                 session.pointee.tenant,
-                now: now)
+                now: services.now)
         }
         guard session.pointee.phase == .live else { return }
         meterMatches(page, session)
@@ -289,7 +289,8 @@ extension Worker {
     /// true for a transient session.
     private func mayStore(_ session: SessionHandle) -> Bool {
         !session.pointee.windows.isStored
-            || client.hasRoom(.inbox, key: InboxKeys.routingKey(services.sessionName(session)))
+            || services.client.hasRoom(
+                .inbox, key: InboxKeys.routingKey(services.sessionName(session)))
     }
 
     /// Suspends the replay until the client has consumed some messages.
@@ -389,7 +390,7 @@ extension Worker {
         let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
         pageSizes.record(
             bytes, task.sizeKey(session.pointee.tenant, services.hash), session.pointee.tenant,
-            now: now)
+            now: services.now)
         meterMatches(ReplayPage(messages: response.items.count, bytes: bytes), session)
         task.left -= response.items.count
         // Let the other replays go first, so that each learns the version of its range early.
@@ -452,10 +453,10 @@ extension Worker {
         let tenant = services.tenants[session.pointee.tenant]
         _ = tenant.pointee.account.force(
             .totalRetainMatchPerSeconds, page.messages,
-            limit: tenant.pointee.settings.totalRetainMatchPerSecond, now: now)
+            limit: tenant.pointee.settings.totalRetainMatchPerSecond, now: services.now)
         _ = tenant.pointee.account.force(
             .totalRetainMatchBytesPerSecond, page.bytes,
-            limit: tenant.pointee.settings.totalRetainMatchBytesPerSecond, now: now)
+            limit: tenant.pointee.settings.totalRetainMatchBytesPerSecond, now: services.now)
     }
 
     /// Returns the exhausted rate limit for retained matches, if any.
@@ -465,7 +466,7 @@ extension Worker {
             ResourceType.totalRetainMatchPerSeconds, .totalRetainMatchBytesPerSecond,
         ] {
             let limit = resource.limit(record.pointee.settings)
-            if record.pointee.account.force(resource, 0, limit: limit, now: now) > .zero {
+            if record.pointee.account.force(resource, 0, limit: limit, now: services.now) > .zero {
                 return resource
             }
         }
@@ -497,7 +498,7 @@ extension Worker {
         else { return }
         services.replays.endPage(of: task)
         defer { resumeQueuedReplays(session) }
-        guard client.canRetryQuery else { return replayFailed(task, session) }
+        guard services.client.canRetryQuery else { return replayFailed(task, session) }
         task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
     }
 
@@ -508,7 +509,7 @@ extension Worker {
         let tenant = session.pointee.tenant
         let isMarked =
             session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active.recordsDroppedRetained
+            && services.sendBuffer.versions.active.recordsDroppedRetained
         let shared =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)
@@ -534,7 +535,7 @@ extension Worker {
             guard let shared, shared.isKnown || block.count > LargePacketGate.smallBytesMax else {
                 return storeReplayed(block, for: [copy])
             }
-            sharedReplays.add(copy, of: block, isPopular: shared.isKnown, now: now)
+            sharedReplays.add(copy, of: block, isPopular: shared.isKnown, now: services.now)
             storeSharedReplays()
         } else {
             var delivery = delivery
@@ -573,18 +574,21 @@ extension Worker {
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
         deliverer.replayedVersions.note(
             deliverer.replayKey(message, session), version: version, qos: qos.rawValue,
-            start: task.subscriptionStart(now: services.messageTime), now: now)
+            start: task.subscriptionStart(now: services.messageTime), now: services.now)
         return false
     }
 
     /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large
     /// message goes to one at a time, and only as fast as large publishes would.
     func storeSharedReplays() {
-        defer { sharedReplays.armTimer(&services.timers, now: now) }
-        while let message = sharedReplays.next(now: now) {
+        defer { sharedReplays.armTimer(&services.timers, now: services.now) }
+        while let message = sharedReplays.next(now: services.now) {
             let size = message.record.block.count
             let isLarge = size > LargePacketGate.smallBytesMax
-            if isLarge, !services.mayStartLarge(size, behind: client.largeBatchBytes(at: now)) {
+            if isLarge,
+                !services.mayStartLarge(
+                    size, behind: services.client.largeBatchBytes(at: services.now))
+            {
                 return
             }
             let range = inboxRange(of: message.copies[0])
@@ -596,7 +600,7 @@ extension Worker {
     private func inboxRange(of copy: ReplayedCopy) -> RangeID? {
         let name = SessionName(
             tenant: services.tenants.name(of: copy.tenant), clientID: copy.clientID)
-        return InboxKeys.routingKey(name).withRawSpan { client.range(.inbox, at: $0) }
+        return InboxKeys.routingKey(name).withRawSpan { services.client.range(.inbox, at: $0) }
     }
 
     /// Inserts a replayed message into the sessions' own queues, so that it survives a disconnect.
@@ -616,7 +620,7 @@ extension Worker {
                     retainAsPublished: true, subscriptionIDs: identifier == 0 ? [] : [identifier])
                 let batch = services.inserts.add(
                     receiver, DeliveryOptions(qos: copy.qos.rawValue, retain: true), message,
-                    by: client)
+                    by: services.client)
                 if copies.count > 1 { byBatch[batch, default: []].append(copy) }
             }
         }

@@ -9,10 +9,10 @@ import Policy
 /// The inbox learns of a replay when that first has to wait, and of its position when the
 /// connection ends. After a crash, the replay continues from the last stored position. If there is
 /// none, it starts again, because the intent of its SUBSCRIBE is still open.
-extension Worker {
+extension RetainedReplayer {
     private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active.keepsUnfinishedReplays
+            && services.sendBuffer.versions.active.keepsUnfinishedReplays
     }
 
     func keepLater(_ task: ReplayTask, _ session: SessionHandle) {
@@ -41,7 +41,9 @@ extension Worker {
         guard !tasks.isEmpty || services.replays.hasChange(of: session.ref) else { return }
         for task in tasks { task.isKept = true }
         // A fenced node can store nothing, and the inbox treats that like a crash.
-        if client.isFenced, sendBuffer.versions.active.keepsReplaysOfLostNodes { return }
+        if services.client.isFenced, services.sendBuffer.versions.active.keepsReplaysOfLostNodes {
+            return
+        }
         for task in keepReplays(session) {
             let reason = DropReason.sessionClosed
             services.countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {
@@ -82,7 +84,7 @@ extension Worker {
             guard
                 let task = try? ReplayTask(replay, session: session.ref, now: services.messageTime)
             else {
-                metrics.damagedFrames &+= 1
+                services.metrics.damagedFrames &+= 1
                 continue
             }
             services.replays.start(task, session)
@@ -102,5 +104,15 @@ extension Worker {
         task.isKept = true
         services.replays.start(task, session)
         requestNextPage(task, session)
+    }
+
+    /// Has no effect if it is called again.
+    func completeIntents(_ task: SubscribeTask) {
+        guard task.admin == nil, !task.hasCompletedIntents else { return }
+        task.hasCompletedIntents = true
+        let done = task.entries.indices.filter { task.entries[$0].intent != 0 }
+        guard !done.isEmpty, let message = task.intents(done) else { return }
+        if services.replays.hasChange(of: task.session) { keepChangedReplays() }
+        services.complete(IntentTask(message, isOwn: true))
     }
 }

@@ -1,0 +1,23 @@
+/// Sends the retained messages that match a new subscription.
+///
+/// It owns the queues in which replays wait for their turn. It calls the layers from
+/// `WorkerServices` to `PublishRouter`, and `UpperLayers` when a client has room again.
+///
+/// Confined to the worker's loop. Bounded by the sessions' filters and the tenants' windows.
+final class RetainedReplayer {
+    let services: WorkerServices
+    let deliverer: Deliverer
+    let router: PublishRouter
+    /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
+    var localPages = TenantRotation<ReplayTask>()
+    /// The pages that other workers are searching for, and the replays that wait to ask.
+    var pageQueries = TenantWindows<ReplayTask>(limit: WorkerLimits.replayQueriesMax)
+    var pageSizes = PageSizes()
+    var sharedReplays = SharedReplays()
+
+    init(_ services: WorkerServices, _ deliverer: Deliverer, _ router: PublishRouter) {
+        self.services = services
+        self.deliverer = deliverer
+        self.router = router
+    }
+}
