@@ -76,7 +76,7 @@ extension Worker {
         case .inboxPush: deliverer.receivePush(body, from: sender)
         case .inboxPushShared: deliverer.receiveSharedPush(body, from: sender)
         case .outboxReady: router.receiveOutboxReady(body)
-        case .intentReady: receiveIntentReady(body)
+        case .intentReady: subscriptionHandler.receiveIntentReady(body)
         case .ownerEvict: receiveEvict(body, from: sender)
         case .inboxDropped: receiveDropped(body)
         case .groupPush: groupHandler.receiveGroupPush(body)

@@ -84,7 +84,7 @@ extension Worker {
         case .sourceSurvey: router.survey.timerFired(&router.seenSources)
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
-        case .streams: streams?.tick()
+        case .streams: subscriptionHandler.streams?.tick()
         case .sharedReplays: replayer.storeSharedReplays()
         case .readAhead: router.resumeBlockedSubscribers()
         case .outboxOutcome:

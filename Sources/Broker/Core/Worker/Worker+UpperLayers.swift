@@ -22,4 +22,14 @@ extension Worker: UpperLayers {
     func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
         replayer.replayInserted(copy, outcome)
     }
+
+    func readsStreams(_ session: SessionHandle) -> Bool {
+        subscriptionHandler.readsStreams(session)
+    }
+
+    func recordStreamLoss(of message: borrowing Message, _ session: SessionHandle) {
+        subscriptionHandler.recordStreamLoss(of: message, session)
+    }
+
+    func resumeReplays(_ session: SessionHandle) { subscriptionHandler.resumeReplays(session) }
 }

@@ -33,6 +33,7 @@ package final class Worker {
     let router: PublishRouter
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
+    let subscriptionHandler: SubscriptionHandler
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -60,9 +61,6 @@ package final class Worker {
 
     var readProgress = ReadProgress()
 
-    // Streams.
-    var streams: StreamReaders?
-
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
         accessChecker = AccessChecker(services)
@@ -70,6 +68,8 @@ package final class Worker {
         router = PublishRouter(services, accessChecker, deliverer)
         groupHandler = GroupHandler(services, accessChecker, deliverer, router)
         replayer = RetainedReplayer(services, deliverer, router)
+        subscriptionHandler = SubscriptionHandler(
+            services, accessChecker, deliverer, router, groupHandler, replayer)
         uploads = Uploads(options.load)
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
@@ -145,7 +145,7 @@ package final class Worker {
             (!replayer.localPages.isEmpty || replayer.pageQueries.hasWaiters)
             && replayer.advanceReplays()
         if services.replays.hasChanges { replayer.keepChangedReplays() }
-        streams?.advance()
+        subscriptionHandler.streams?.advance()
         flushAcknowledgements()
         router.sendDeliveryDone()
         if !deliverer.sinkPushes.isEmpty { deliverer.sinkPushes.flush(to: services.port) }

@@ -102,7 +102,9 @@ extension Worker {
                     session.pointee.cold?.authorization = nil
                 }
                 services.resumeInput(session, from: .authorization)
-                if session.pointee.phase == .subscribing { subscribeAutomatically(session) }
+                if session.pointee.phase == .subscribing {
+                    subscriptionHandler.subscribeAutomatically(session)
+                }
             }
         }
     }

@@ -159,8 +159,8 @@ extension Worker {
         groupHandler.leaveGroups(session, isForced: isForced)
         replayer.suspendReplays(session)
         services.replays.remove(session)
-        streams?.remove(session.ref)
-        for slot in session.pointee.filters.array { dropFilter(slot, session) }
+        subscriptionHandler.streams?.remove(session.ref)
+        for slot in session.pointee.filters.array { subscriptionHandler.dropFilter(slot, session) }
         session.pointee.filters.removeAll()
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
         if command != nil || DepartureTask.isNeeded(for: session) {

@@ -316,21 +316,7 @@ extension Worker {
         else {
             return accept(attachment, session)
         }
-        beginAutoSubscribe(attachment, session)
-    }
-
-    /// Reads the packets after CONNECT, once the automatic subscriptions have started.
-    func beginInput(_ session: SessionHandle) {
-        guard let pending = session.pointee.cold?.handshake.pending.take() else {
-            return services.resumeInput(session, from: .controlPacket)
-        }
-        guard session.pointee.phase == .live else { return }
-        services.sessions.dropColdStateIfUnused(session)
-        sendQueued(session)
-        guard let task = pending.task else {
-            return services.resumeInput(session, from: .controlPacket)
-        }
-        startDeliveries(of: task, session)
+        subscriptionHandler.beginAutoSubscribe(attachment, session)
     }
 
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
@@ -374,7 +360,7 @@ extension Worker {
         services.sessions.dropColdStateIfUnused(session)
         // The tenant's settings may have changed since CONNECT arrived.
         refreshSessionSettings(session)
-        if resumesInput { beginInput(session) }
+        if resumesInput { subscriptionHandler.beginInput(session) }
         if let reason = cold.handshake.deferredEviction(of: session.pointee.ownerEpoch),
             session.pointee.phase == .live
         {

@@ -57,7 +57,7 @@ extension Worker {
                 services.withSession(ref) { session in
                     services.resumeInput(session, from: .subscriptionChange)
                 }
-            case .removal(let vacated): if !removeRoute(vacated) { left -= 1 }
+            case .removal(let vacated): if !subscriptionHandler.removeRoute(vacated) { left -= 1 }
             }
         }
         if !services.largePackets.isEmpty || now >= services.largePackets.nextReview {

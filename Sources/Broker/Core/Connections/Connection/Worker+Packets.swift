@@ -218,11 +218,11 @@ extension Worker {
         case .subscribe:
             let packet = try SubscribePacket.decode(header, bytes, options)
             services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
-            handleSubscribe(packet, bytes, session)
+            subscriptionHandler.handleSubscribe(packet, bytes, session)
         case .unsubscribe:
             let packet = try UnsubscribePacket.decode(header, bytes, options)
             services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
-            handleUnsubscribe(packet, bytes, session)
+            subscriptionHandler.handleUnsubscribe(packet, bytes, session)
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)
             handleDisconnect(packet, session)

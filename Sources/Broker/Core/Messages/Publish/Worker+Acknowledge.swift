@@ -93,7 +93,7 @@ extension Worker {
                 services.cleanBackpressure.recordDequeued(
                     queuedBefore - session.pointee.windows.queue.count, session, &services.timers)
             }
-            resumeReplays(session)
+            subscriptionHandler.resumeReplays(session)
         }
         // With a window of one, a busy queue would never let a group's isolated message pass.
         if let stored = session.pointee.stored, stored.hasWaiting,

@@ -117,7 +117,7 @@ extension AdminHandler {
     /// Those of a clean session. The range of a persistent session lists its replays.
     func replays(of session: SessionHandle) -> [AdminSubscription] {
         guard !session.pointee.windows.isStored else { return [] }
-        return worker.streams?.adminSubscriptions(of: session.ref) ?? []
+        return worker.subscriptionHandler.streams?.adminSubscriptions(of: session.ref) ?? []
     }
 
     /// The replays follow the last page of ordinary subscriptions.

@@ -172,15 +172,18 @@ extension AdminHandler {
         let accepted: Bool
         switch change.kind {
         case .add(let subscription):
-            let route = worker.storedRoute(
+            let route = worker.subscriptionHandler.storedRoute(
                 change.name.inboxName, change.incarnation, subscription.filter,
                 subscription.options.rawValue, subscription.subscriptionID)
-            accepted = worker.changeRoute(route, .admin(task)) {
+            accepted = worker.subscriptionHandler.changeRoute(route, .admin(task)) {
                 $0.add(route, membersMax: change.membersMax)
             }
         case .remove(let filter):
-            let route = worker.storedRoute(change.name.inboxName, change.incarnation, filter, 0, 0)
-            accepted = worker.changeRoute(route, .admin(task)) { $0.remove(route) }
+            let route = worker.subscriptionHandler.storedRoute(
+                change.name.inboxName, change.incarnation, filter, 0, 0)
+            accepted = worker.subscriptionHandler.changeRoute(route, .admin(task)) {
+                $0.remove(route)
+            }
         }
         if !accepted {
             services.retryIntentsLater(change.intents)
@@ -241,7 +244,7 @@ extension AdminHandler {
                         filter: subscription.filter, options: options,
                         code: .granted(options.maximumQoS))
                 ]
-                worker.subscribeTransient(task, session)
+                worker.subscriptionHandler.subscribeTransient(task, session)
             }
         }
     }
@@ -271,7 +274,8 @@ extension AdminHandler {
     ) {
         withConnection(name, ticket) { session in
             // The connection also deletes the replay of a persistent session, and stops reading.
-            let isReplay = worker.streams?.subscription(filter, of: session.ref) != nil
+            let isReplay =
+                worker.subscriptionHandler.streams?.subscription(filter, of: session.ref) != nil
             guard isReplay || !session.pointee.windows.isStored else {
                 return respond(ticket, .refused(.moved))
             }
@@ -286,7 +290,7 @@ extension AdminHandler {
                     filter: filter, options: SubscriptionOptions(rawValue: 0), code: .success)
             ]
             worker.replayer.cancelReplays(of: [filter], session)
-            worker.unsubscribeTransient(task, session)
+            worker.subscriptionHandler.unsubscribeTransient(task, session)
         }
     }
 

@@ -106,7 +106,8 @@ extension AdminHandler {
                 SubscriberKey($0, clientID: check.name.clientID)
             }
         let names = settings.essentialSubscribers
-        let replays = session.flatMap { worker.streams?.subscriptions(of: $0.ref) } ?? []
+        let replays =
+            session.flatMap { worker.subscriptionHandler.streams?.subscriptions(of: $0.ref) } ?? []
         return DeliveryForecast(
             check: check, settings: settings,
             syntax: worker.accessChecker.syntax(of: check.name.tenant),

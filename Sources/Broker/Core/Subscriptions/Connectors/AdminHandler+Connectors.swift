@@ -89,7 +89,7 @@ extension AdminHandler {
     ) -> Bool {
         guard index == services.address.worker else { return pass(request, to: index, ticket) }
         var page = StreamReaderPage()
-        if let streams = worker.streams,
+        if let streams = worker.subscriptionHandler.streams,
             let tenant = services.tenants.slot(of: request.queue.tenant)
         {
             page = streams.readers(of: tenant, after: serial)

@@ -86,6 +86,6 @@ extension Worker {
         groupHandler.restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
         replayer.resume(result.unfinishedReplays, session)
-        if result.hasReplays { streamReaders().restore(session) }
+        if result.hasReplays { subscriptionHandler.streamReaders().restore(session) }
     }
 }

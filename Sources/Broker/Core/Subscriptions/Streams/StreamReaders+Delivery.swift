@@ -15,12 +15,12 @@ extension StreamReaders {
     /// Whether a page could be delivered now.
     func hasRoom(_ subscription: StreamSubscription, _ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, !session.pointee.isOutputFull,
-            !worker.services.output.memory.isFull(subscription.tenant)
+            !services.output.memory.isFull(subscription.tenant)
         else { return false }
         if let stored = session.pointee.stored {
-            return !worker.services.nodeLoad.isDiskFull
+            return !services.nodeLoad.isDiskFull
                 && (stored.sentThrough >= subscription.fedThrough || stored.isIdle)
-                && worker.services.backlogAllowance(subscription.tenant).admitsReplay(
+                && services.backlogAllowance(subscription.tenant).admitsReplay(
                     hasOpenPage: stored.openSizes.contains(subscription.fedThrough),
                     openBytes: { stored.openSizes.total })
         }
@@ -31,7 +31,7 @@ extension StreamReaders {
 
     func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {
         subscription.catchUpWithTails()
-        if worker.services.now > subscription.excusedUntil {
+        if services.now > subscription.excusedUntil {
             subscription.reader.excuseTrimming(before: [])
         }
         if subscription.loss == .unmarked {
@@ -43,8 +43,7 @@ extension StreamReaders {
             guard subscription.loss == .marked, session.pointee.windows.isStored else {
                 return delay(subscription, as: .failed)
             }
-            var insert = InsertEncoder(
-                tenant: worker.services.tenants.name(of: subscription.tenant))
+            var insert = InsertEncoder(tenant: services.tenants.name(of: subscription.tenant))
             insert.finish()
             return store(subscription, queuing: Array(insert.bytes), session)
         }
@@ -55,7 +54,7 @@ extension StreamReaders {
             subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
             isReplay: true)
         let isAcknowledged = delivery.qos != .atMostOnce
-        worker.deliverer.isFanOut = false
+        deliverer.isFanOut = false
         let firstSequence = session.pointee.windows.outbound.next
         offer(page, subscription, session) { message in
             guard !session.pointee.flags.contains(.outputHeld),
@@ -64,7 +63,7 @@ extension StreamReaders {
             if isAcknowledged {
                 delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
             }
-            if worker.deliverer.write(&message, delivery, to: session) { return .taken }
+            if deliverer.write(&message, delivery, to: session) { return .taken }
             if isAcknowledged { session.pointee.windows.cancelNewestOutbound() }
             return .lost
         }
@@ -74,8 +73,8 @@ extension StreamReaders {
 
     /// Whether the current rules let the client read the stream. Turns on the checks of its topics.
     func mayRead(_ filter: ReplayFilter, _ qos: QoS, _ session: SessionHandle) -> Bool {
-        guard !worker.accessChecker.isAccessRevoked(session) else { return false }
-        worker.accessChecker.checkAllDeliveries(session)
+        guard !accessChecker.isAccessRevoked(session) else { return false }
+        accessChecker.checkAllDeliveries(session)
         if let access = session.pointee.access,
             access.rules?.lineDenyingPrefix(
                 .subscribe, filter.parsed, qos: qos.rawValue, of: access.identity) != nil
@@ -83,7 +82,7 @@ extension StreamReaders {
             return false
         }
         return filter.accessTopic.withUnsafeBytes {
-            worker.accessChecker.authorizeDelivery(of: $0, qos, session)
+            accessChecker.authorizeDelivery(of: $0, qos, session)
         }
     }
 
@@ -100,9 +99,9 @@ extension StreamReaders {
                 if outcome == .taken { taken += 1 }
                 return outcome
             }
-            guard subscription.isNoticeDue(at: worker.services.now) else { return isNewGap }
+            guard subscription.isNoticeDue(at: services.now) else { return isNewGap }
             let outcome = reader.tellGaps(
-                with: subscription.filter.notice(at: worker.services.messageTime)
+                with: subscription.filter.notice(at: services.messageTime)
             ) {
                 pass($0, as: publisher, subscription, session, take)
             }
@@ -112,7 +111,7 @@ extension StreamReaders {
         }
         subscription.reader = reader
         subscription.recordPage(taken: taken, isCutShort: isCutShort, isLast: page.isLast)
-        worker.services.metrics.streamMessages &+= UInt64(taken)
+        services.metrics.streamMessages &+= UInt64(taken)
         if isNewGap { reportGap(in: subscription.filter.name, session) }
         planNotice(subscription)
         parkIfAtEnd(subscription)
@@ -127,8 +126,8 @@ extension StreamReaders {
         let (filter, options) = (subscription.filter, subscription.options)
         var message = Message(record: item.record, tenant: subscription.tenant)
         guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
-            message.remainingSeconds(worker.services.messageTime) != 0,
-            worker.accessChecker.authorizeDelivery(
+            message.remainingSeconds(services.messageTime) != 0,
+            accessChecker.authorizeDelivery(
                 of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
         else { return .skipped }
         (message.publisher, message.qos, message.retain) = (publisher, options.maximumQoS, false)
@@ -140,7 +139,7 @@ extension StreamReaders {
                 &message, item, keyLevel: subscription.stored.cursor.layout.keyLevel,
                 hasProperties: hasProperties, withOthers: withOthers, in: &scratch)
         else {
-            worker.deliverer.countOversize(message, session)
+            deliverer.countOversize(message, session)
             return .lost
         }
         return take(&message)
@@ -152,7 +151,7 @@ extension StreamReaders {
         _ page: StreamPage, _ subscription: StreamSubscription, _ stored: StoredState,
         _ session: SessionHandle
     ) {
-        var insert = InsertEncoder(tenant: worker.services.tenants.name(of: subscription.tenant))
+        var insert = InsertEncoder(tenant: services.tenants.name(of: subscription.tenant))
         let terms = InsertTerms(limits: stored.limits)
         let options = DeliveryOptions(
             qos: subscription.options.maximumQoS.rawValue, queuesQoS0: true)
@@ -161,19 +160,19 @@ extension StreamReaders {
         let messagesMax = (stored.limits.messagesMax &- 1) / Self.pagesPerQueue
         let bytesMax = min(
             (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue),
-            worker.services.backlogAllowance(subscription.tenant).replayPageBytes)
+            services.backlogAllowance(subscription.tenant).replayPageBytes)
         offer(page, subscription, session) { message in
             guard
                 insert.messageCount == 0
                     || insert.messageCount <= messagesMax
                         && insert.bytes.count < min(bytesMax, Self.feedBytesMax)
             else { return .refused }
-            guard worker.deliverer.fits(message, identifiers, session) else {
-                worker.deliverer.countOversize(message, session)
+            guard deliverer.fits(message, identifiers, session) else {
+                deliverer.countOversize(message, session)
                 return .lost
             }
             insert.beginMessage(
-                expirySeconds: message.remainingSeconds(worker.services.messageTime), source: nil,
+                expirySeconds: message.remainingSeconds(services.messageTime), source: nil,
                 terms: terms
             ) {
                 message.appendRecord(into: &$0)
@@ -187,7 +186,7 @@ extension StreamReaders {
         let (old, new) = (subscription.stored.cursor, subscription.reader.cursor)
         guard
             insert.messageCount > 0 || new.gaps != old.gaps || page.hasGap && new != old
-                || new != old && worker.services.now >= subscription.fedAt + Self.saveInterval
+                || new != old && services.now >= subscription.fedAt + Self.saveInterval
         else {
             return schedule(subscription)
         }
@@ -213,9 +212,7 @@ extension StreamReaders {
         if let result, result.cursor.layout != cursor.layout { return end(subscription) }
         if let result {
             subscription.stored.cursor = result.cursor
-            (subscription.fedThrough, subscription.fedAt) = (
-                result.lastSequence, worker.services.now
-            )
+            (subscription.fedThrough, subscription.fedAt) = (result.lastSequence, services.now)
         }
         if subscription.loss == .marked {
             subscription.loss = result?.cursor == cursor ? nil : .unmarked
@@ -229,11 +226,10 @@ extension StreamReaders {
         _ action: FeedCommand.Action, _ replay: StoredReplay, _ session: SessionHandle,
         _ operation: StreamOperation
     ) {
-        let name = worker.services.sessionName(session)
+        let name = services.sessionName(session)
         let command = InboxCommand.feed(
             FeedCommand(name, session.pointee.ownerEpoch, replay, action))
-        if !worker.services.propose(
-            .inbox, InboxKeys.routingKey(name), .stream(operation), command.encode)
+        if !services.propose(.inbox, InboxKeys.routingKey(name), .stream(operation), command.encode)
         {
             complete(operation, [])
         }

@@ -10,16 +10,16 @@ extension StreamReaders {
 
     /// The number of missed messages is unknown, so a gap counts as one drop.
     func reportGap(in stream: String, _ session: SessionHandle) {
-        worker.services.metrics.streamGaps &+= 1
+        services.metrics.streamGaps &+= 1
         let cause = EventCause(
             "the stream '\(stream)' no longer has messages that this reader has not "
                 + "read; see its keep"
         )
-        worker.services.countDrop(
+        services.countDrop(
             .expired, kind: .storedDropped, session.pointee.tenant,
             client: session.pointee.publisherHash
         ) {
-            worker.services.record(session, because: cause.named("STREAM_GAP")) {
+            services.record(session, because: cause.named("STREAM_GAP")) {
                 .session(.storedDropped(reason: .expired))
             }
         }
@@ -32,7 +32,7 @@ extension StreamReaders {
         } else if subscription.noticeAt == nil, subscription.filter.showsPosition,
             !followsRelease6(subscription.tenant)
         {
-            subscription.noticeAt = worker.services.now + Self.noticeDelay
+            subscription.noticeAt = services.now + Self.noticeDelay
             awaitingNotice[subscription.serial] = subscription
         }
     }
@@ -43,7 +43,7 @@ extension StreamReaders {
             $0.value.phase != .ended && $0.value.noticeAt ?? .distantFuture != .distantFuture
         }
         for one in awaitingNotice.values.sorted(by: { $0.serial < $1.serial })
-        where one.isNoticeDue(at: worker.services.now) { readAgain(one) }
+        where one.isNoticeDue(at: services.now) { readAgain(one) }
     }
 
     /// Call this when a queued message is dropped because it is too large, or because its reader

@@ -17,7 +17,7 @@ extension StreamReaders {
         var bytes = 0
         let rest = allSubscriptions.filter { $0.tenant == tenant && $0.serial > serial }
         for one in rest.sorted(by: { $0.serial < $1.serial }) {
-            guard let session = worker.services.find(one.session) else { continue }
+            guard let session = services.find(one.session) else { continue }
             one.catchUpWithTails()
             let reader = StreamReaderPage.Reader(
                 clientID: session.pointee.clientID, isConnected: true,

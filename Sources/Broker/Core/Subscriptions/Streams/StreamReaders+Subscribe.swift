@@ -17,13 +17,13 @@ extension StreamReaders {
     ) {
         entry.prefixed = .init(isReplay: true)
         guard !entry.code.isFailure,
-            let configuration = worker.services.options.configurationStore?.snapshot
+            let configuration = services.options.configurationStore?.snapshot
         else { return }
         guard mayRead(filter, entry.grantedQoS, session) else { return entry.code = .notAuthorized }
-        let tenant = worker.services.tenants[session.pointee.tenant].pointee.name
+        let tenant = services.tenants[session.pointee.tenant].pointee.name
         do {
             let replay = try ReplayRequest(
-                filter, offset: offset, in: tenant, configuration, now: worker.services.wallTime)
+                filter, offset: offset, in: tenant, configuration, now: services.wallTime)
             entry.prefixed = .init(isReplay: true, replay: replay)
         } catch {
             entry.refuse(.topicFilterInvalid, error.text)
@@ -56,7 +56,7 @@ extension StreamReaders {
     /// Such a tenant has positions of three parts and no notices of gaps, and its replays never
     /// replace each other.
     func followsRelease6(_ tenant: TenantSlot) -> Bool {
-        worker.services.tenants[tenant].pointee.settings.followsRelease6
+        services.tenants[tenant].pointee.settings.followsRelease6
     }
 
     private func replaced(by request: ReplayRequest, _ session: SessionHandle)
@@ -71,7 +71,7 @@ extension StreamReaders {
     private func queryBounds(
         _ request: ReplayRequest, _ task: SubscribeTask, _ position: Int, _ session: SessionHandle
     ) {
-        let tenant = worker.services.tenants.name(of: session.pointee.tenant)
+        let tenant = services.tenants.name(of: session.pointee.tenant)
         let checks = request.bounds.checks(of: request.partitions, tenant: tenant)
         request.openQueries = request.partitions.count + checks.count
         for partition in request.partitions {
@@ -98,11 +98,11 @@ extension StreamReaders {
     /// Returns false if the subscription must be refused instead.
     func repeatCheck(of partition: Int, _ task: SubscribeTask, _ position: Int) -> Bool {
         guard let request = task.entries[position].replay,
-            let session = worker.services.find(task.session),
+            let session = services.find(task.session),
             request.repeatedChecks[partition, default: 0] < Self.repeatedChecksMax
         else { return false }
         request.repeatedChecks[partition, default: 0] += 1
-        let tenant = worker.services.tenants.name(of: session.pointee.tenant)
+        let tenant = services.tenants.name(of: session.pointee.tenant)
         guard let (_, read) = request.bounds.checks(of: [partition], tenant: tenant).first else {
             return false
         }
@@ -122,22 +122,18 @@ extension StreamReaders {
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
         request.cursor =
-            worker.services.sendBuffer.versions.active.beginsStreamsAtTimes
-            ? request.bounds.cursor(beginningAt: worker.services.messageTime)
-            : request.bounds.cursor
-        if let session = worker.services.find(task.session),
-            !followsRelease6(session.pointee.tenant)
-        {
-            request.cursor?.hasLongPositions =
-                worker.services.sendBuffer.versions.active.hasLongPositions
+            services.sendBuffer.versions.active.beginsStreamsAtTimes
+            ? request.bounds.cursor(beginningAt: services.messageTime) : request.bounds.cursor
+        if let session = services.find(task.session), !followsRelease6(session.pointee.tenant) {
+            request.cursor?.hasLongPositions = services.sendBuffer.versions.active.hasLongPositions
         }
         if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(
                 .topicFilterInvalid, "after= names a position that the stream has not reached")
         }
-        guard let session = worker.services.find(task.session), session.pointee.windows.isStored,
+        guard let session = services.find(task.session), session.pointee.windows.isStored,
             let replay = Self.replay(task.entries[position], task)
-        else { return worker.arrived(task) }
+        else { return subscriptionHandler.arrived(task) }
         // The new replay also repeats what a replaced one has sent since its position. Those
         // messages did not match the new filter, so the client may have ignored them.
         for one in replaced(by: request, session) { close(one, session, for: task) }
@@ -156,8 +152,8 @@ extension StreamReaders {
                 let new = add(replay, session)
             else { continue }
             new.reader.excuseTrimming(before: request.bounds.oldestStarts)
-            new.reader.begin(at: request.bounds.start, now: worker.services.messageTime)
-            new.excusedUntil = worker.services.now + StreamReader.excuseTime
+            new.reader.begin(at: request.bounds.start, now: services.messageTime)
+            new.excusedUntil = services.now + StreamReader.excuseTime
             if new.reader.hasGap { reportGap(in: new.filter.name, session) }
         }
     }
@@ -194,16 +190,16 @@ extension StreamReaders {
     /// If the outcome is not known, only a new connection can learn what the inbox has.
     func closed(_ result: [UInt8], _ task: SubscribeTask) {
         if FeedResult.decode(result) == nil {
-            worker.services.withSession(task.session, disconnectForStorage)
+            services.withSession(task.session, disconnectForStorage)
         }
-        worker.arrived(task)
+        subscriptionHandler.arrived(task)
     }
 
     /// A persistent session keeps its replay; see `waitsForNewStream`.
     func streamDeleted(_ subscription: StreamSubscription, _ session: SessionHandle) {
         for one in subscriptions(of: session.ref) { end(one) }
         let text = "the stream '\(subscription.filter.name)' was deleted"
-        worker.services.disconnect(
+        services.disconnect(
             session, .implementationSpecificError, .disconnect(.byServer), reason: text,
             because: EventCause(text))
     }
@@ -212,7 +208,7 @@ extension StreamReaders {
 
     /// The client's input stays paused until its replays are known.
     func restore(_ session: SessionHandle) {
-        let name = worker.services.sessionName(session)
+        let name = services.sessionName(session)
         if !send(.replays(name), to: name, .restore(session.ref)) { disconnectForStorage(session) }
     }
 
@@ -225,16 +221,16 @@ extension StreamReaders {
             new.awaitsStream = true
             if losses.contains(new.filter.accessTopic) { new.loss = .unmarked }
         }
-        worker.beginInput(session)
+        subscriptionHandler.beginInput(session)
     }
 
     /// A client with Session Present need not subscribe again. If its stream was deleted, its
     /// replay therefore waits, and continues at the beginning of the next stream with that name.
     func waitsForNewStream(_ subscription: StreamSubscription) -> Bool {
-        guard let configuration = worker.services.options.configurationStore?.snapshot,
-            let session = worker.services.find(subscription.session)
+        guard let configuration = services.options.configurationStore?.snapshot,
+            let session = services.find(subscription.session)
         else { return false }
-        let tenant = worker.services.tenants[subscription.tenant].pointee.name
+        let tenant = services.tenants[subscription.tenant].pointee.name
         guard let stream = configuration.stream(subscription.filter.name, in: tenant)?.record,
             !stream.isDeleted
         else {
@@ -250,8 +246,7 @@ extension StreamReaders {
     }
 
     func rebound(_ subscription: StreamSubscription, _ result: FeedResult?) {
-        guard subscription.phase != .ended,
-            let session = worker.services.find(subscription.session),
+        guard subscription.phase != .ended, let session = services.find(subscription.session),
             let result,
             let new = add(StoredReplay(subscription.stored.subscription, result.cursor), session)
         else { return delay(subscription, as: .failed) }
@@ -260,7 +255,7 @@ extension StreamReaders {
     }
 
     private func disconnectForStorage(_ session: SessionHandle) {
-        worker.services.disconnect(
+        services.disconnect(
             session, .serverBusy, .disconnect(.inboxTransientError(reason: "replay")))
     }
 }

@@ -36,7 +36,7 @@ extension StreamReaders {
     func watch(_ tail: PartitionTail) {
         guard !tail.isEmpty, !tail.isReading else { return }
         let query = StreamTail(
-            tail.name, offset: tail.offset, worker: worker.services.address,
+            tail.name, offset: tail.offset, worker: services.address,
             serial: UInt32(truncatingIfNeeded: nextSerial()))
         _ = send(.streamTail(query), to: tail.name, .tail(tail, offset: tail.offset))
     }
@@ -55,7 +55,7 @@ extension StreamReaders {
         // The tail is far behind, and the index finds the messages of a key sooner.
         if update.tags == nil, tail.isKeyed { return wakeAll(tail) }
         var read = StreamRead(tail.name, offset: offset)
-        read.now = worker.services.messageTime
+        read.now = services.messageTime
         tail.isReading = send(.streamRead(read), to: tail.name, .tailPage(tail, offset: offset))
     }
 
@@ -72,7 +72,7 @@ extension StreamReaders {
         for (subscription, items) in matches where subscription.phase == .idle {
             let next = subscription.reader.cursor.offsets[tail.partition]
             guard readersLeft > 0, messagesLeft > 0, next < page.next,
-                let session = worker.services.find(subscription.session)
+                let session = services.find(subscription.session)
             else {
                 schedule(subscription)
                 continue

@@ -10,7 +10,7 @@ import Policy
 ///         +---- more; a `PartitionTail` has the pages of a finished partition
 /// ```
 /// History and live messages have separate windows, so that long replays do not delay live readers.
-/// Owned by a worker, which creates it for its first replay. Bounded by `tenantReplaysMax`.
+/// Owned by a `SubscriptionHandler`. Bounded by `tenantReplaysMax`.
 final class StreamReaders {
     /// The kinds of read that have separate windows. The raw value is an index into `windows`.
     private enum ReadKind: Int {
@@ -32,7 +32,12 @@ final class StreamReaders {
     private static var sharedPageBytes: Int { 1 << 20 }
     private static var pageBytesMin: Int { 16 << 10 }
 
-    @OwningWorker var worker: Worker
+    let services: WorkerServices
+    let accessChecker: AccessChecker
+    let deliverer: Deliverer
+    let router: PublishRouter
+    /// It owns these readers, and outlives them.
+    unowned(unsafe) let subscriptionHandler: SubscriptionHandler
     var scratch = ByteWriter(capacity: 512)
     private var bySession: [SessionRef: [StreamSubscription]] = [:]
     private var countByTenant: [Int32: Int] = [:]
@@ -54,7 +59,13 @@ final class StreamReaders {
     private var hasTimer = false
     private var ticks: UInt32 = 0
 
-    init(_ worker: Worker) { self.worker = worker }
+    init(_ owner: SubscriptionHandler) {
+        services = owner.services
+        accessChecker = owner.accessChecker
+        deliverer = owner.deliverer
+        router = owner.router
+        subscriptionHandler = owner
+    }
 
     // MARK: Subscriptions
 
@@ -80,13 +91,13 @@ final class StreamReaders {
             }
             end(old)
         }
-        let tenant = worker.services.tenants.name(of: session.pointee.tenant)
+        let tenant = services.tenants.name(of: session.pointee.tenant)
         guard
             let new = StreamSubscription(replay, serial: nextSerial(), session, tenantName: tenant)
         else { return nil }
         bySession[session.ref, default: []].append(new)
         countByTenant[new.tenant.index, default: 0] += 1
-        worker.services.metrics.streamReaders &+= 1
+        services.metrics.streamReaders &+= 1
         schedule(new)
         armTimer()
         return new
@@ -99,7 +110,7 @@ final class StreamReaders {
             bySession[subscription.session] = nil
         }
         countByTenant[subscription.tenant.index]? -= 1
-        worker.services.metrics.streamReaders &-= 1
+        services.metrics.streamReaders &-= 1
         for tail in subscription.tails.values { tail.remove(subscription) }
     }
 
@@ -115,7 +126,7 @@ final class StreamReaders {
         subscription.phase = subscription.reader.isAtEnd ? .idle : .busy
         guard subscription.phase == .busy else { return }
         let kind: ReadKind = subscription.isLive ? .live : .history
-        windows[kind.rawValue].wait(subscription, of: subscription.tenant, now: worker.services.now)
+        windows[kind.rawValue].wait(subscription, of: subscription.tenant, now: services.now)
     }
 
     func delay(_ subscription: StreamSubscription, as phase: StreamSubscription.Phase) {
@@ -139,18 +150,16 @@ final class StreamReaders {
 
     private func advance(_ kind: ReadKind) {
         guard windows[kind.rawValue].hasWaiters else { return }
-        while let next = windows[kind.rawValue].next(now: worker.services.now) {
-            guard next.phase == .busy, let session = worker.services.find(next.session) else {
-                continue
-            }
+        while let next = windows[kind.rawValue].next(now: services.now) {
+            guard next.phase == .busy, let session = services.find(next.session) else { continue }
             hasRoom(next, session) ? read(next, as: kind) : delay(next, as: .blocked)
         }
     }
 
     private func armTimer() {
         guard !bySession.isEmpty, !exchange(&hasTimer, with: true) else { return }
-        _ = worker.services.timers.schedule(
-            at: worker.services.now + Self.tickInterval, token: 0, kind: TimerKind.streams.rawValue)
+        _ = services.timers.schedule(
+            at: services.now + Self.tickInterval, token: 0, kind: TimerKind.streams.rawValue)
     }
 
     func tick() {
@@ -174,8 +183,7 @@ final class StreamReaders {
     // MARK: Reading
 
     func send(_ query: InboxQuery, to name: SessionName, _ operation: StreamOperation) -> Bool {
-        worker.services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
+        services.sendQuery(.inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
     }
 
     private func read(_ subscription: StreamSubscription, as kind: ReadKind) {
@@ -193,7 +201,7 @@ final class StreamReaders {
             read.bytesMax /= 2
         }
         var query = read
-        query.now = worker.services.messageTime
+        query.now = services.messageTime
         guard reads[read] != nil || send(.streamRead(query), to: read.partition, .read(read)) else {
             return delay(subscription, as: .failed)
         }
@@ -215,7 +223,7 @@ final class StreamReaders {
         case .open(let task, let entry): opened(result, task, entry)
         case .close(let task): closed(result, task)
         case .restore(let session):
-            worker.services.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
+            services.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
         case .read(let read): readDone(read, result)
         case .feed(let subscription, let cursor): fed(subscription, to: cursor, result)
         case .tail(let tail, let offset): tailUpdated(tail, from: offset, result)
@@ -228,14 +236,13 @@ final class StreamReaders {
         for var reader in reads.removeValue(forKey: read) ?? [] {
             windows[reader.kind.rawValue].release(&reader.charge)
             let subscription = reader.subscription
-            guard subscription.phase == .busy,
-                let session = worker.services.find(subscription.session)
+            guard subscription.phase == .busy, let session = services.find(subscription.session)
             else { continue }
             if let page {
                 subscription.awaitsStream = false
                 deliver(page, subscription, session)
             } else if InboxResult.status(of: result) == .noSession, !subscription.awaitsStream,
-                !worker.router.routeLease.isSuspended
+                !router.routeLease.isSuspended
             {
                 // During a repair, a missing partition is about to be created again.
                 streamDeleted(subscription, session)

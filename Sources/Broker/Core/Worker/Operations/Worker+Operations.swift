@@ -29,11 +29,14 @@ extension Worker {
             connecting.release(&charge)
             services.withSession(ref) { handleAttachResponse(completion, result.array, $0) }
         case .storedSubscription(let task, let positions, let tenant):
-            storedSubscriptionDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
+            subscriptionHandler.storedSubscriptionDone(
+                task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .resubscribe(let task, let positions, let tenant):
-            resubscribeDone(task, positions, tenant, isDone ? .decode(result.array) : nil)
-        case .route(let task, let entry): routeDone(task, entry, isDone ? result.array : nil)
-        case .intentRoute(let task): intentRouteDone(task, isDone: isDone)
+            subscriptionHandler.resubscribeDone(
+                task, positions, tenant, isDone ? .decode(result.array) : nil)
+        case .route(let task, let entry):
+            subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
+        case .intentRoute(let task): subscriptionHandler.intentRouteDone(task, isDone: isDone)
         case .match(let batch): router.handleMatchResponse(batch, completion, result)
         case .insert(let task): router.handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
@@ -71,13 +74,15 @@ extension Worker {
         case .retain(let task): router.retainDone(task, completion.status, result)
         case .retainedCheck(let check): deliverer.retainedChecked(check, result, isDone: isDone)
         case .retainedMatch(let task): replayer.retainedPage(task, completion, result)
-        case .stream(let operation): streams?.complete(operation, isDone ? result.array : [])
+        case .stream(let operation):
+            subscriptionHandler.streams?.complete(operation, isDone ? result.array : [])
         case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .departure(let task): router.departed(task, isDone: isDone)
         case .groupJoin(let task, let entry):
-            joined(task, entry, isDone ? InboxResult.status(of: result.array) : nil)
+            subscriptionHandler.joined(
+                task, entry, isDone ? InboxResult.status(of: result.array) : nil)
         case .groupLeave(let membership): groupHandler.groupLeft(membership, isDone: isDone)
         case .handOverLeave(let step, let group):
             groupHandler.left(group, for: step, isDone ? result.array : nil)
@@ -92,7 +97,7 @@ extension Worker {
         case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated, var charge):
             services.subscribing.release(&charge)
-            if !isDone { removeRouteLater(vacated) }
+            if !isDone { subscriptionHandler.removeRouteLater(vacated) }
         case .outboxDone(let task): router.outboxDoneCompleted(task, completion.status)
         case .delay(let command, let tenant, let origin, let charge):
             let status = InboxResult.status(of: result.array)
@@ -131,7 +136,8 @@ extension Worker {
         guard let page = SubscriptionsResponse.decode(result.array) else { return }
         services.withSession(ref) { session in
             if session.pointee.phase == .subscribing {
-                keepSubscriptions(page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+                subscriptionHandler.keepSubscriptions(
+                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
             } else {
                 groupHandler.restoreMemberships(
                     page.subscriptions, skip: skip, hasMore: page.hasMore, session)

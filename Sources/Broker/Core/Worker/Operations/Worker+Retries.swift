@@ -28,9 +28,11 @@ extension Worker {
             case .refusedTransfers(let member, _): groupHandler.transferRefused(member)
             case .acknowledge(let membership):
                 services.groupAcknowledgements.mark(membership)
-            case .subscription(let task, let positions): retryBusyFilters(task, positions)
-            case .intents(let message): carryOut(IntentTask(message, isOwn: true))
-            case .routeRemoval(let vacated): removeRoute(vacated)
+            case .subscription(let task, let positions):
+                subscriptionHandler.retryBusyFilters(task, positions)
+            case .intents(let message):
+                subscriptionHandler.carryOut(IntentTask(message, isOwn: true))
+            case .routeRemoval(let vacated): subscriptionHandler.removeRoute(vacated)
             case .departure(let task): router.depart(task)
             case .replacedWill(let task): router.queryReplacedWill(task)
             case .slice(let download): deliverer.resume(download)

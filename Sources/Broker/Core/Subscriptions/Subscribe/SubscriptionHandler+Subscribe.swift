@@ -16,7 +16,7 @@ import Policy
 /// ```
 /// The connection's input is paused until SUBACK is sent, so that changes to one filter stay in
 /// order.
-extension Worker {
+extension SubscriptionHandler {
     func handleSubscribe(
         _ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle,
         isAutomatic: Bool = false
@@ -137,7 +137,7 @@ extension Worker {
             return false
         } catch {
             guard error.isMalformed(in: session.pointee.windows.version) else { return false }
-            metrics.badPackets &+= 1
+            services.metrics.badPackets &+= 1
             let text = "malformed topic filter: \(error.what)"
             let name = String(decoding: bytes.array(filter), as: UTF8.self)
             services.disconnect(

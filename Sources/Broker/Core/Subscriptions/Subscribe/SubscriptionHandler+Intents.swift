@@ -6,12 +6,12 @@ import Policy
 /// Executes the intents of sessions that are not connected here. These are route changes that an
 /// inbox has recorded but that were not completed, because the session's connection or its node
 /// went away.
-extension Worker {
+extension SubscriptionHandler {
     /// Handles an inbox's request to execute incomplete route changes. It is sent by a new leader,
     /// or when a session ends.
     func receiveIntentReady(_ body: RawSpan) {
         guard let message = body.withUnsafeBytes({ IntentReadyMessage.decode($0) }) else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         carryOut(IntentTask(message, isOwn: false))
@@ -64,7 +64,7 @@ extension Worker {
             var join = GroupJoinCommand(group: group, member: member, limits: limits)
             join.isSole =
                 services.tenants.isExclusive(intent.subscription.filter, tenant)
-                && sendBuffer.versions.active.hasExclusiveSubscriptions
+                && services.sendBuffer.versions.active.hasExclusiveSubscriptions
             command = .groupJoin(join)
         }
         task.waiting += 1

@@ -4,7 +4,7 @@ import MQTT
 import Policy
 
 /// Handles UNSUBSCRIBE, and removes the subscriptions of a session that ends.
-extension Worker {
+extension SubscriptionHandler {
     func handleUnsubscribe(
         _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: SessionHandle
     ) {
@@ -53,7 +53,7 @@ extension Worker {
             $0.code == .notAuthorized || $0.code == .implementationSpecificError
         }
         guard isRefused, session.pointee.windows.version != .v5 else { return false }
-        closeConnection(
+        services.closeConnection(
             session, .disconnect(.byServer),
             because: EventCause("UNSUBSCRIBE is not permitted", "authorisation.file"))
         return true
@@ -96,7 +96,7 @@ extension Worker {
     }
 
     private func forget(_ slot: UInt32, _ session: SessionHandle) {
-        metrics.subscriptions &-= 1
+        services.metrics.subscriptions &-= 1
         services.unsubscriptions &+= 1
         if let position = session.pointee.filters.firstIndex(of: slot) {
             session.pointee.filters.remove(at: position)
@@ -105,7 +105,7 @@ extension Worker {
 
     /// Removes one subscription of a session that is ending.
     func dropFilter(_ slot: UInt32, _ session: SessionHandle) {
-        metrics.subscriptions &-= 1
+        services.metrics.subscriptions &-= 1
         if let filter = services.filters.filter(slot: slot)?.filter {
             giveBackSubscription([UInt8](filter), session)
         }
@@ -117,7 +117,8 @@ extension Worker {
         if vacated.isMember || services.subscribing.hasRoom(session.pointee.tenant) {
             removeRoute(vacated)
         } else {
-            services.subscribing.wait(.removal(vacated), of: session.pointee.tenant, now: now)
+            services.subscribing.wait(
+                .removal(vacated), of: session.pointee.tenant, now: services.now)
         }
     }
 
@@ -142,7 +143,7 @@ extension Worker {
         let command = UnsubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             filters: valid.map { task.entries[$0].filter },
-            carrier: IntentCarrier(node: address.node, epoch: services.epoch))
+            carrier: IntentCarrier(node: services.address.node, epoch: services.epoch))
         task.name = name
         task.waiting += 1
         let accepted = services.propose(

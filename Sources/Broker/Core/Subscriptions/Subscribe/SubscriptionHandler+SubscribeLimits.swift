@@ -6,7 +6,7 @@ import Policy
 ///
 /// A rejected filter gets its own code in SUBACK, and the packet's other filters are still
 /// processed. A subscription that replaces an existing one does not count as new.
-extension Worker {
+extension SubscriptionHandler {
     // MARK: Rates
 
     /// Rejects the filters that exceed one of the tenant's rate limits.
@@ -53,7 +53,7 @@ extension Worker {
         task.refusedFor = rate
         services.reportExhausted(rate, session)
         guard session.pointee.windows.version == .v5 else {
-            closeConnection(session, .disconnect(.resourceThrottled(reason: rate.name)))
+            services.closeConnection(session, .disconnect(.resourceThrottled(reason: rate.name)))
             return false
         }
         for position in task.entries.indices where !task.entries[position].code.isFailure {

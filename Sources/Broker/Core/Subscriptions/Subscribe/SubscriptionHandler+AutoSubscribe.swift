@@ -10,7 +10,7 @@ import Policy
 ///   claim, attach -> read the session's subscriptions -> subscribe -> CONNACK
 ///      -> messages that have arrived meanwhile -> retained messages -> the client's packets
 /// ```
-extension Worker {
+extension SubscriptionHandler {
     func beginAutoSubscribe(_ attachment: AttachResult?, _ session: SessionHandle) {
         session.pointee.transition(.sessionOpened)
         services.coldState(session).handshake.pending = PendingConnack(
@@ -35,7 +35,9 @@ extension Worker {
     /// Called again when the authorizer has responded.
     func subscribeAutomatically(_ session: SessionHandle) {
         guard let pending = session.pointee.cold?.handshake.pending else { return }
-        guard !pending.entries.isEmpty else { return accept(pending.attachment, session) }
+        guard !pending.entries.isEmpty else {
+            return services.callUp { $0.accept(pending.attachment, session) }
+        }
         var writer = ByteWriter()
         SubscribeRequest(packetID: 1, entries: pending.entries).encode(.v5, into: &writer)
         writer.array.withRawSpan { bytes in
@@ -43,7 +45,7 @@ extension Worker {
                 case .frame(let header) = FixedHeader.decode(
                     bytes, offset: 0, maximumPacketSize: .max),
                 case .subscribe(let packet)? = try? Packet.decode(header, bytes, .server(.v5))
-            else { return accept(pending.attachment, session) }
+            else { return services.callUp { $0.accept(pending.attachment, session) } }
             handleSubscribe(packet, bytes, session, isAutomatic: true)
         }
     }
@@ -66,7 +68,7 @@ extension Worker {
                 .disconnect(.inboxTransientError(reason: "AutoSubscribe")))
         } else {
             pending.task = task
-            accept(pending.attachment, session)
+            services.callUp { $0.accept(pending.attachment, session) }
         }
     }
 
@@ -92,5 +94,19 @@ extension Worker {
             }
             return nil
         }
+    }
+
+    /// Reads the packets after CONNECT, once the automatic subscriptions have started.
+    func beginInput(_ session: SessionHandle) {
+        guard let pending = session.pointee.cold?.handshake.pending.take() else {
+            return services.resumeInput(session, from: .controlPacket)
+        }
+        guard session.pointee.phase == .live else { return }
+        services.sessions.dropColdStateIfUnused(session)
+        services.callUp { $0.sendQueued(session) }
+        guard let task = pending.task else {
+            return services.resumeInput(session, from: .controlPacket)
+        }
+        startDeliveries(of: task, session)
     }
 }

@@ -1,5 +1,5 @@
 /// The entrances to `StreamReaders`, which exists only after the first replay of a stream.
-extension Worker {
+extension SubscriptionHandler {
     func streamReaders() -> StreamReaders {
         let readers = streams ?? StreamReaders(self)
         streams = readers

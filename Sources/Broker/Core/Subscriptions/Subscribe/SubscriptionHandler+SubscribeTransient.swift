@@ -4,7 +4,7 @@ import MQTT
 
 /// SUBSCRIBE for a transient session. Its filters go into the worker's filter table, and their
 /// routes name the worker as the receiver.
-extension Worker {
+extension SubscriptionHandler {
     func subscribeTransient(_ task: SubscribeTask, _ session: SessionHandle) {
         let settings = services.tenants[session.pointee.tenant].pointee.settings
         task.waiting = 1
@@ -27,7 +27,7 @@ extension Worker {
                 if isTaken { giveBackSubscription(filter, session) }
             } else {
                 session.pointee.filters.append(change.token.slot)
-                metrics.subscriptions &+= 1
+                services.metrics.subscriptions &+= 1
             }
             addRoute(task, position, change.token, session)
             groupHandler.join(task, position, slot: change.token.slot, session)

@@ -4,12 +4,12 @@ import Inbox
 import Policy
 
 /// Builds the dist routes of a session, proposes adding or removing them, and handles the results.
-extension Worker {
+extension SubscriptionHandler {
     func transientRoute(
         _ tenant: [UInt8], _ filter: [UInt8], _ token: FilterToken
     ) -> Route {
         let receiver = RouteReceiver.transient(
-            address: address, epoch: services.epoch, token: token.rawValue)
+            address: services.address, epoch: services.epoch, token: token.rawValue)
         if let shared = SharedName(filter) {
             return Route(
                 tenant: tenant, filter: shared.filter, group: shared.group, receiver: receiver)
@@ -61,7 +61,7 @@ extension Worker {
     func removeRouteLater(_ vacated: FilterTable.Vacated) {
         // A leftover route points to an unused token. It wastes resources but delivers nothing, and
         // is removed when this node's epoch ends.
-        if !services.isRetried(.routeRemoval(vacated)) { metrics.routesLeftBehind &+= 1 }
+        if !services.isRetried(.routeRemoval(vacated)) { services.metrics.routesLeftBehind &+= 1 }
     }
 
     /// Called when a route change has taken effect on all nodes, or was rejected.

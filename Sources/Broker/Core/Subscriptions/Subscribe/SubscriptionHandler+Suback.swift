@@ -5,7 +5,7 @@ import NodeAPI
 import Policy
 
 /// Completes a SUBSCRIBE or UNSUBSCRIBE: sends SUBACK or UNSUBACK once every response has arrived.
-extension Worker {
+extension SubscriptionHandler {
     func arrived(_ task: SubscribeTask) {
         task.waiting -= 1
         guard task.waiting == 0 else { return }
@@ -27,7 +27,7 @@ extension Worker {
         // If this node is lost before it sends the retained messages, open intents restart them.
         let awaitsReplays =
             task.isSubscribe && refused.isEmpty
-            && sendBuffer.versions.active.keepsReplaysOfLostNodes
+            && services.sendBuffer.versions.active.keepsReplaysOfLostNodes
         if !awaitsReplays { replayer.completeIntents(task) }
         defer { if task.replaying == 0 { replayer.completeIntents(task) } }
         services.withSession(task.session) { session in
@@ -64,7 +64,7 @@ extension Worker {
             // not retry. After a disconnect they try again.
             reportRefusedFilters(task, session)
             let request = task.isSubscribe ? "subscribe" : "unsubscribe"
-            closeConnection(session, .disconnect(.inboxTransientError(reason: request)))
+            services.closeConnection(session, .disconnect(.inboxTransientError(reason: request)))
             return
         }
         let packet = SubackPacket(
@@ -143,20 +143,33 @@ extension Worker {
         guard let entry = task.entries.first else { return }
         if !entry.code.isFailure, entry.code != .noSubscriptionExisted {
             let qos = entry.grantedQoS
-            respondToAdmin(
-                ticket,
-                task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
+            services.callUp {
+                $0.respondToAdmin(
+                    ticket,
+                    task.isSubscribe ? .subscribed(maximumQoS: qos, isNew: entry.isNew) : .done)
+            }
         } else if entry.code == .quotaExceeded {
             let isFull = services.find(task.session).map {
                 $0.pointee.filters.count
                     >= services.tenants[$0.pointee.tenant].pointee.settings
                     .topicFiltersPerSessionMax
             }
-            respondToAdmin(ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+            services.callUp {
+                $0.respondToAdmin(
+                    ticket, .refused(isFull == true ? .sessionFiltersFull : .quotaExceeded))
+            }
         } else if entry.code == .noSubscriptionExisted {
-            respondToAdmin(ticket, .refused(.notFound))
+            services.callUp { $0.respondToAdmin(ticket, .refused(.notFound)) }
         } else {
-            respondToAdmin(ticket, .refused(.unavailable))
+            services.callUp { $0.respondToAdmin(ticket, .refused(.unavailable)) }
         }
+    }
+
+    func joined(_ task: SubscribeTask, _ position: Int, _ status: InboxStatus?) {
+        if status != .ok {
+            task.entries[position].code =
+                status == .quotaExceeded ? .quotaExceeded : .unspecifiedError
+        }
+        arrived(task)
     }
 }

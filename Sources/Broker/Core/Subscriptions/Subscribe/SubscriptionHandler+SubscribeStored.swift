@@ -8,7 +8,7 @@ import Policy
 ///
 /// If any participant fails along the way, the inbox's leader has the intent executed. See
 /// `receiveIntentReady`.
-extension Worker {
+extension SubscriptionHandler {
     func subscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
         task.waiting = 1
         streams?.subscribe(task, session)
@@ -71,12 +71,12 @@ extension Worker {
         let command = SubscribeCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, filtersMax: filtersMax,
             subscriptions: positions.map { task.subscription(task.entries[$0]) },
-            carrier: IntentCarrier(node: address.node, epoch: services.epoch))
+            carrier: IntentCarrier(node: services.address.node, epoch: services.epoch))
         task.name = name
         task.waiting += 1
         let tenant = session.pointee.tenant
         if session.pointee.stored?.expectsResubscribe == true,
-            sendBuffer.versions.active.checksResubscribes,
+            services.sendBuffer.versions.active.checksResubscribes,
             services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .resubscribe(task, positions, tenant),
                 InboxQuery.resubscribe(command).encoded)

@@ -1,0 +1,28 @@
+/// Carries out SUBSCRIBE and UNSUBSCRIBE, from the packet to the routes and the response.
+///
+/// It owns the readers of streams. It calls the layers from `WorkerServices` to `RetainedReplayer`,
+/// and `UpperLayers` to send the CONNACK that has waited for automatic subscriptions.
+///
+/// Confined to the worker's loop. Bounded by `WorkerLimits.subscribingFiltersMax` for each tenant.
+final class SubscriptionHandler {
+    let services: WorkerServices
+    let accessChecker: AccessChecker
+    let deliverer: Deliverer
+    let router: PublishRouter
+    let groupHandler: GroupHandler
+    let replayer: RetainedReplayer
+    /// Nil until the first replay of a stream.
+    var streams: StreamReaders?
+
+    init(
+        _ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer,
+        _ router: PublishRouter, _ groupHandler: GroupHandler, _ replayer: RetainedReplayer
+    ) {
+        self.services = services
+        self.accessChecker = accessChecker
+        self.deliverer = deliverer
+        self.router = router
+        self.groupHandler = groupHandler
+        self.replayer = replayer
+    }
+}
