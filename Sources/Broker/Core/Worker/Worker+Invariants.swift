@@ -32,12 +32,12 @@ extension Worker {
             findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
         }
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
-        connecting.findLeftovers(&findings)
+        connectionHandler.connecting.findLeftovers(&findings)
         router.departures.findLeftovers(&findings)
-        uploads.findLeftovers(&findings)
+        connectionHandler.uploads.findLeftovers(&findings)
         services.largePackets.findLeftovers(&findings)
         router.lines.findLeftovers(&findings)
-        readProgress.findLeftovers(&findings)
+        connectionHandler.readProgress.findLeftovers(&findings)
         router.fanOuts.stored.findLeftovers(&findings)
         router.awaited.findLeftovers(&findings)
         router.deferred.findLeftovers(&findings)
@@ -85,11 +85,12 @@ extension Worker {
 
     /// The pause reasons whose owners keep a list, each with the connections in that list.
     private var pauseOwners: [(reason: PauseReasons, resource: String, waiting: [SessionRef])] {
-        var changing = packetOrder.pausedConnections
+        var changing = connectionHandler.packetOrder.pausedConnections
         for case .packet(let session) in services.subscribing.allWaiters {
             changing.append(session)
         }
-        let uploading = uploads.pausedConnections + services.largePackets.pausedConnections
+        let uploading =
+            connectionHandler.uploads.pausedConnections + services.largePackets.pausedConnections
         return [
             (.memoryPressure, "memory", services.overload.slowed.all),
             (.publishLine, "a publish line", router.lines.pausedConnections),

@@ -77,7 +77,7 @@ extension Worker {
         case .inboxPushShared: deliverer.receiveSharedPush(body, from: sender)
         case .outboxReady: router.receiveOutboxReady(body)
         case .intentReady: subscriptionHandler.receiveIntentReady(body)
-        case .ownerEvict: receiveEvict(body, from: sender)
+        case .ownerEvict: connectionHandler.receiveEvict(body, from: sender)
         case .inboxDropped: receiveDropped(body)
         case .groupPush: groupHandler.receiveGroupPush(body)
         case .inboxCommand: receiveLeaderCommand(body)
@@ -91,7 +91,7 @@ extension Worker {
         case .deliveryFinished: router.receiveDeliveryFinished(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
-        case .flapping: flapping.receiveFlapReport(body)
+        case .flapping: connectionHandler.flapping.receiveFlapReport(body)
         case .gathering: services.receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,

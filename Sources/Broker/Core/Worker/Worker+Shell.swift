@@ -81,4 +81,49 @@ extension Worker {
         _read { yield router.groupReturns }
         _modify { yield &router.groupReturns }
     }
+
+    // MARK: ConnectionHandler
+
+    package var acceptPause: Duration { connectionHandler.acceptPause }
+
+    package var hasConnections: Bool { connectionHandler.hasConnections }
+
+    package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
+        connectionHandler.completeAuthorization(token: token, verdict)
+    }
+
+    package func accepted(
+        _ key: ConnectionKey, listener: UInt16, peer: PeerName, connectDeadline: Instant? = nil,
+        isTooFast: Bool = false
+    ) -> Int32 {
+        connectionHandler.accepted(
+            key, listener: listener, peer: peer, connectDeadline: connectDeadline,
+            isTooFast: isTooFast)
+    }
+
+    package func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
+        connectionHandler.turnedAway(peer, because: cause, isRoutine: isRoutine)
+    }
+
+    package func peer(of index: Int32) -> PeerName? { connectionHandler.peer(of: index) }
+
+    package func upgraded(_ index: Int32, from peer: PeerName, isTooFast: Bool) {
+        connectionHandler.upgraded(index, from: peer, isTooFast: isTooFast)
+    }
+
+    package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
+        connectionHandler.completeAuthentication(token: token, result)
+    }
+
+    package func closed(_ index: Int32, _ reason: ConnectionEnd) {
+        connectionHandler.closed(index, reason)
+    }
+
+    package func receive(_ index: Int32, _ bytes: UnsafeMutableRawBufferPointer) -> Int {
+        connectionHandler.receive(index, bytes)
+    }
+
+    package func isHeld(_ index: Int32) -> Bool { connectionHandler.isHeld(index) }
+
+    package func checkWrites() { connectionHandler.checkWrites() }
 }

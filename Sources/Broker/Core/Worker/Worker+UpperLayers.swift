@@ -32,4 +32,14 @@ extension Worker: UpperLayers {
     }
 
     func resumeReplays(_ session: SessionHandle) { subscriptionHandler.resumeReplays(session) }
+
+    func sendQueued(_ session: SessionHandle) { connectionHandler.sendQueued(session) }
+
+    func accept(_ attachment: AttachResult?, _ session: SessionHandle) {
+        connectionHandler.accept(attachment, session)
+    }
+
+    func closeConnection(
+        _ session: SessionHandle, _ event: @autoclosure () -> Event, because cause: EventCause?
+    ) { connectionHandler.closeConnection(session, event(), because: cause) }
 }

@@ -34,6 +34,7 @@ package final class Worker {
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
     let subscriptionHandler: SubscriptionHandler
+    let connectionHandler: ConnectionHandler
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
     package var hasEvents: Bool { !events.isEmpty }
@@ -46,20 +47,7 @@ package final class Worker {
 
     let admin: AdminHandler
 
-    // Connections.
-    var connecting = ConnectQueue()
-    let flapping = FlapDetector()
     let rebalancer: Rebalancer
-    var redirector = ConnectRedirector()
-    /// The number of Server References so far.
-    var referenceTurn: UInt64 = 0
-    var uploads: Uploads
-
-    var packetOrder = PacketOrder()
-
-    var evictions = EvictionQueue()
-
-    var readProgress = ReadProgress()
 
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
@@ -70,7 +58,8 @@ package final class Worker {
         replayer = RetainedReplayer(services, deliverer, router)
         subscriptionHandler = SubscriptionHandler(
             services, accessChecker, deliverer, router, groupHandler, replayer)
-        uploads = Uploads(options.load)
+        connectionHandler = ConnectionHandler(
+            services, accessChecker, deliverer, router, groupHandler, replayer, subscriptionHandler)
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
         admin = AdminHandler(services)
@@ -78,7 +67,6 @@ package final class Worker {
         services.upperLayers = UnownedUpperLayers(self)
         admin.worker = self
         rebalancer.worker = self
-        flapping.worker = self
         accessChecker.reviewQueueScreen(for: nil)
         startBalancer()
     }
@@ -112,13 +100,13 @@ package final class Worker {
     /// if more work is ready. `hasRead` says whether connections were read since the last call.
     package func endTurn(hasRead: Bool = true) -> Bool {
         services.clock.endTurn()
-        if hasRead, !evictions.isEmpty { applyEvictions() }
-        refreshTenants()
+        if hasRead, !connectionHandler.evictions.isEmpty { connectionHandler.applyEvictions() }
+        connectionHandler.refreshTenants()
         if services.overload.refresh(now: now, &services.timers) {
             services.report(services.overload.lagEndedEvent)
         }
         let isAuthorizing = accessChecker.refreshPermissions()
-        let isSweeping = !services.sweep.tenants.isEmpty && sweepSettings()
+        let isSweeping = !services.sweep.tenants.isEmpty && connectionHandler.sweepSettings()
         fireTimers()
         if hasRangeUpdates {
             hasRangeUpdates = false
@@ -126,7 +114,7 @@ package final class Worker {
             remoteRanges.forgetLocal(in: client.map)
         }
         // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
-        if services.draining.mayHaveWork { drainSome() }
+        if services.draining.mayHaveWork { connectionHandler.drainSome() }
         let isAnnouncing = !services.cluster.ownerScans.isEmpty && continueOwnerScans()
         let isFanningOut = !router.fanOuts.isEmpty && router.advanceFanOuts()
         let isStoring = router.fanOuts.stored.windows.hasWaiters && router.advanceStoredFanOuts()
@@ -139,7 +127,7 @@ package final class Worker {
         if host.hasOutcomes { admin.respondToRangeChanges() }
         client.tick(now: now, completions: services.completions)
         drainCompletions()
-        reviewInputGates()
+        connectionHandler.reviewInputGates()
         if services.storageReads.hasWaiters { deliverer.resumeStorageReads() }
         let isReplaying =
             (!replayer.localPages.isEmpty || replayer.pageQueries.hasWaiters)
@@ -166,7 +154,8 @@ package final class Worker {
             || router.canResumeRouteWaiters
             || router.pausedPublishers.waitForRanges
                 && router.pausedPublishers.hasRangeWithRoom(in: client)
-            || !evictions.isEmpty && evictions.needsTurn(services.sessions, now: now)
+            || !connectionHandler.evictions.isEmpty
+                && connectionHandler.evictions.needsTurn(services.sessions, now: now)
             || router.groupOrder.hasFreedOutboxes
     }
 
@@ -174,8 +163,8 @@ package final class Worker {
     package var nextDeadline: Instant {
         min(
             services.timers.nextDeadline, client.nextDeadline, services.draining.nextDeadline,
-            evictions.nextDeadline,
-            min(services.largePackets.nextReview, uploads.nextReview),
+            connectionHandler.evictions.nextDeadline,
+            min(services.largePackets.nextReview, connectionHandler.uploads.nextReview),
             services.input.mail.nextReview,
             min(
                 services.subscribing.nextDeadline(now: now),
@@ -183,7 +172,7 @@ package final class Worker {
             replayer.pageQueries.nextDeadline(now: now),
             min(
                 router.fanOuts.stored.windows.nextDeadline(now: now),
-                connecting.nextDeadline(now: now)),
+                connectionHandler.connecting.nextDeadline(now: now)),
             min(
                 router.departures.nextDeadline,
                 host.nextDeadline(now: now, steadyTime: services.clock.steadyTime)))

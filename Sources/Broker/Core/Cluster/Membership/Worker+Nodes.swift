@@ -118,7 +118,7 @@ extension Worker {
         {
             switch step {
             case .announce(let session, let wanted):
-                announce(owner(session), of: session, wanted)
+                announce(connectionHandler.owner(session), of: session, wanted)
                 // The previous leader may have finished the fan-out of this session's QoS 2
                 // publishes without reporting the outcome.
                 router.queryOutcome(session)

@@ -174,7 +174,7 @@ final class Rebalancer {
 
     private func move(_ session: SessionHandle) {
         services.sessions.wills[session]?.pointee.recordMove()
-        let turn = worker.nextReferenceTurn()
+        let turn = worker.connectionHandler.nextReferenceTurn()
         let reference =
             session.pointee.windows.version == .v5
             ? shedder.order.targets.reference(turn: turn) : nil

@@ -11,17 +11,22 @@ import Policy
 /// The client ID chooses the counting node, so it does not matter where the client connects. Counts
 /// are kept in memory, and may start again when a node that stores data joins or fails.
 ///
-/// Owned by the worker, and confined to its loop. It is not on the message path, so it may call the
-/// worker.
+/// Owned by a `ConnectionHandler`, and confined to its loop.
 final class FlapDetector {
-    @OwningWorker var worker: Worker
+    private let services: WorkerServices
+    private let accessChecker: AccessChecker
     private var flaps = FlapCounter()
+
+    init(_ services: WorkerServices, _ accessChecker: AccessChecker) {
+        self.services = services
+        self.accessChecker = accessChecker
+    }
 
     /// Called when a connection ends.
     @inline(__always)
     func countDisconnect(_ session: SessionHandle, _ event: Event) {
         guard session.pointee.phase == .live,
-            worker.services.tenants[session.pointee.tenant].pointee.settings.flappingDisconnects > 0
+            services.tenants[session.pointee.tenant].pointee.settings.flappingDisconnects > 0
         else { return }
         sendFlapReport(session, event)
     }
@@ -29,45 +34,42 @@ final class FlapDetector {
     private func sendFlapReport(_ session: SessionHandle, _ event: Event) {
         // A client that gives up on a node in trouble is not at fault.
         guard case .disconnect(let end) = event, !session.pointee.flags.contains(.hasAssignedID),
-            worker.services.sendBuffer.versions.active.reportsFlapping,
-            worker.services.draining.service == .serving,
-            worker.services.nodeLoad.pressure == .none,
-            !worker.services.overload.isLate(at: worker.services.now)
+            services.sendBuffer.versions.active.reportsFlapping,
+            services.draining.service == .serving,
+            services.nodeLoad.pressure == .none, !services.overload.isLate(at: services.now)
         else { return }
-        let isBound = worker.services.tenants[session.pointee.tenant].pointee.settings
+        let isBound = services.tenants[session.pointee.tenant].pointee.settings
             .clientIDBoundToPrincipal
         guard
             let report = FlapReport(
-                worker.accessChecker.identity(session), endedBy: end, isIDBound: isBound)
+                accessChecker.identity(session), endedBy: end, isIDBound: isBound)
         else { return }
-        let registry = worker.services.host.nodeRegistry
+        let registry = services.host.nodeRegistry
         let nodes = registry.alive.filter { registry[$0]?.role.storesData == true }
         let node =
-            nodes.isEmpty || !worker.services.host.isClustered
-            ? worker.services.address.node
+            nodes.isEmpty || !services.host.isClustered
+            ? services.address.node
             : nodes[Int(session.pointee.publisherHash % UInt64(nodes.count))]
         let counter = WorkerAddress(node: node, worker: WorkerIndex(0))
-        guard counter == worker.services.address || !worker.services.isCrowded(counter) else {
-            return
-        }
-        worker.services.sendBuffer.send(.flapping, to: counter) { report.encode(into: &$0) }
+        guard counter == services.address || !services.isCrowded(counter) else { return }
+        services.sendBuffer.send(.flapping, to: counter) { report.encode(into: &$0) }
     }
 
     func receiveFlapReport(_ body: RawSpan) {
         guard let report = try? FlapReport(body) else {
-            worker.services.metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
-        let settings = worker.services.tenants.settings(for: report.tenant)
-        guard settings.flappingDisconnects > 0, !worker.services.isDraining,
-            let store = worker.services.options.configurationStore,
+        let settings = services.tenants.settings(for: report.tenant)
+        guard settings.flappingDisconnects > 0, !services.isDraining,
+            let store = services.options.configurationStore,
             store.snapshot.ban(.client(report.clientID), in: report.tenant) == nil,
             flaps.record(
-                body.withUnsafeBytes { worker.services.hash.hash($0) }, of: report.tenant,
+                body.withUnsafeBytes { services.hash.hash($0) }, of: report.tenant,
                 limit: settings.flappingDisconnects,
-                window: .seconds(settings.flappingWindowSeconds), now: worker.services.now)
+                window: .seconds(settings.flappingWindowSeconds), now: services.now)
         else { return }
-        let ban = report.ban(settings, at: worker.services.wallTime)
+        let ban = report.ban(settings, at: services.wallTime)
         // The condition protects a ban that an operator has just made.
         guard
             store.snapshot.count(of: .ban, in: .only(report.tenant)) < StoredLimits.flappingBansMax,
@@ -75,7 +77,7 @@ final class FlapDetector {
             let growth = try? store.admit([change], isTenantKey: true)
         else { return }
         store.finish(growth)
-        _ = worker.services.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
+        _ = services.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
             SystemMachine.encode([change], into: &$0)
         }
     }
@@ -84,15 +86,15 @@ final class FlapDetector {
     func banProposed(_ report: FlapReport, _ result: RawSpan) {
         var reader = ByteReader(result)
         guard case .applied? = try? StoredOutcome(result, reader: &reader),
-            worker.services.tenants.hasRoom(for: report.tenant),
-            let tenant = worker.services.tenants.register(report.tenant)
+            services.tenants.hasRoom(for: report.tenant),
+            let tenant = services.tenants.register(report.tenant)
         else { return }
-        let seconds = worker.services.tenants[tenant].pointee.settings.flappingBanSeconds
+        let seconds = services.tenants[tenant].pointee.settings.flappingBanSeconds
         let event = Event.session(.flappingBanned(seconds: seconds))
-        let record = worker.services.record(
+        let record = services.record(
             tenant, Array(report.clientID.utf8), user: Array(report.origin.user.utf8),
             because: event.standardCause
         ) { event }
-        worker.services.events.report(event.kind, tenant) { record }
+        services.events.report(event.kind, tenant) { record }
     }
 }

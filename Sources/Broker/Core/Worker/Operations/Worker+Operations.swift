@@ -1,8 +1,6 @@
 import Base
 import Inbox
 import KV
-import MQTT
-import Policy
 
 extension Worker {
     /// Handles the responses that have arrived in this turn.
@@ -23,11 +21,14 @@ extension Worker {
         let isDone = completion.status == .done
         switch operation {
         case .claim(let ref, let name, var charge):
-            connecting.release(&charge)
-            handleClaimResponse(ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
+            connectionHandler.connecting.release(&charge)
+            connectionHandler.handleClaimResponse(
+                ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref, var charge):
-            connecting.release(&charge)
-            services.withSession(ref) { handleAttachResponse(completion, result.array, $0) }
+            connectionHandler.connecting.release(&charge)
+            services.withSession(ref) {
+                connectionHandler.handleAttachResponse(completion, result.array, $0)
+            }
         case .storedSubscription(let task, let positions, let tenant):
             subscriptionHandler.storedSubscriptionDone(
                 task, positions, tenant, isDone ? .decode(result.array) : nil)
@@ -76,7 +77,8 @@ extension Worker {
         case .retainedMatch(let task): replayer.retainedPage(task, completion, result)
         case .stream(let operation):
             subscriptionHandler.streams?.complete(operation, isDone ? result.array : [])
-        case .flappingBan(let report): if isDone { flapping.banProposed(report, result) }
+        case .flappingBan(let report):
+            if isDone { connectionHandler.flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .departure(let task): router.departed(task, isDone: isDone)
@@ -87,13 +89,15 @@ extension Worker {
         case .handOverLeave(let step, let group):
             groupHandler.left(group, for: step, isDone ? result.array : nil)
         case .handOverCheck(let ref, let attachment):
-            services.withSession(ref) { handOverChecked(attachment, result.array, $0) }
+            services.withSession(ref) {
+                connectionHandler.handOverChecked(attachment, result.array, $0)
+            }
         case .groupTake(let lease):
             groupHandler.taken(lease, BatchResult.decode(result.array), isDone: isDone)
         case .groupAcknowledge(let membership, let entries):
             groupHandler.groupAcknowledged(membership, entries, isDone: isDone)
         case .sessionSubscriptions(let ref, let skip):
-            if isDone { subscriptionsReceived(ref, skip: skip, result) }
+            if isDone { connectionHandler.subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated, var charge):
             services.subscribing.release(&charge)
@@ -104,63 +108,5 @@ extension Worker {
             router.delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach, .limits, .responseIgnored: break
         }
-    }
-
-    private func handleAttachResponse(
-        _ completion: Completion, _ response: [UInt8], _ session: SessionHandle
-    ) {
-        guard completion.status == .done, let result = AttachResult.decode(response) else {
-            return attachFailed(completion, InboxResult.status(of: response), session)
-        }
-        session.pointee.flags.set(.awaitsEarlierWill, to: result.hasEarlierWill)
-        attached(result, session)
-    }
-
-    private func handleClaimResponse(
-        _ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?
-    ) {
-        guard let session = services.find(ref) else {
-            // The client disconnected while it waited, so release the client id.
-            if let response, response.status == .ok { services.release(name, response.ownerEpoch) }
-            return
-        }
-        if let response {
-            claimed(response, session)
-        } else {
-            services.refuseConnect(
-                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "claim")))
-        }
-    }
-
-    private func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
-        guard let page = SubscriptionsResponse.decode(result.array) else { return }
-        services.withSession(ref) { session in
-            if session.pointee.phase == .subscribing {
-                subscriptionHandler.keepSubscriptions(
-                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
-            } else {
-                groupHandler.restoreMemberships(
-                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
-            }
-        }
-    }
-
-    private func attachFailed(
-        _ completion: Completion, _ status: InboxStatus?, _ session: SessionHandle
-    ) {
-        // The attach was rejected or never proposed, so there is nothing to detach.
-        if completion.status != .unknown { session.pointee.flags.remove(.attached) }
-        guard status == .quotaExceeded else {
-            let reason = "attach: \(status.map { "\($0)" } ?? "no response")"
-            services.refuseConnect(
-                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: reason)))
-            return
-        }
-        services.refuseConnect(
-            session, .quotaExceeded,
-            .session(
-                .outOfTenantResource(
-                    resource: session.pointee.cold?.reservation.exhausted
-                        ?? .totalPersistentSessions)))
     }
 }

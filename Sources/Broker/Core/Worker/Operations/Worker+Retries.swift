@@ -13,7 +13,7 @@ extension Worker {
             case .leave(let membership): groupHandler.leaveWhenSettled(membership)
             case .handOverLeave(let step, let group): groupHandler.leave(group, for: step)
             case .handOverCheck(let ref, let attachment):
-                services.withSession(ref) { awaitHandOver(attachment, $0) }
+                services.withSession(ref) { connectionHandler.awaitHandOver(attachment, $0) }
             case .take(let lease): groupHandler.take(lease)
             case .finalCredit(let message):
                 let isEarly = services.groupAcknowledgements.isClosing(message.connectionToken)

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 import MQTT
 import NodeAPI
 import Policy
@@ -11,14 +12,14 @@ import Policy
 /// that this worker grants (`Worker+Push`). The client's acknowledgements are committed to that
 /// range, in at most one command per session and turn (`Worker+StoredAcknowledge`). `Worker+Close`
 /// detaches the session when the connection closes.
-extension Worker {
+extension ConnectionHandler {
     func attach(_ session: SessionHandle, sentThrough: UInt64) {
         guard let cold = session.pointee.cold else { return }
         session.pointee.transition(.attachProposed)
         let name = services.sessionName(session)
         var command = AttachCommand(
             session: name, principal: session.pointee.principal,
-            ownerEpoch: session.pointee.ownerEpoch, address: address,
+            ownerEpoch: session.pointee.ownerEpoch, address: services.address,
             connectionToken: session.token,
             cleanStart: session.pointee.flags.contains(.cleanStart),
             expirySeconds: cold.handshake.expirySeconds,
@@ -26,18 +27,19 @@ extension Worker {
             sentThrough: sentThrough,
             will: services.sessions.wills.stored(
                 of: session, tenant: name.tenant, at: services.messageTime))
-        if sendBuffer.versions.active.tracksCleanSessions {
+        if services.sendBuffer.versions.active.tracksCleanSessions {
             command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
                 MessageEnvelope.wrap(
-                    &will.record, of: accessChecker.storedIdentity(session), on: address.node)
+                    &will.record, of: accessChecker.storedIdentity(session),
+                    on: services.address.node)
                 command.will = will
             }
         }
         if command.expirySeconds > 0 {
             command.login = accessChecker.sessionLogin(session)
             command.isNewRefused = !cold.reservation.reserve(
-                for: session.pointee.tenant, in: services.tenants, now: now)
+                for: session.pointee.tenant, in: services.tenants, now: services.now)
         }
         cold.handshake.queueLimits = command.limits
         var charge = connecting.charge(session.pointee.tenant)
@@ -87,5 +89,69 @@ extension Worker {
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)
         replayer.resume(result.unfinishedReplays, session)
         if result.hasReplays { subscriptionHandler.streamReaders().restore(session) }
+    }
+
+    /// Continues a CONNECT once its client's earlier session has left its groups. The connect
+    /// timeout ends the wait.
+    func awaitHandOver(_ attachment: AttachResult, _ session: SessionHandle) {
+        guard session.pointee.phase == .attaching else { return }
+        let name = services.sessionName(session)
+        let isSent = services.sendQuery(
+            .inbox, InboxKeys.routingKey(name), .handOverCheck(session.ref, attachment),
+            InboxQuery.show(name).encoded)
+        if !isSent { services.retryLater(.handOverCheck(session.ref, attachment)) }
+    }
+
+    func handOverChecked(_ attachment: AttachResult, _ response: [UInt8], _ session: SessionHandle)
+    {
+        guard session.pointee.phase == .attaching else { return }
+        if InboxResult.status(of: response) == .noSession
+            || SessionSummary.decode(response)?.isLeavingGroups == false
+        {
+            return sessionOpened(attachment, session)
+        }
+        services.retryLater(.handOverCheck(session.ref, attachment))
+    }
+
+    func handleAttachResponse(
+        _ completion: Completion, _ response: [UInt8], _ session: SessionHandle
+    ) {
+        guard completion.status == .done, let result = AttachResult.decode(response) else {
+            return attachFailed(completion, InboxResult.status(of: response), session)
+        }
+        session.pointee.flags.set(.awaitsEarlierWill, to: result.hasEarlierWill)
+        attached(result, session)
+    }
+
+    func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
+        guard let page = SubscriptionsResponse.decode(result.array) else { return }
+        services.withSession(ref) { session in
+            if session.pointee.phase == .subscribing {
+                subscriptionHandler.keepSubscriptions(
+                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+            } else {
+                groupHandler.restoreMemberships(
+                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
+            }
+        }
+    }
+
+    private func attachFailed(
+        _ completion: Completion, _ status: InboxStatus?, _ session: SessionHandle
+    ) {
+        // The attach was rejected or never proposed, so there is nothing to detach.
+        if completion.status != .unknown { session.pointee.flags.remove(.attached) }
+        guard status == .quotaExceeded else {
+            let reason = "attach: \(status.map { "\($0)" } ?? "no response")"
+            services.refuseConnect(
+                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: reason)))
+            return
+        }
+        services.refuseConnect(
+            session, .quotaExceeded,
+            .session(
+                .outOfTenantResource(
+                    resource: session.pointee.cold?.reservation.exhausted
+                        ?? .totalPersistentSessions)))
     }
 }

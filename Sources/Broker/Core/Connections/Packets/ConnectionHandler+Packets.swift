@@ -2,33 +2,34 @@ import Base
 import MQTT
 import Policy
 
-extension Worker {
+extension ConnectionHandler {
     /// Handles every complete packet in a connection's input, in order, and returns the number of
     /// bytes consumed. Stops early if a packet has to wait. The remaining bytes are passed in again
     /// later.
-    package func receive(
+    func receive(
         _ index: Int32, _ bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
         let session = services.sessions[index]
-        session.pointee.lastReceived = now
+        session.pointee.lastReceived = services.now
         router.publisherNames.session = nil
         router.run.end()
         services.input.beginReading(index)
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
-        let publishesBefore = metrics.publishesIn
-        let directBefore = metrics.directDeliveries
+        let publishesBefore = services.metrics.publishesIn
+        let directBefore = services.metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
         services.input.wakeUps.recordRead(from: index)
-        if metrics.publishesIn != publishesBefore, services.input.wakeUps.isAutomatic {
+        if services.metrics.publishesIn != publishesBefore, services.input.wakeUps.isAutomatic {
             services.input.wakeUps.recordPublishes(
-                Int(truncatingIfNeeded: metrics.publishesIn &- publishesBefore), from: index,
-                isDirect: metrics.directDeliveries != directBefore, at: now)
+                Int(truncatingIfNeeded: services.metrics.publishesIn &- publishesBefore),
+                from: index,
+                isDirect: services.metrics.directDeliveries != directBefore, at: services.now)
         }
         if isTraced { services.output.tracer?.consumed(consumed, session) }
         services.input.endReading()
         services.sessions.countInput(
-            consumed, messages: metrics.publishesIn &- publishesBefore, session)
+            consumed, messages: services.metrics.publishesIn &- publishesBefore, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }
@@ -49,7 +50,7 @@ extension Worker {
         _ bytes: UnsafeMutableRawBufferPointer, _ session: SessionHandle
     ) -> Int {
         let span = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(bytes))
-        let yieldsAt = metrics.deliveriesCaused &+ services.input.quantum
+        let yieldsAt = services.metrics.deliveriesCaused &+ services.input.quantum
         var offset = 0
         var last = 0
         while offset < bytes.count {
@@ -73,16 +74,16 @@ extension Worker {
                     ?? passAcknowledgements(header, offset, span, session)
                 if let end = passed {
                     offset = end
-                    if metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
+                    if services.metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
                     continue
                 }
                 offset &+= header.totalSize
-                metrics.packetsIn &+= 1
+                services.metrics.packetsIn &+= 1
                 handle(header, span, session)
                 if session.pointee.flags.contains(.metersInput) {
                     services.meterInput(header.totalSize, session)
                 }
-                if metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
+                if services.metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }
             case .needMore
             where session.pointee.phase == .awaitsConnect
                 && bytes[offset] >> 4 != PacketType.connect.rawValue:
@@ -100,7 +101,7 @@ extension Worker {
         }
         if session.pointee.pause.isFor(.repeatsPacket), session.pointee.phase != .closing {
             // Leave the last packet unconsumed. It is handled again after the pause.
-            metrics.packetsIn &-= 1
+            services.metrics.packetsIn &-= 1
             return last
         }
         // A closing connection consumes all remaining input without parsing it.
@@ -138,14 +139,14 @@ extension Worker {
     }
 
     /// Whether the connection's input is paused because of work that this worker has in progress.
-    package func isHeld(_ index: Int32) -> Bool {
+    func isHeld(_ index: Int32) -> Bool {
         services.sessions[index].pointee.pause.isPaused
     }
 
     private func packetSizeLimit(_ session: SessionHandle) -> Int {
         session.pointee.phase == .live
             ? Int(session.pointee.agreed.packetBytesMax)
-            : limits.bytesBeforeConnect
+            : services.limits.bytesBeforeConnect
     }
 
     func decodeOptions(_ session: SessionHandle) -> DecodeOptions {
@@ -217,11 +218,11 @@ extension Worker {
         case .publish, .puback, .pubrec, .pubrel, .pubcomp, .pingreq: break
         case .subscribe:
             let packet = try SubscribePacket.decode(header, bytes, options)
-            services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
+            services.input.wakeUps.recordRoundTrip(of: session.index, at: services.now)
             subscriptionHandler.handleSubscribe(packet, bytes, session)
         case .unsubscribe:
             let packet = try UnsubscribePacket.decode(header, bytes, options)
-            services.input.wakeUps.recordRoundTrip(of: session.index, at: now)
+            services.input.wakeUps.recordRoundTrip(of: session.index, at: services.now)
             subscriptionHandler.handleUnsubscribe(packet, bytes, session)
         case .disconnect:
             let packet = try DisconnectPacket.decode(header, bytes, options)
@@ -243,7 +244,8 @@ extension Worker {
     ) throws(DecodeFault) {
         if session.pointee.phase == .awaitsConnect, header.type == .connect {
             let packet = try ConnectPacket.decode(header, bytes, decodeOptions(session))
-            services.coldState(session).handshake.begin(packet, size: header.totalSize, now: now)
+            services.coldState(session).handshake.begin(
+                packet, size: header.totalSize, now: services.now)
             handleConnect(packet, session)
         } else if session.pointee.phase == .authenticating, header.type == .auth {
             let packet = try AuthPacket.decode(header, bytes, decodeOptions(session))
@@ -259,7 +261,7 @@ extension Worker {
     /// version, the response is a CONNACK while connecting, a DISCONNECT (5.0) once connected, or
     /// nothing.
     func refuse(_ packet: InvalidPacket, _ session: SessionHandle) {
-        metrics.badPackets &+= 1
+        services.metrics.badPackets &+= 1
         let fault = packet.fault
         let cause = packet.cause(sizeOption: packetSizeOption(session))
         let statement = "\(fault.what) \(fault.statement(in: session.pointee.windows.version))"

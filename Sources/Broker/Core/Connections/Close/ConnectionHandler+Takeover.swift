@@ -6,12 +6,12 @@ import Policy
 /// Session takeover, which ensures one connection per client id. The inbox leader asks the old
 /// owner to disconnect, and the old owner reports when it has done so. `OwnerTable` decides who
 /// owns a client id.
-extension Worker {
+extension ConnectionHandler {
     /// Handles an eviction request: another connection has claimed the client id, or an
     /// administrator has terminated the session.
     func receiveEvict(_ bytes: RawSpan, from leader: WorkerAddress) {
         guard let message = bytes.withUnsafeBytes({ OwnerEvictMessage.decode($0) }) else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         if message.reason == .slowConsumer || message.reason == .queueFull
@@ -22,11 +22,11 @@ extension Worker {
                 evict(session, message.reason)
             }
         }
-        evictions.append(message, from: leader, now: now)
+        evictions.append(message, from: leader, now: services.now)
     }
 
     func applyEvictions() {
-        for due in evictions.takeDue(services.sessions, now: now) {
+        for due in evictions.takeDue(services.sessions, now: services.now) {
             carryOut(due.message, from: due.leader)
         }
         for claimant in evictions.takeDueClaimants() {

@@ -2,11 +2,11 @@ import Base
 import Policy
 
 /// Disconnects clients that have stopped reading, according to the `WriteTimeoutSeconds` setting.
-extension Worker {
-    package var hasConnections: Bool { services.sessions.count > 0 }
+extension ConnectionHandler {
+    var hasConnections: Bool { services.sessions.count > 0 }
 
     /// Checks one slice of the connections. Call this about once a second.
-    package func checkWrites() {
+    func checkWrites() {
         for cell in services.output.nextCellsToWatch(of: services.sessions.cellCount) {
             guard let session = services.sessions.session(at: cell), session.pointee.phase == .live
             else {
@@ -28,7 +28,7 @@ extension Worker {
             unwritten + services.output.unsentCount(session)
             + services.port.kernelOutputCount(session.pointee.connection)
         let written = Int(truncatingIfNeeded: session.pointee.traffic.bytesOut)
-        readProgress.record(session.ref, written: written, unread: unread, now: now)
+        readProgress.record(session.ref, written: written, unread: unread, now: services.now)
         if unread == 0 { session.pointee.hasLargeOutput = false }
     }
 
@@ -39,8 +39,10 @@ extension Worker {
         guard unsent > 0, seconds > 0 else { return services.output.stopWatching(session) }
         // The kernel takes more only when half of its buffer is free, which hides slow progress.
         let unread = unsent + services.port.kernelOutputCount(session.pointee.connection)
-        let stall = services.output.watch(session, unsent: unread, now: now)
-        guard stall >= .seconds(seconds), now >= services.timeoutsDeferredUntil else { return }
+        let stall = services.output.watch(session, unsent: unread, now: services.now)
+        guard stall >= .seconds(seconds), services.now >= services.timeoutsDeferredUntil else {
+            return
+        }
         services.disconnect(
             session, .quotaExceeded, .disconnect(.writeTimeout(unsentBytes: unsent)))
     }

@@ -3,13 +3,13 @@ import MQTT
 import Policy
 
 /// QoS 1 and 2 acknowledgements: those received from the client and those that the broker sends.
-extension Worker {
+extension ConnectionHandler {
     /// Call it before the client's acknowledgements change its window.
     @inline(__always)
     func recordWindow(_ session: SessionHandle) {
         services.input.wakeUps.recordWindow(
             of: session.index, open: session.pointee.windows.openCount,
-            limit: session.pointee.windows.receiveMaximum, at: now)
+            limit: session.pointee.windows.receiveMaximum, at: services.now)
     }
 
     func handleAcknowledgement(_ type: PacketType, _ packet: AckPacket, _ session: SessionHandle) {
@@ -34,7 +34,7 @@ extension Worker {
                 : session.pointee.windows.receivePubcomp(packetID: packetID)
         switch verdict {
         case .finished(let sequence, let isRefused):
-            session.pointee.windows.recordFinished(1, now: now)
+            session.pointee.windows.recordFinished(1, now: services.now)
             services.recordConfirmed(type, packetID, isRefused: isRefused, session)
             var wasLeased = false
             if session.pointee.windows.isStored {
@@ -62,7 +62,7 @@ extension Worker {
         case .releaseUnknown:
             services.sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
-        case .ignore: metrics.strayAcknowledgements &+= 1
+        case .ignore: services.metrics.strayAcknowledgements &+= 1
         case .wrongKind:
             services.disconnect(
                 session, .protocolError,

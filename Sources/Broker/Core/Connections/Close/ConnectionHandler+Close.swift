@@ -14,7 +14,7 @@ package enum ConnectionEnd: Sendable {
 }
 
 /// Closing connections: DISCONNECT, broken sockets, and session cleanup.
-extension Worker {
+extension ConnectionHandler {
     /// Closes a connection from the broker's side, after its pending output has been sent.
     func closeConnection(
         _ session: SessionHandle, _ event: @autoclosure () -> Event,
@@ -23,8 +23,8 @@ extension Worker {
         guard session.pointee.phase != .closing else { return }
         let event = event()
         if session.pointee.phase != .live {
-            events.refusals.add(
-                session, event, because: cause, at: wallTime, services.tenants,
+            services.events.refusals.add(
+                session, event, because: cause, at: services.wallTime, services.tenants,
                 services.port.accessInspector)
         }
         services.report(
@@ -72,7 +72,7 @@ extension Worker {
     }
 
     /// Called when the port has closed the connection. Frees the session's cell.
-    package func closed(_ index: Int32, _ reason: ConnectionEnd) {
+    func closed(_ index: Int32, _ reason: ConnectionEnd) {
         let session = services.sessions[index]
         if session.pointee.phase != .closing {
             reportLoss(reason, session)
@@ -84,7 +84,7 @@ extension Worker {
         }
         services.output.settle(session)
         services.output.tracer?.forget(session)
-        metrics.connectionsClosed &+= 1
+        services.metrics.connectionsClosed &+= 1
         services.sessions.remove(index)
     }
 
@@ -116,8 +116,8 @@ extension Worker {
         func reportRefusal(_ cause: EventCause) {
             services.report(event.kind, session, because: cause) { event }
             guard !isLive else { return }
-            events.refusals.add(
-                session, event, because: cause, at: wallTime, services.tenants,
+            services.events.refusals.add(
+                session, event, because: cause, at: services.wallTime, services.tenants,
                 services.port.accessInspector)
         }
         switch reason {
@@ -127,8 +127,8 @@ extension Worker {
         case .peerClosed, .failed, .byUs:
             if !isLive, session.pointee.phase != .awaitsConnect {
                 let cause = RefusalHistory.abandoned(in: session.pointee.phase)
-                events.refusals.add(
-                    session, event, because: cause, at: wallTime, services.tenants,
+                services.events.refusals.add(
+                    session, event, because: cause, at: services.wallTime, services.tenants,
                     services.port.accessInspector)
             }
             // A connection reset by the client is routine, not a rejection.
@@ -142,8 +142,8 @@ extension Worker {
     /// releases its client id and quotas. `isForced` means that Apus has ended the connection.
     private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
-            metrics.sessionsLive &-= 1
-            if session.pointee.windows.isStored { metrics.storedLive &-= 1 }
+            services.metrics.sessionsLive &-= 1
+            if session.pointee.windows.isStored { services.metrics.storedLive &-= 1 }
             groupHandler.recordSessionEnd(session)
         }
         services.timers.cancel(session.pointee.timer)
@@ -176,7 +176,7 @@ extension Worker {
                 queued, bytes: session.pointee.windows.queue.byteCount, session.pointee.tenant)
         }
         services.storageReads.end(session)
-        services.input.wakeUps.recordClose(of: session.index, at: now)
+        services.input.wakeUps.recordClose(of: session.index, at: services.now)
         // A persistent member's queue holds only leases, which its groups have taken back.
         let unsent =
             services.output.endBacklog(session, isReset: isReset)
@@ -226,7 +226,7 @@ extension Worker {
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
         command.isClosedByStop =
-            isClosedByDrain(session) && sendBuffer.versions.active.outlastsStops
+            isClosedByDrain(session) && services.sendBuffer.versions.active.outlastsStops
         // The next CONNACK must not report a session that the client has never had.
         if session.pointee.phase == .subscribing,
             session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
@@ -240,7 +240,8 @@ extension Worker {
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
-        if command.reason == .connectionLost, sendBuffer.versions.active.ordersRetainedWills,
+        if command.reason == .connectionLost,
+            services.sendBuffer.versions.active.ordersRetainedWills,
             let will = services.sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.

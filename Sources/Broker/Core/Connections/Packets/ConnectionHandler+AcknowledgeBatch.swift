@@ -13,7 +13,7 @@ import Policy
 ///
 /// The first packet that does not fit is handled individually by `handleAcknowledgement`. So is
 /// every acknowledgement of a persistent session that has QoS 2 or may concern a shared group.
-extension Worker {
+extension ConnectionHandler {
     /// Processes the acknowledgements that begin at `start`. Returns the offset after them, or nil
     /// if the fast path does not apply to this packet.
     @inline(__always)
@@ -37,7 +37,7 @@ extension Worker {
             let packets = run(of: type, UnsafeRawBufferPointer(rebasing: buffer[start...]))
             return packets.isEmpty ? 0 : take(type, packets, session)
         }
-        metrics.packetsIn &+= UInt64(count)
+        services.metrics.packetsIn &+= UInt64(count)
         return count == 0 ? nil : start &+ count &* AckEncoding.plainSize
     }
 
@@ -78,7 +78,7 @@ extension Worker {
             let count = session.pointee.windows.advanceOutbound(
                 packets, from: .awaitsPubrec, to: .awaitsPubcomp)
             respond(packets, count, with: .pubrel, session)
-            events.count(.qos2Received, tenant, by: count)
+            services.events.count(.qos2Received, tenant, by: count)
             return count
         case .pubrel:
             let count = release(packets, session)
@@ -100,8 +100,8 @@ extension Worker {
             : nil
         let count = session.pointee.windows.advanceOutbound(packets, from: phase, to: .finished)
         guard count > 0 else { return 0 }
-        session.pointee.windows.recordFinished(count, now: now)
-        events.count(kind, session.pointee.tenant, by: count)
+        session.pointee.windows.recordFinished(count, now: services.now)
+        services.events.count(kind, session.pointee.tenant, by: count)
         if let share = session.pointee.cold?.share { groupHandler.endRuns(count, share, session) }
         if let firstStored {
             let last = firstStored + UInt64(count - 1)

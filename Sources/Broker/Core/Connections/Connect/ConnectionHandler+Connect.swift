@@ -15,7 +15,7 @@ import Policy
 /// ```
 /// A step that rejects the client does so before the next step begins, so a rejection has no side
 /// effects.
-extension Worker {
+extension ConnectionHandler {
     func handleConnect(_ packet: ConnectPacket, _ session: SessionHandle) {
         session.pointee.windows = InflightWindows(
             version: packet.version, isStored: false,
@@ -103,7 +103,7 @@ extension Worker {
         _ principal: Principal, _ packet: ConnectPacket, _ session: SessionHandle
     ) {
         guard principal.tenant != .standard, packet.namesTenant(of: principal),
-            events.total(.tenantDerived, session.pointee.tenant) == 0,
+            services.events.total(.tenantDerived, session.pointee.tenant) == 0,
             !services.tenants.isKnown(principal.tenant)
         else { return }
         services.report(.tenantDerived, session) {
@@ -122,7 +122,9 @@ extension Worker {
         if !isCompact { services.sessions.withOpenSSL.insert(session.index) }
         let tlsBytes = services.port.tlsBytes(
             ofListener: session.pointee.listener, isCompact: isCompact)
-        if let resource = services.tenants.takeConnection(session, tlsBytes: tlsBytes, now: now) {
+        if let resource = services.tenants.takeConnection(
+            session, tlsBytes: tlsBytes, now: services.now)
+        {
             services.refuseConnect(
                 session,
                 resource == .totalConnectPerSecond ? .connectionRateExceeded : .quotaExceeded,
@@ -138,13 +140,13 @@ extension Worker {
         services.pauseInput(session, for: .controlPacket)
         // Only a read shows that the client has given up.
         services.watchForClose(session)
-        connecting.wait(session, now: now)
+        connecting.wait(session, now: services.now)
     }
 
     /// How long a listener should pause after a new connection, because the ranges are behind. A
     /// single node needs no pause: it has no links, and its ranges run on the loops that accept.
-    package var acceptPause: Duration {
-        host.isClustered ? connecting.acceptPause(now: now) : .zero
+    var acceptPause: Duration {
+        services.host.isClustered ? connecting.acceptPause(now: services.now) : .zero
     }
 
     /// Continues the CONNECTs that have waited for their tenant's window.
@@ -153,11 +155,12 @@ extension Worker {
     /// otherwise start just before its timeout, and none would finish.
     func resumeConnects() {
         for _ in 0..<WorkerLimits.connectingMax {
-            guard let ref = connecting.next(now: now) else { return }
+            guard let ref = connecting.next(now: services.now) else { return }
             guard let session = services.find(ref) else { continue }
-            let waited = services.coldState(session).handshake.nanosecondsSinceRead(at: now)
+            let waited = services.coldState(session).handshake.nanosecondsSinceRead(
+                at: services.now)
             let deadline = services.timers.deadline(of: session.pointee.timer) ?? .distantFuture
-            if deadline < now + .nanoseconds(waited / 2) {
+            if deadline < services.now + .nanoseconds(waited / 2) {
                 services.rejectAtAdmission(.serverBusy, .connectStorm, session)
             } else {
                 claim(session)
@@ -218,7 +221,7 @@ extension Worker {
         services.pauseInput(session, for: .controlPacket)
         // If the client gives up and moves to another node, this will must not be published. Only
         // a read shows that, so the connection is read until more input arrives.
-        if host.isClustered, session.pointee.flags.contains(.hasWill) {
+        if services.host.isClustered, session.pointee.flags.contains(.hasWill) {
             services.watchForClose(session)
         }
         let name = services.sessionName(session)
@@ -226,9 +229,9 @@ extension Worker {
             return services.rejectAtAdmission(
                 .serverUnavailable, DrainController.majorityStops, session)
         }
-        if host.hasUnreachablePeers,
-            let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
-            host.clusterView.lacksQuorum(range)
+        if services.host.hasUnreachablePeers,
+            let range = services.client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
+            services.host.clusterView.lacksQuorum(range)
         {
             let cause = EventCause("the range of this client id has no majority")
             return services.rejectAtAdmission(.serverUnavailable, cause, session)
@@ -236,10 +239,11 @@ extension Worker {
         let settings = services.tenants[session.pointee.tenant].pointee.settings
         let query = InboxQuery.claim(
             ClaimQuery(
-                session: name, principal: session.pointee.principal, address: address,
+                session: name, principal: session.pointee.principal, address: services.address,
                 connectionToken: session.token,
                 bindsPrincipal: settings.clientIDBoundToPrincipal,
-                sparesOwner: host.isClustered && sendBuffer.versions.active.sparesLiveOwners
+                sparesOwner: services.host.isClustered
+                    && services.sendBuffer.versions.active.sparesLiveOwners
                     && session.pointee.cold?.handshake.isTakeover == false))
         // A takeover waits for another connection, which says nothing about the load of the range.
         let isTakeover = session.pointee.cold?.handshake.isTakeover == true
@@ -260,7 +264,8 @@ extension Worker {
         switch response.status {
         case .ok: break
         case .notAuthorised: return claimRefused(session)
-        case .repeated where host.isClustered && !services.coldState(session).handshake.isTakeover:
+        case .repeated
+        where services.host.isClustered && !services.coldState(session).handshake.isTakeover:
             // A stalled node or link may have held this CONNECT until its client gave up, and the
             // owner may be its next attempt. Reading shows whether the connection is still open.
             services.coldState(session).handshake.isTakeover = true
@@ -297,7 +302,7 @@ extension Worker {
     private func claimRefused(_ session: SessionHandle) {
         if services.coldState(session).handshake.retryClaim() {
             _ = services.timers.schedule(
-                at: now + WorkerLimits.claimRetryAfter, token: session.token,
+                at: services.now + WorkerLimits.claimRetryAfter, token: session.token,
                 kind: TimerKind.claim.rawValue)
             return
         }
@@ -322,8 +327,9 @@ extension Worker {
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
-        services.input.wakeUps.recordConnect(of: session.index, at: now)
-        session.pointee.connectedAtSeconds = UInt32(clamping: wallTime.milliseconds / 1_000)
+        services.input.wakeUps.recordConnect(of: session.index, at: services.now)
+        session.pointee.connectedAtSeconds = UInt32(
+            clamping: services.wallTime.milliseconds / 1_000)
         let tenant = services.tenants[session.pointee.tenant]
         session.pointee.adoptLimits(&tenant.pointee.settings)
         services.port.setInputLimit(
@@ -332,10 +338,10 @@ extension Worker {
         if packet.version == .v5 {
             connack.properties = packet.connackProperties(cold, &tenant.pointee.settings, session)
         }
-        metrics.sessionsLive &+= 1
-        metrics.latency.recordConnect(
-            nanoseconds: cold.handshake.nanosecondsSinceRead(at: now))
-        if session.pointee.windows.isStored { metrics.storedLive &+= 1 }
+        services.metrics.sessionsLive &+= 1
+        services.metrics.latency.recordConnect(
+            nanoseconds: cold.handshake.nanosecondsSinceRead(at: services.now))
+        if session.pointee.windows.isStored { services.metrics.storedLive &+= 1 }
         if !sessionPresent { services.recordSessionStart(session) }
         let limit = Int(session.pointee.packetSizeMax)
         guard services.send(session, { connack.encode(packet.version, limit: limit, into: &$0) })
@@ -365,6 +371,22 @@ extension Worker {
             session.pointee.phase == .live
         {
             evict(session, reason)
+        }
+    }
+
+    func handleClaimResponse(
+        _ ref: SessionRef, _ name: SessionName, _ response: ClaimResponse?
+    ) {
+        guard let session = services.find(ref) else {
+            // The client disconnected while it waited, so release the client id.
+            if let response, response.status == .ok { services.release(name, response.ownerEpoch) }
+            return
+        }
+        if let response {
+            claimed(response, session)
+        } else {
+            services.refuseConnect(
+                session, .serverUnavailable, .disconnect(.inboxTransientError(reason: "claim")))
         }
     }
 }

@@ -18,7 +18,7 @@ struct SettingsSweep {
     var renewsLogins = false
 }
 
-extension Worker {
+extension ConnectionHandler {
     func refreshTenants() {
         services.reportChangedSettings()
         guard services.tenants.hasStaleSettings else { return }

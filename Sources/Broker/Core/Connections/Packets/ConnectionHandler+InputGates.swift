@@ -3,7 +3,7 @@ import MQTT
 import Policy
 
 /// Delays the packets that must wait. See `Uploads`, `LargePacketGate` and `PacketOrder`.
-extension Worker {
+extension ConnectionHandler {
     /// Whether the worker may keep reading a large packet, or handle it once it is complete. If
     /// not, the connection is paused.
     @inline(never)
@@ -13,13 +13,14 @@ extension Worker {
             received == size
             && (size <= LargePacketGate.smallBytesMax
                 || services.largePackets.admit(
-                    session, size: size, now: now, fits: services.mayStartLarge))
+                    session, size: size, now: services.now, fits: services.mayStartLarge))
         if isReady {
             if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
             return true
         }
         let isCharged = uploads.admit(
-            session, size: size, received: received, services.tenants, limits, now: now)
+            session, size: size, received: received, services.tenants, services.limits,
+            now: services.now)
         return isCharged && received < size || !services.beginYield(session, for: .largePacket)
     }
 
@@ -31,7 +32,7 @@ extension Worker {
         if session.pointee.phase == .live, !services.subscribing.hasRoom(tenant),
             services.beginYield(session, for: .subscriptionChange)
         {
-            services.subscribing.wait(.packet(session.ref), of: tenant, now: now)
+            services.subscribing.wait(.packet(session.ref), of: tenant, now: services.now)
             return true
         }
         guard router.hasUnroutedPublishes(session.pointee.publisherHash),
@@ -49,7 +50,7 @@ extension Worker {
         if connecting.hasWaiters { resumeConnects() }
         var left = WorkerLimits.windowResumedPerTurn
         while services.subscribing.hasWaiters, left > 0,
-            let next = services.subscribing.next(now: now)
+            let next = services.subscribing.next(now: services.now)
         {
             switch next {
             case .packet(let ref):
@@ -60,10 +61,10 @@ extension Worker {
             case .removal(let vacated): if !subscriptionHandler.removeRoute(vacated) { left -= 1 }
             }
         }
-        if !services.largePackets.isEmpty || now >= services.largePackets.nextReview {
+        if !services.largePackets.isEmpty || services.now >= services.largePackets.nextReview {
             reviewLargePackets()
         }
-        if now >= uploads.nextReview { reviewUploads() }
+        if services.now >= uploads.nextReview { reviewUploads() }
     }
 
     private func resumeOrderedInput() {
@@ -79,8 +80,9 @@ extension Worker {
 
     private func reviewLargePackets() {
         let resumed = services.largePackets.review(
-            now: now,
-            committing: max(client.largeBatchBytes(at: now), router.fanOuts.stored.largeBytes),
+            now: services.now,
+            committing: max(
+                services.client.largeBatchBytes(at: services.now), router.fanOuts.stored.largeBytes),
             fits: services.mayStartLarge,
             isBusy: { publisher in
                 guard let session = services.find(publisher) else { return false }
@@ -88,8 +90,8 @@ extension Worker {
                     || router.hasUnroutedPublishes(session.pointee.publisherHash)
             })
         if router.fanOuts.stored.hasCommitting {
-            router.fanOuts.stored.reviewCommitting(client, now: now)
-            services.largePackets.requestReview(now: now)
+            router.fanOuts.stored.reviewCommitting(services.client, now: services.now)
+            services.largePackets.requestReview(now: services.now)
         }
         for waiting in resumed {
             services.withSession(waiting) { session in
@@ -99,10 +101,10 @@ extension Worker {
     }
 
     private func reviewUploads() {
-        if let event = uploads.reviewWaits(on: services.options.address.worker, now: now) {
+        if let event = uploads.reviewWaits(on: services.options.address.worker, now: services.now) {
             services.report(event)
         }
-        for admitted in uploads.admitWaiting(services.tenants, limits, now: now) {
+        for admitted in uploads.admitWaiting(services.tenants, services.limits, now: services.now) {
             services.withSession(admitted) { session in
                 services.resumeInput(session, from: .largePacket)
             }
@@ -114,10 +116,10 @@ extension Worker {
                 continue
             }
             // The socket may hold the whole packet and a DISCONNECT, so it is read to its end.
-            uploads.admitClosed(waiting, services.tenants, now: now)
+            uploads.admitClosed(waiting, services.tenants, now: services.now)
             services.resumeInput(session, from: .largePacket)
         }
-        for sender in uploads.silentSenders(now: now) {
+        for sender in uploads.silentSenders(now: services.now) {
             services.withSession(sender) { session in
                 guard !session.pointee.pause.isPaused,
                     !services.port.hasUnreadInput(session.pointee.connection)

@@ -3,7 +3,7 @@ import MQTT
 import Policy
 
 /// Client authentication: basic, enhanced, and re-authentication.
-extension Worker {
+extension ConnectionHandler {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         services.pauseInput(session, for: .controlPacket)
         var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
@@ -18,7 +18,7 @@ extension Worker {
     }
 
     /// Handles an asynchronous response from an authenticator.
-    package func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
+    func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
         services.withSession(SessionRef(token: token)) { session in
             if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
                 accessChecker.authorizations.requests.end(session.index)

@@ -2,14 +2,16 @@ import Base
 import Policy
 
 /// Disconnects a client when the token or the callback's grant with which it logged in expires.
-extension Worker {
+extension ConnectionHandler {
     /// Called when a session becomes live.
     func armLoginExpiry(_ session: SessionHandle) {
         guard let expiry = session.pointee.access?.identity.login?.grant?.expiry else { return }
-        let remaining = expiry > wallTime ? expiry.milliseconds - wallTime.milliseconds : 0
+        let remaining =
+            expiry > services.wallTime ? expiry.milliseconds - services.wallTime.milliseconds : 0
         let token = session.token
         accessChecker.authorizations.expiries.schedule(
-            session.index, token: token, inMilliseconds: remaining, &services.timers, now: now)
+            session.index, token: token, inMilliseconds: remaining, &services.timers,
+            now: services.now)
     }
 
     /// D07. The client keeps its permissions, so its will is published.
@@ -17,7 +19,7 @@ extension Worker {
         guard session.pointee.phase == .live,
             let expiry = session.pointee.access?.identity.login?.grant?.expiry
         else { return }
-        guard expiry <= wallTime else { return armLoginExpiry(session) }
+        guard expiry <= services.wallTime else { return armLoginExpiry(session) }
         services.disconnect(
             session, .notAuthorized, .disconnect(.kicked(kicker: "login expiry")),
             because: EventCause("the login has expired; connect again with new credentials"))

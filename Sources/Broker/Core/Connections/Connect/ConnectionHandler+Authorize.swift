@@ -1,7 +1,8 @@
 import MQTT
 import Policy
 
-extension Worker {
+/// Continues the CONNECT or the packet that has waited for the authorizer.
+extension ConnectionHandler {
     /// Asks the authorizer whether the client may connect. Calls `checkConnectionQuotas` if it may.
     func queryConnectPermission(_ session: SessionHandle) {
         var actions = [AccessAction.connect]
@@ -56,7 +57,7 @@ extension Worker {
 
     /// Handles an asynchronous response from the authorizer. A response that is no longer awaited
     /// is ignored.
-    package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
+    func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
         if let finished = accessChecker.authorizations.complete(
             token: token, verdict, &services.timers)
         {
