@@ -1,5 +1,6 @@
 import Base
 import Cluster
+import Inbox
 import KV
 import NodeAPI
 
@@ -104,5 +105,64 @@ extension Worker {
 
     func respondToAdmin(_ ticket: UInt64, _ response: AdminResponse) {
         admin.respond(ticket, response)
+    }
+
+    func receiveOutboxOutcome(_ body: RawSpan) {
+        guard let (token, outcome) = body.withUnsafeBytes({ OutboxOutcome.decode(message: $0) })
+        else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        // The response to the outbox put may have arrived in the same mail, so process it first.
+        drainCompletions()
+        services.withSession(SessionRef(token: token)) { session in
+            if outcome == .willsPublished { return router.handleEarlierWill(outcome, session) }
+            guard let stored = session.pointee.stored,
+                let serial = stored.outcomes.remove(sequence: outcome.sequence)
+            else { return }
+            router.complete(serial, outcome, session)
+            if stored.outcomes.isOldestSequenceUnknown, session.pointee.phase == .live {
+                router.queryOutcome(session)
+            }
+        }
+    }
+
+    func receiveLeaderCommand(_ body: RawSpan) {
+        guard let message = body.withUnsafeBytes({ LeaderCommandMessage.decode($0) }) else {
+            metrics.damagedFrames &+= 1
+            return
+        }
+        if let request = ForgetSourcesCommand(requestIn: message) {
+            return router.survey.add(request)
+        }
+        if let step = HandOverCommand(requestIn: message) {
+            return groupHandler.returnToGroups(step)
+        }
+        services.propose(message)
+    }
+
+    /// Handles a lease update for one range.
+    func receiveRouteLease(_ body: RawSpan) {
+        guard let update = try? LeaseUpdate(body) else { return }
+        if update.range == .system, update.until != .zero {
+            services.clock.synchronize(with: update)
+            services.cluster.quorum.recordLease()
+            host.serviceGaps.recordLease(at: now)
+            if host.isClustered, !host.isOver {
+                for push in groupHandler.groupMembers.record(update) {
+                    push.withRawSpan(groupHandler.receiveGroupPush)
+                }
+            }
+            // This lease is renewed as often as the cache leases must be, so they need no timer.
+            router.renewCacheLeases()
+            // A response to a request may have changed the range map.
+            router.routeLease.requestReview()
+        }
+        guard update.range.store == .dist else { return }
+        router.routeLease.record(update)
+        // A renewal can wait for the end of the mail, where one review covers all ranges.
+        guard update.until == .zero else { return }
+        router.routing.clearCache()
+        router.reviewRouteLeases()
     }
 }
