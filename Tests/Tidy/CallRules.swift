@@ -30,7 +30,7 @@ enum CallRules {
         "Sources/Cluster/Shell/ClusterKeyring", "Sources/Cluster/Shell/Links/LinkTLS",
         // State that other threads pass to a loop, or read from it at startup and shutdown.
         "Sources/NodeRuntime/Shell/Worker/AuthDispatcher", "Sources/NodeRuntime/Shell/NodeHandle",
-        "Sources/Broker/Core/Cluster/Node/NodeLimitStore",
+        "Sources/Broker/Core/Services/Node/NodeLimitStore",
         "Sources/Policy/Shell/SharedAddressTable",
         "Sources/NodeServices/Shell/AdminGateway", "Sources/NodeRuntime/Shell/SysTopicPublisher",
         "Sources/NodeAPI/Shell/PeerDirectory", "Sources/NodeRuntime/Shell/EventTopicPublisher",

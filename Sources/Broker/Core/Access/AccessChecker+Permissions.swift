@@ -5,7 +5,7 @@ import Policy
 
 /// Permission checks. No check is needed if everything is allowed. Compiled rules are matched
 /// directly on bytes. An authorizer that decides each action individually is queried; see
-/// `Worker+AccessChecks`.
+/// `AccessChecker+AccessChecks`.
 ///
 /// Rules can change while sessions are connected. The worker then re-authorizes the sessions of the
 /// tenants concerned in a sweep, some in each turn. A session that sends or receives before the

@@ -35,7 +35,7 @@ final class PublishRouter {
     var trackers = PublishTrackerTable()
     var merging = MergeTable()
     var awaited = AwaitedDeliveries()
-    /// Messages with many receivers, which are delivered in slices; see `Worker+FanOutSlices`.
+    /// Messages with many receivers, which are delivered in slices; see `PublishRouter+FanOutSlices`.
     var fanOuts: FanOutQueues
     /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
     /// while `fanOuts` is not empty.

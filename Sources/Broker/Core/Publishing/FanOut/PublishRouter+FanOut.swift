@@ -440,9 +440,9 @@ extension PublishRouter {
 struct DeliveryFlags: OptionSet {
     let rawValue: UInt8
     static let acknowledge = DeliveryFlags(rawValue: 1)
-    /// The delivery is for one member of a shared group; see Worker+Share.
+    /// The delivery is for one member of a shared group; see PublishRouter+Share.
     static let groupMember = DeliveryFlags(rawValue: 2)
-    /// The delivery holds a batch of messages; see `Worker+PublishBatch`.
+    /// The delivery holds a batch of messages; see `PublishRouter+PublishBatch`.
     static let batch = DeliveryFlags(rawValue: 4)
     /// An `OutboxSource` precedes the record.
     static let hasSource = DeliveryFlags(rawValue: 8)

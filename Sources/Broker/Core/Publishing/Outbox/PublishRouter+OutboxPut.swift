@@ -3,7 +3,7 @@ import Inbox
 import MQTT
 
 /// QoS 2 publishes from a persistent session. PUBLISH stores the message in the session's outbox,
-/// and PUBREL frees its packet ID. `Worker+Outbox` fans the outbox's messages out.
+/// and PUBREL frees its packet ID. `PublishRouter+Outbox` fans the outbox's messages out.
 extension PublishRouter {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(

@@ -10,7 +10,7 @@ import Retain
 ///
 /// ```
 ///   handlePublish: rate, alias, rules, permission, window
-///     -> publish (Worker+PublishLines)
+///     -> publish (PublishRouter+PublishLines)
 /// ```
 /// Every check runs before the first proposal, so a rejected publish has no side effects.
 extension PublishRouter {

@@ -6,7 +6,7 @@ import Policy
 /// Fast path for consecutive PUBLISH packets in one read that differ only in packet id and payload,
 /// when no subscriber needs per-message handling. The packets are copied as a batch. At QoS 1 and 2
 /// they are also acknowledged as a batch. Their topics may differ too if they have the same
-/// receivers; see `Worker+BatchTopics`.
+/// receivers; see `PublishRouter+BatchTopics`.
 ///
 /// ```
 ///   read:     PUBLISH a | PUBLISH a | PUBLISH a | PUBLISH b ...

@@ -2,7 +2,7 @@ import Base
 import Policy
 
 /// Carries out the verdicts of `MemoryShares` for outputs and for reads from storage.
-/// `Worker+Overload` does so for publishers and new clients.
+/// `WorkerServices+Overload` does so for publishers and new clients.
 extension WorkerServices {
     func memoryVerdict(_ tenant: TenantSlot) -> MemoryShares.Verdict {
         tenants.memoryVerdict(tenant, nodeLoad.shares(limits))

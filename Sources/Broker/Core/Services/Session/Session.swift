@@ -93,12 +93,12 @@ struct Session: ~Copyable {
         static let tooFast = Flags(rawValue: 1 << 17)
         /// The client was reported as a slow consumer and has not caught up since.
         static let slow = Flags(rawValue: 1 << 19)
-        /// The will of an earlier connection has not been published yet; see `Worker+History`.
+        /// The will of an earlier connection has not been published yet; see `PublishRouter+History`.
         static let awaitsEarlierWill = Flags(rawValue: 1 << 16)
         // What the connection has published, and its will must follow; see `DepartureTask`.
         static let publishedQoS0 = Flags(rawValue: 1 << 18)
         static let publishedRetained = Flags(rawValue: 1 << 25)
-        // Limits from the tenant's settings; see Worker+Settings and Worker+Bandwidth.
+        // Limits from the tenant's settings; see ConnectionHandler+Settings and WorkerServices+Bandwidth.
         /// Bytes read from the connection are metered.
         static let metersInput = Flags(rawValue: 1 << 20)
         /// Bytes of messages written to the connection are metered. QoS 0 messages also wait in the
@@ -113,17 +113,17 @@ struct Session: ~Copyable {
         static let outlastsMove = Flags(rawValue: 1 << 29)
         /// No messages are written until the connection's bandwidth limit has tokens again.
         static let outputHeld = Flags(rawValue: 1 << 24)
-        /// Retained messages are being replayed to the session; see `Worker.replays`.
+        /// Retained messages are being replayed to the session; see `WorkerServices.replays`.
         static let replays = Flags(rawValue: 1 << 27)
         /// The session cannot take more messages from shared groups. Either its unacknowledged
         /// shared messages have reached the queue's byte limit, or its leases use all available
         /// packet ids.
         static let sharesFull = Flags(rawValue: 1 << 28)
         /// The connection is read beyond its window of pending publishes; see
-        /// `Worker+PublisherPauses`.
+        /// `PublishRouter+PublisherPauses`.
         static let readsAhead = Flags(rawValue: 1 << 30)
         /// Publishers are waiting for this session's queue to shrink; see
-        /// `Worker+CleanSessionBackpressure`.
+        /// `Deliverer+CleanSessionBackpressure`.
         static let delaysPublishers = Flags(rawValue: 1 << 31)
 
         mutating func set(_ flag: Flags, to isOn: Bool) {

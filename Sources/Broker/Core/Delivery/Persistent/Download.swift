@@ -39,7 +39,7 @@ final class Download {
     private var idleReviews = 0
     /// Whether a read or its retry is in progress.
     var isReading = false
-    /// Whether `Worker.downloads` has it.
+    /// Whether `Deliverer.downloads` has it.
     var isListed = false
     /// A client may acknowledge as soon as it has the header. That takes effect when the download
     /// ends, because it deletes the stored message.

@@ -362,7 +362,7 @@ final class ShareState {
     /// Whether a timer of the kind `groupDeadline` is set for the session.
     var hasDeadlineTimer = false
     /// For how many more credit timers the connection has one message in flight at a time; see
-    /// `Worker.beginIsolation`.
+    /// `GroupHandler.beginIsolation`.
     var isolationTicks = 0
     /// The number of entries that have left `leased`.
     var finishedLeaseCount: UInt64 = 0

@@ -5,7 +5,7 @@ import Base
 /// Owned by one worker. A sweep visits the connections in slices. A connection with unsent output
 /// is watched until a later visit shows progress. Holds at most one entry per connection.
 struct WriteWatch {
-    /// Connections visited per call of `Worker.checkWrites`.
+    /// Connections visited per call of `ConnectionHandler.checkWrites`.
     static let visitsMax = 8_192
 
     private struct Watched {

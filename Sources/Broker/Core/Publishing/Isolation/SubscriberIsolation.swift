@@ -4,7 +4,7 @@ import Inbox
 import MQTT
 import Policy
 
-/// A worker's state of the `isolate` policy. `Worker+Isolation` describes how its parts work
+/// A worker's state of the `isolate` policy. `PublishRouter+Isolation` describes how its parts work
 /// together.
 struct SubscriberIsolation: ~Copyable {
     var plans = DelayedPlans()

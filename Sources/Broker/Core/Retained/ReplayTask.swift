@@ -27,7 +27,7 @@ final class ReplayTask {
     /// The maximum number of messages that the page in flight can return.
     var asked = 0
     /// The share of `ReplayTable.queries` that the page in flight holds. While the replay waits for
-    /// that, its share of `Worker.subscribing`.
+    /// that, its share of `WorkerServices.subscribing`.
     var charge = WindowCharge.none
     /// Whether the last query failed and the failure has been reported.
     var isFailing = false

@@ -5,7 +5,7 @@ import KV
 ///
 /// Owned by one worker. The token that `RangeClient` carries for a request is the index of its
 /// `Operation` here. Bounded by `WorkerLimits.operationsMax` and `WorkerLimits.retriesMax`;
-/// `Worker.retryLater` says what may exceed the second limit.
+/// `WorkerServices.retryLater` says what may exceed the second limit.
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
     private var retries = DelayedList<RetriedWork>(delay: WorkerLimits.retryAfter, kind: .retry)

@@ -89,7 +89,7 @@ final class StoredState {
     func removeFirstWaiting() { active.pointee.removeFirstWaiting() }
 
     /// Records the PUBACKs of consecutive entries. `transferred` must be empty, and the caller must
-    /// pass a further one to `Worker.acknowledgeStored`, which has them all proposed.
+    /// pass a further one to `Deliverer.acknowledgeStored`, which has them all proposed.
     func finish(_ sequences: Range<UInt64>) {
         messagesFinished += sequences.count
         bytesFinished += active.pointee.finish(sequences)

@@ -122,7 +122,7 @@ final class InsertBatches {
         }
     }
 
-    /// The messages that follow the current one to its only receiver; see `Worker+StoreBatch`.
+    /// The messages that follow the current one to its only receiver; see `PublishRouter+StoreBatch`.
     var following: StoredPublishBatch?
     private var tenant: [UInt8] = []
     private var source: OutboxSource?
