@@ -134,7 +134,7 @@ struct QueueSettingTests {
     func returnedBytes() throws {
         let rig = try SettingRig(["SessionInboxSize": "2", "SlowConsumerPolicy": "dropNewest"])
         let (away, busy) = fullGroup(rig, payloadSize: 1_000)
-        rig.rig.rigWorkers[0].worker.groupReturns.bytesMax = 3_500
+        rig.rig.rigWorkers[0].worker.returnBytesMax = 3_500
         let before = rig.drops(.groupUnavailable)
         busy.cut()
         #expect(rig.settle { rig.drops(.groupUnavailable) > before })

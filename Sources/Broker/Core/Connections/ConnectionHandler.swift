@@ -39,4 +39,38 @@ final class ConnectionHandler {
         flapping = FlapDetector(services, accessChecker)
         uploads = Uploads(services.nodeLoad)
     }
+
+    @inline(__always)
+    var hasEvictions: Bool { !evictions.isEmpty }
+
+    @inline(__always)
+    var needsTurn: Bool {
+        hasEvictions && evictions.needsTurn(services.sessions, now: services.now)
+    }
+
+    @inline(__always)
+    var nextDeadline: Instant {
+        min(evictions.nextDeadline, uploads.nextReview, connecting.nextDeadline(now: services.now))
+    }
+
+    /// Called when a claim or an attach has its response, which makes room for another CONNECT.
+    func release(_ charge: inout WindowCharge) { connecting.release(&charge) }
+
+    var pauseOwners: [PauseOwner] {
+        var changing = packetOrder.pausedConnections
+        for case .packet(let session) in services.subscribing.allWaiters {
+            changing.append(session)
+        }
+        let uploading = uploads.pausedConnections + services.largePackets.pausedConnections
+        return [
+            PauseOwner(.subscriptionChange, "a subscription change", changing),
+            PauseOwner(.largePacket, "a large packet", uploading),
+        ]
+    }
+
+    func findLeftovers(_ findings: inout Findings) {
+        connecting.findLeftovers(&findings)
+        uploads.findLeftovers(&findings)
+        readProgress.findLeftovers(&findings)
+    }
 }

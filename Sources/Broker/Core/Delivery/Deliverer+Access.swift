@@ -10,7 +10,7 @@ extension Deliverer {
         _ message: borrowing Message, _ qos: QoS, _ session: SessionHandle
     ) -> Bool {
         if !session.pointee.flags.contains(.checksDelivery),
-            !accessChecker.authorizations.isReauthorizing
+            !accessChecker.isReauthorizing
         {
             return true
         }

@@ -11,7 +11,7 @@ extension Deliverer {
     ) {
         let isShared = isFanOut || message.original.variant >= 0
         let isPlain = message.expirySeconds == nil && message.retainVersion == 0
-        if isShared, isPlain, !accessChecker.authorizations.isReauthorizing,
+        if isShared, isPlain, !accessChecker.isReauthorizing,
             !services.tenants.isAnyDebugged
         {
             deliverCopies(&message, subscribers)

@@ -24,4 +24,21 @@ final class Deliverer {
         self.services = services
         self.accessChecker = accessChecker
     }
+
+    /// Called before a message is delivered. The frames of the previous one are of no use then.
+    @inline(__always)
+    func beginMessage() { frames.removeAll() }
+
+    /// Says whether the frames of the current message are worth sharing from now on.
+    @inline(__always)
+    func shareFrames(_ isShared: Bool) { isFanOut = isShared }
+
+    @inline(__always)
+    func flushSinkPushes() {
+        if !sinkPushes.isEmpty { sinkPushes.flush(to: services.port) }
+    }
+
+    func findLeftovers(_ findings: inout Findings) {
+        findings.expectNone(downloads.count, "downloads")
+    }
 }

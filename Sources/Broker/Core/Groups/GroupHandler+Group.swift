@@ -395,8 +395,8 @@ extension GroupHandler {
         {
             return false
         }
-        deliverer.frames.removeAll()
-        deliverer.isFanOut = false
+        deliverer.beginMessage()
+        deliverer.shareFrames(false)
         if delivery.qos == .atMostOnce {
             deliverer.deliver(&message, delivery, to: session)
             return true

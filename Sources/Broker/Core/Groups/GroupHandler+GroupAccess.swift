@@ -108,7 +108,7 @@ extension GroupHandler {
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
         guard session.pointee.flags.contains(.checksDelivery),
-            !entry.flags.isRedelivery || qos == .atLeastOnce, !router.groupReturns.isOverLimit,
+            !entry.flags.isRedelivery || qos == .atLeastOnce, !router.hasTooManyReturns,
             let membership = session.pointee.cold?.share?.membership(mark: mark),
             !mayRead(message, qos, membership, session)
         else { return false }

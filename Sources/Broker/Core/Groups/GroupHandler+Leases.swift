@@ -202,8 +202,8 @@ extension GroupHandler {
         let flight = SharedInFlightMessage(
             membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
             record: lease.record)
-        deliverer.frames.removeAll()
-        deliverer.isFanOut = false
+        deliverer.beginMessage()
+        deliverer.shareFrames(false)
         send(&message, delivery, flight, share, session)
     }
 
@@ -330,9 +330,7 @@ extension GroupHandler {
             return false
         }
         membership.marks.insert(.held)
-        deliverer.proposeHeld(
-            deliverer.acknowledging.held.add(
-                .member(membership), in: range, &services.timers, now: services.now))
+        deliverer.hold(.member(membership), in: range)
         return true
     }
 

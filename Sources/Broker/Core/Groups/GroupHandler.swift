@@ -1,3 +1,6 @@
+import Base
+import KV
+
 /// Serves the members of shared groups that are connected to this worker: their credit, their
 /// leases and their acknowledgements.
 ///
@@ -20,5 +23,14 @@ final class GroupHandler {
         self.accessChecker = accessChecker
         self.deliverer = deliverer
         self.router = router
+    }
+
+    func creditTimerFired() {
+        if groupMembers.timerFired(services.timers) { regrantGroups(isTimer: true) }
+    }
+
+    /// Takes a renewal of this node's lease, and handles the pushes that have waited for it.
+    func recordLease(_ update: LeaseUpdate) {
+        for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
     }
 }

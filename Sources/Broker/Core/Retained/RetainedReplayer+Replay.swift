@@ -118,7 +118,7 @@ extension RetainedReplayer {
             if outcome != nil {
                 // The message was not stored, so a live copy of it is not a duplicate.
                 stored.replayed.cancel(copy.topic)
-                deliverer.replayedVersions.forget(deliverer.replayKey(copy.topic, session))
+                deliverer.forgetReplayed(topicHash: copy.topic, session)
             }
             stored.depthEstimate.refuse(copy.size, isFull: isFull, rest: replaysMax(session))
             services.callUp { $0.resumeReplays(session) }
@@ -572,9 +572,9 @@ extension RetainedReplayer {
             return false
         }
         if let live, live.version == version, live.qos >= qos.rawValue { return true }
-        deliverer.replayedVersions.note(
-            deliverer.replayKey(message, session), version: version, qos: qos.rawValue,
-            start: task.subscriptionStart(now: services.messageTime), now: services.now)
+        deliverer.recordReplayed(
+            message, version: version, qos,
+            start: task.subscriptionStart(now: services.messageTime), session)
         return false
     }
 

@@ -1,3 +1,5 @@
+import Base
+
 /// Sends the retained messages that match a new subscription.
 ///
 /// It owns the queues in which replays wait for their turn. It calls the layers from
@@ -19,5 +21,23 @@ final class RetainedReplayer {
         self.services = services
         self.deliverer = deliverer
         self.router = router
+    }
+
+    /// Returns true if more work is ready.
+    @inline(__always)
+    func endTurn() -> Bool {
+        let hasMore = (!localPages.isEmpty || pageQueries.hasWaiters) && advanceReplays()
+        // One command then stores the progress of all pages of this turn.
+        if services.replays.hasChanges { keepChangedReplays() }
+        return hasMore
+    }
+
+    @inline(__always)
+    var nextDeadline: Instant { pageQueries.nextDeadline(now: services.now) }
+
+    /// Called when a connection ends.
+    func leave(_ session: SessionHandle) {
+        suspendReplays(session)
+        services.replays.remove(session)
     }
 }

@@ -101,6 +101,15 @@ final class WorkerServices {
     var nodeLoad: NodeLoad { options.load }
 
     @inline(__always)
+    var nextDeadline: Instant {
+        min(
+            min(timers.nextDeadline, client.nextDeadline, draining.nextDeadline),
+            min(largePackets.nextReview, input.mail.nextReview),
+            min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)),
+            host.nextDeadline(now: now, steadyTime: clock.steadyTime))
+    }
+
+    @inline(__always)
     func withPort<Result>(_ body: (any WorkerPort) -> Result) -> Result {
         shell.use(body)
     }

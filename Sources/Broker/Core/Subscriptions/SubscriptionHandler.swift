@@ -12,7 +12,7 @@ final class SubscriptionHandler {
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
     /// Nil until the first replay of a stream.
-    var streams: StreamReaders?
+    private(set) var streams: StreamReaders?
 
     init(
         _ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer,
@@ -24,5 +24,18 @@ final class SubscriptionHandler {
         self.router = router
         self.groupHandler = groupHandler
         self.replayer = replayer
+    }
+
+    func streamReaders() -> StreamReaders {
+        let readers = streams ?? StreamReaders(self)
+        streams = readers
+        return readers
+    }
+
+    /// Called when a connection ends.
+    func leave(_ session: SessionHandle) {
+        streams?.remove(session.ref)
+        for slot in session.pointee.filters.array { dropFilter(slot, session) }
+        session.pointee.filters.removeAll()
     }
 }

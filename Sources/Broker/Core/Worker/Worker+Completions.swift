@@ -4,21 +4,6 @@ import KV
 
 /// Passes the responses of ranges, and the retries that are due, to the layers that wait for them.
 extension Worker {
-    /// Proposes one command for each session whose acknowledgements cannot wait, or can share a
-    /// write of this turn. Called at the end of the turn.
-    func flushAcknowledgements() {
-        if !deliverer.acknowledging.due.isEmpty {
-            for ref in deliverer.acknowledging.due { deliverer.flushAcknowledgements(of: ref) }
-            deliverer.acknowledging.removeDue()
-        }
-        if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
-        guard deliverer.acknowledging.held.mayHoldSessions else { return }
-        client.forEachRangeWithNewCommands { range in
-            deliverer.proposeHeld(
-                deliverer.acknowledging.held.release(withCommandsTo: range, now: now))
-        }
-    }
-
     /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
         while !services.completions.isEmpty {
@@ -37,11 +22,11 @@ extension Worker {
         let isDone = completion.status == .done
         switch operation {
         case .claim(let ref, let name, var charge):
-            connectionHandler.connecting.release(&charge)
+            connectionHandler.release(&charge)
             connectionHandler.handleClaimResponse(
                 ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
         case .attach(let ref, var charge):
-            connectionHandler.connecting.release(&charge)
+            connectionHandler.release(&charge)
             services.withSession(ref) {
                 connectionHandler.handleAttachResponse(completion, result.array, $0)
             }
@@ -76,8 +61,7 @@ extension Worker {
         case .queueProgress(let delays):
             router.handleProgressResponse(delays, .decode(result.array))
         case .groupProgress(let diversion):
-            router.groupOrder.endQuery(
-                of: diversion, .decode(result.array), &services.timers, now: now)
+            router.handleDiversionResponse(diversion, result.array)
         case .ownQueueProgress(let ref):
             services.withSession(ref) { router.handleOwnQueueResponse(.decode(result.array), $0) }
         case .isolation(let query):
@@ -130,7 +114,7 @@ extension Worker {
         for work in services.operations.takeRetries(&services.timers, now: now) {
             switch work {
             case .returns(let queue):
-                if queue.retry(isUrgent: router.groupReturns.isOverLimit) {
+                if queue.retry(isUrgent: router.hasTooManyReturns) {
                     router.sendReturns(queue)
                 } else {
                     services.retryLater(work)

@@ -9,8 +9,7 @@ extension Worker {
         var findings = Findings()
         checkSessions(&findings)
         checkPauses(&findings)
-        router.lines.checkInvariants(&findings)
-        router.fanOuts.checkInvariants(&findings)
+        router.checkInvariants(&findings)
         services.largePackets.checkInvariants(&findings)
         var sentences = findings.sentences
         host.forEachMachine { range, machine in
@@ -25,23 +24,14 @@ extension Worker {
     package func leftovers() -> [String] {
         var findings = Findings()
         findings.expectNone(services.sessions.count, "connections")
-        findings.expectNone(router.trackers.count, "tracked publishes")
-        findings.expectNone(router.fanOuts.count, "fan-out queues")
-        findings.expectNone(deliverer.downloads.count, "downloads")
+        deliverer.findLeftovers(&findings)
+        router.findLeftovers(&findings)
+        connectionHandler.findLeftovers(&findings)
         for owner in pauseOwners {
             findings.expectNone(owner.waiting.count, "connections that wait for \(owner.resource)")
         }
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
-        connectionHandler.connecting.findLeftovers(&findings)
-        router.departures.findLeftovers(&findings)
-        connectionHandler.uploads.findLeftovers(&findings)
         services.largePackets.findLeftovers(&findings)
-        router.lines.findLeftovers(&findings)
-        connectionHandler.readProgress.findLeftovers(&findings)
-        router.fanOuts.stored.findLeftovers(&findings)
-        router.awaited.findLeftovers(&findings)
-        router.deferred.findLeftovers(&findings)
-        router.pausedPublishers.findLeftovers(&findings)
         services.storageReads.findLeftovers(&findings)
         services.output.memory.findLeftovers(&findings)
         services.tenants.findLeftovers(&findings)
@@ -84,24 +74,12 @@ extension Worker {
     }
 
     /// The pause reasons whose owners keep a list, each with the connections in that list.
-    private var pauseOwners: [(reason: PauseReasons, resource: String, waiting: [SessionRef])] {
-        var changing = connectionHandler.packetOrder.pausedConnections
-        for case .packet(let session) in services.subscribing.allWaiters {
-            changing.append(session)
-        }
-        let uploading =
-            connectionHandler.uploads.pausedConnections + services.largePackets.pausedConnections
-        return [
-            (.memoryPressure, "memory", services.overload.slowed.all),
-            (.publishLine, "a publish line", router.lines.pausedConnections),
-            (.fanOutQueue, "a fan-out queue", router.fanOuts.pausedConnections),
-            (.turnShare, "the next turn", services.input.pausedForTurn),
-            (.routeLookups, "route lookups", services.input.pausedForRoutes),
-            (.congestedRange, "a congested range", router.pausedPublishers.pausedForRanges),
-            (.mailBacklog, "a backlog of mail", services.input.mail.pausedConnections),
-            (.storedFanOut, "a stored fan-out", router.fanOuts.stored.pausedConnections),
-            (.subscriptionChange, "a subscription change", changing),
-            (.largePacket, "a large packet", uploading),
-        ]
+    private var pauseOwners: [PauseOwner] {
+        [
+            PauseOwner(.memoryPressure, "memory", services.overload.slowed.all),
+            PauseOwner(.turnShare, "the next turn", services.input.pausedForTurn),
+            PauseOwner(.routeLookups, "route lookups", services.input.pausedForRoutes),
+            PauseOwner(.mailBacklog, "a backlog of mail", services.input.mail.pausedConnections),
+        ] + router.pauseOwners + connectionHandler.pauseOwners
     }
 }

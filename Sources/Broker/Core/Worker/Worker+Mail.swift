@@ -25,7 +25,7 @@ extension Worker {
             }
         }
         if !isWhole { metrics.damagedFrames &+= 1 }
-        if router.routeLease.isReviewDue { router.reviewRouteLeases() }
+        if router.isLeaseReviewDue { router.reviewRouteLeases() }
         drainCompletions()
     }
 
@@ -47,12 +47,12 @@ extension Worker {
             host.receive(kind, body, from: sender, now: now)
             client.receive(kind, body, from: sender, now: now, completions: services.completions)
             hasRangeUpdates = true
-            router.routeLease.requestReview()
+            router.requestLeaseReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
         case .rangeReport: receiveRangeReport(body, from: sender)
         case .remoteRanges: receiveRemoteRanges(body, from: sender)
-        case .routePatch: router.routing.catchUp()
+        case .routePatch: router.catchUpWithRoutes()
         case .routeLease:
             host.receive(kind, body, from: sender, now: now)
             receiveRouteLease(body)
@@ -148,21 +148,12 @@ extension Worker {
             services.clock.synchronize(with: update)
             services.cluster.quorum.recordLease()
             host.serviceGaps.recordLease(at: now)
-            if host.isClustered, !host.isOver {
-                for push in groupHandler.groupMembers.record(update) {
-                    push.withRawSpan(groupHandler.receiveGroupPush)
-                }
-            }
+            if host.isClustered, !host.isOver { groupHandler.recordLease(update) }
             // This lease is renewed as often as the cache leases must be, so they need no timer.
             router.renewCacheLeases()
             // A response to a request may have changed the range map.
-            router.routeLease.requestReview()
+            router.requestLeaseReview()
         }
-        guard update.range.store == .dist else { return }
-        router.routeLease.record(update)
-        // A renewal can wait for the end of the mail, where one review covers all ranges.
-        guard update.until == .zero else { return }
-        router.routing.clearCache()
-        router.reviewRouteLeases()
+        if update.range.store == .dist { router.recordLease(update) }
     }
 }

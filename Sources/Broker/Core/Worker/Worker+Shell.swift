@@ -8,14 +8,18 @@ extension Worker {
     // MARK: WorkerServices
 
     package var isDraining: Bool { services.isDraining }
-
     package var eventTotals: EventTotals { services.eventTotals }
-
     package var hasTenantAtShare: Bool { services.hasTenantAtShare }
-
     package var hasRoomForRetry: Bool { services.hasRoomForRetry }
-
     package var isWakeUpReviewDue: Bool { services.isWakeUpReviewDue }
+
+    /// Another module would copy the whole reporter to ask `events.isEmpty`.
+    package var hasEvents: Bool { !events.isEmpty }
+    package var waitsForMailRoom: Bool { services.input.mail.waitsForLoop }
+    package var isStarting: Bool {
+        get { services.draining.isStarting }
+        set { services.draining.isStarting = newValue }
+    }
 
     package var metrics: WorkerMetrics {
         _read { yield services.metrics }
@@ -28,25 +32,16 @@ extension Worker {
     }
 
     package var sendBuffer: SendBuffer { services.sendBuffer }
-
     package var client: RangeClient { services.client }
-
     package var host: RangeHost { services.host }
-
     package var address: WorkerAddress { services.address }
-
     package var now: Instant { services.now }
-
     package var wallTime: WallTime { services.wallTime }
-
     package var limits: NodeLimits { services.limits }
 
     package func recordTurnDuration(_ length: UInt64) { services.recordTurnDuration(length) }
-
     package func recordMemoryUse(_ used: Int) { services.recordMemoryUse(used) }
-
     package func recordFreeDisk(free: UInt64) { services.recordFreeDisk(free: free) }
-
     package func report(_ event: NodeEvent) { services.report(event) }
 
     package func awaitsAcknowledgements(_ index: Int32) -> Bool {
@@ -54,11 +49,8 @@ extension Worker {
     }
 
     package func commitPendingOutput(_ index: Int32) { services.commitPendingOutput(index) }
-
     package func takePlatformEvents() -> [PlatformEvent] { services.takePlatformEvents() }
-
     package func takeEvents() -> [EventRecord] { services.takeEvents() }
-
     package func closeTurnMetrics() { services.closeTurnMetrics() }
 
     package func traffic(ofListener index: Int, named name: String) -> MetricsSnapshot.Listener {
@@ -77,15 +69,14 @@ extension Worker {
 
     // MARK: PublishRouter
 
-    package var groupReturns: GroupReturnTable {
-        _read { yield router.groupReturns }
-        _modify { yield &router.groupReturns }
+    package var returnBytesMax: Int {
+        get { router.returnBytesMax }
+        set { router.returnBytesMax = newValue }
     }
 
     // MARK: ConnectionHandler
 
     package var acceptPause: Duration { connectionHandler.acceptPause }
-
     package var hasConnections: Bool { connectionHandler.hasConnections }
 
     package func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
@@ -124,6 +115,5 @@ extension Worker {
     }
 
     package func isHeld(_ index: Int32) -> Bool { connectionHandler.isHeld(index) }
-
     package func checkWrites() { connectionHandler.checkWrites() }
 }

@@ -47,9 +47,7 @@ extension Worker {
         case .shed: rebalancer.shedTimerFired()
         case .heldAcknowledgements: deliverer.heldAcknowledgementsTimerFired()
         case .groupCredit:
-            if groupHandler.groupMembers.timerFired(services.timers) {
-                groupHandler.regrantGroups(isTimer: true)
-            }
+            groupHandler.creditTimerFired()
         case .groupCreditSlice:
             groupHandler.regrantGroups(isTimer: due.token & 1 == 1, from: Int(due.token >> 1))
         case .groupDeadline:
@@ -66,7 +64,7 @@ extension Worker {
         case .storedDelays: router.storedDelaysTimerFired(due.token)
         case .diversion: router.diversionTimerFired(due.token)
         case .delayReview: router.reviewDelays(of: UInt32(truncatingIfNeeded: due.token))
-        case .sourceSurvey: router.survey.timerFired(&router.seenSources)
+        case .sourceSurvey: router.surveyTimerFired()
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
         case .streams: subscriptionHandler.streams?.tick()

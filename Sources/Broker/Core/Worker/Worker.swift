@@ -1,13 +1,8 @@
 import Base
-import Cluster
-import Dist
-import Inbox
 import KV
-import MQTT
-import Retain
 
-/// The broker logic of one event loop: its connections and sessions, its cached routes, the range
-/// replicas homed on it, and its requests in flight.
+/// The broker logic of one event loop. It runs the turn, passes mail, timers and responses to its
+/// layers, and handles the events of the cluster.
 ///
 /// ```
 ///  client bytes -> receive -> publish -> route -> fan out --> deliver (sessions of this worker)
@@ -18,15 +13,15 @@ import Retain
 /// The worker reads no clock and no system random source. Time arrives with `beginTurn`, input
 /// with `receive` and `mail`, and output leaves through `port` and `sendBuffer`.
 ///
-/// The components below own the state, and the extensions of `Worker` carry the control flow
-/// between them. A component never calls the worker; it returns a value that the worker acts on.
-/// A closure passed to a component must not use that component. Release builds do not check
-/// exclusive access, so only debug builds catch a violation. Only the features with an
-/// `OwningWorker` call back. New state belongs in a component.
+/// A layer may call the layers below it, and reaches those above only through `UpperLayers`. Its
+/// fields are its own. Its components return values and call no layer. A closure passed to a
+/// component must not use that component. Release builds do not check exclusive access, so only
+/// debug builds catch a violation.
 ///
 /// Confined to one loop, or to the simulator. Bounded by `WorkerLimits`, by the tenants' settings
 /// and by the limits of its components.
 package final class Worker {
+    // The layers, lowest first.
     let services: WorkerServices
     let accessChecker: AccessChecker
     let deliverer: Deliverer
@@ -36,18 +31,12 @@ package final class Worker {
     let subscriptionHandler: SubscriptionHandler
     let connectionHandler: ConnectionHandler
 
-    /// Another module would copy the whole reporter to ask `events.isEmpty`.
-    package var hasEvents: Bool { !events.isEmpty }
-
+    let admin: AdminHandler
+    let rebalancer: Rebalancer
     var remoteRanges: RemoteRanges
     var usageCorrections: UsageCorrections
-
     /// Ranges may have changed in this turn. At its end, group members send their credit again.
     var hasRangeUpdates = false
-
-    let admin: AdminHandler
-
-    let rebalancer: Rebalancer
 
     package init(port: any WorkerPort, options: WorkerOptions, parts: WorkerParts) {
         services = WorkerServices(port: port, options: options, parts: parts)
@@ -71,21 +60,13 @@ package final class Worker {
         startBalancer()
     }
 
-    // MARK: Shorthands
-
-    package var waitsForMailRoom: Bool { services.input.mail.waitsForLoop }
-    package var isStarting: Bool {
-        get { services.draining.isStarting }
-        set { services.draining.isStarting = newValue }
-    }
-
     // MARK: Turn
 
     /// Sets the time that the worker uses until the next call, and brings its routes up to date.
     /// Call it for every input, after that has been read and before it is passed in. Otherwise a
     /// PUBLISH could miss a subscription whose SUBACK has preceded it.
     package func beginTurn(now: Instant, wallTime: WallTime) {
-        router.routing.catchUp()
+        router.catchUpWithRoutes()
         guard services.clock.advance(now: now, wallTime: wallTime) else { return }
         accessChecker.noticeChangedRules()
         events.history.milliseconds = wallTime.milliseconds
@@ -98,9 +79,31 @@ package final class Worker {
 
     /// Processes the work collected in this turn. `sendBuffer` is complete afterwards. Returns true
     /// if more work is ready. `hasRead` says whether connections were read since the last call.
+    ///
+    /// Each step can make work for those after it, which then leaves in the same turn. Work for an
+    /// earlier step must show in the result or in `nextDeadline`, or it would wait for an event.
+    /// After a sleep the CPU caches are cold, so rare work is checked for without a call.
     package func endTurn(hasRead: Bool = true) -> Bool {
         services.clock.endTurn()
-        if hasRead, !connectionHandler.evictions.isEmpty { connectionHandler.applyEvictions() }
+        let hasBackgroundWork = advanceBackgroundWork(hasRead: hasRead)
+        // The replicas come first, because their pushes and responses are the next steps' input.
+        let hasReplicaWork =
+            host.turn(now: now, wallTime: wallTime, steadyTime: services.clock.steadyTime)
+        if host.hasOutcomes { admin.respondToRangeChanges() }
+        client.tick(now: now, completions: services.completions)
+        drainCompletions()
+        let isReplaying = resumeWaitingWork()
+        flushTurn()
+        return hasBackgroundWork || hasReplicaWork || isReplaying || router.needsTurn
+            || connectionHandler.needsTurn
+    }
+
+    /// Runs the timers, and a slice of each long task. Returns true if more work is ready.
+    @inline(__always)
+    private func advanceBackgroundWork(hasRead: Bool) -> Bool {
+        // An eviction counts the turns that have read, in which a DISCONNECT could have arrived.
+        if hasRead, connectionHandler.hasEvictions { connectionHandler.applyEvictions() }
+        // Settings and rules change first, so that nothing below acts on the old ones.
         connectionHandler.refreshTenants()
         if services.overload.refresh(now: now, &services.timers) {
             services.report(services.overload.lagEndedEvent)
@@ -113,68 +116,49 @@ package final class Worker {
             groupHandler.regrantGroups(isTimer: false)
             remoteRanges.forgetLocal(in: client.map)
         }
-        // After a sleep the CPU caches are cold, so rare work is checked for here, without a call.
         if services.draining.mayHaveWork { connectionHandler.drainSome() }
         let isAnnouncing = !services.cluster.ownerScans.isEmpty && continueOwnerScans()
-        let isFanningOut = !router.fanOuts.isEmpty && router.advanceFanOuts()
-        let isStoring = router.fanOuts.stored.windows.hasWaiters && router.advanceStoredFanOuts()
-        router.resumeYielded()
-        let hasMore =
-            host.turn(now: now, wallTime: wallTime, steadyTime: services.clock.steadyTime)
-            || isAuthorizing
-            || isSweeping || isFanningOut
-            || isStoring || isAnnouncing
-        if host.hasOutcomes { admin.respondToRangeChanges() }
-        client.tick(now: now, completions: services.completions)
-        drainCompletions()
+        let isFanningOut = router.continueFanOuts()
+        return isAuthorizing || isSweeping || isAnnouncing || isFanningOut
+    }
+
+    /// Gives out the room that this turn's responses have made. Returns true if replays can go on.
+    @inline(__always)
+    private func resumeWaitingWork() -> Bool {
         connectionHandler.reviewInputGates()
         if services.storageReads.hasWaiters { deliverer.resumeStorageReads() }
-        let isReplaying =
-            (!replayer.localPages.isEmpty || replayer.pageQueries.hasWaiters)
-            && replayer.advanceReplays()
-        if services.replays.hasChanges { replayer.keepChangedReplays() }
+        let isReplaying = replayer.endTurn()
         subscriptionHandler.streams?.advance()
-        flushAcknowledgements()
+        return isReplaying
+    }
+
+    /// Sends what the turn has collected: commands, mail, and the clients' output.
+    @inline(__always)
+    private func flushTurn() {
+        deliverer.flushAcknowledgements()
+        if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
+        // Held acknowledgements go with other commands to their range, those above included.
+        deliverer.releaseHeldAcknowledgements()
         router.sendDeliveryDone()
-        if !deliverer.sinkPushes.isEmpty { deliverer.sinkPushes.flush(to: services.port) }
+        deliverer.flushSinkPushes()
+        // An overflow is reported through its session, so that must not be closed yet.
         if events.hasOverflows { services.reportOverflows() }
+        // Closing a slow consumer frees the acknowledgements that the router sends next.
         if services.cleanBackpressure.hasOverflowed { deliverer.endSlowConsumers() }
-        if router.groupOrder.hasFreedOutboxes { router.advanceFreedOutboxes() }
-        if services.cleanBackpressure.hasDue { router.sendDueAcknowledgements() }
-        if router.seenSources.wantsSurvey { router.survey.add(&router.seenSources) }
-        if router.routing.hasNewTopics { router.queryNewTopics() }
-        if client.unlogged.nextDeadline <= now { router.reviewUnlogged() }
-        if !router.departures.isEmpty { router.advanceDepartures() }
+        router.endTurn()
+        // Commands and queries leave here, so every step that proposes comes before.
         client.flush(sendBuffer, now: now)
-        deliverer.acknowledging.endTurn()
+        deliverer.retryRefusedAcknowledgements()
         if services.tenants.hasUnpublishedUsage { services.publishUsage() }
+        // Settling the output charges it to its tenants, so memory is published afterwards.
         services.output.settleAll()
         if services.output.memory.isDue { services.publishMemory() }
-        return hasMore || isReplaying || !services.operations.refusedInserts.isEmpty
-            || router.canResumeRouteWaiters
-            || router.pausedPublishers.waitForRanges
-                && router.pausedPublishers.hasRangeWithRoom(in: client)
-            || !connectionHandler.evictions.isEmpty
-                && connectionHandler.evictions.needsTurn(services.sessions, now: now)
-            || router.groupOrder.hasFreedOutboxes
     }
 
     /// The time at which `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant {
         min(
-            services.timers.nextDeadline, client.nextDeadline, services.draining.nextDeadline,
-            connectionHandler.evictions.nextDeadline,
-            min(services.largePackets.nextReview, connectionHandler.uploads.nextReview),
-            services.input.mail.nextReview,
-            min(
-                services.subscribing.nextDeadline(now: now),
-                services.storageReads.nextDeadline(now: now)),
-            replayer.pageQueries.nextDeadline(now: now),
-            min(
-                router.fanOuts.stored.windows.nextDeadline(now: now),
-                connectionHandler.connecting.nextDeadline(now: now)),
-            min(
-                router.departures.nextDeadline,
-                host.nextDeadline(now: now, steadyTime: services.clock.steadyTime)))
+            min(services.nextDeadline, router.nextDeadline),
+            min(replayer.nextDeadline, connectionHandler.nextDeadline))
     }
 }

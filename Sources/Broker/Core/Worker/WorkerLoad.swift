@@ -23,11 +23,11 @@ extension Worker {
     package var load: WorkerLoad {
         var load = WorkerLoad()
         load.sessions = services.sessions.count
-        load.trackers = router.trackers.count
-        load.fanOuts = router.fanOuts.count
+        load.trackers = router.openPublishCount
+        load.fanOuts = router.fanOutCount
         load.operations = services.operations.count
-        load.queries = router.routing.openQueryCount
-        load.parkedBytes = router.lines.byteCount
+        load.queries = router.openQueryCount
+        load.parkedBytes = router.parkedBytes
         load.subscriptions = Int(metrics.subscriptions)
         return load
     }

@@ -148,8 +148,7 @@ extension ConnectionHandler {
         }
         services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
-        accessChecker.authorizations.expiries.cancel(session.index, &services.timers)
-        accessChecker.authorizations.requests.end(session.index)
+        accessChecker.leave(session)
         deliverer.abandonDownload(session)
         readProgress.remove(session.ref)
         services.output.stopWatching(session)
@@ -157,16 +156,11 @@ extension ConnectionHandler {
         if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
         services.cleanBackpressure.endDelays(session, &services.timers)
         groupHandler.leaveGroups(session, isForced: isForced)
-        replayer.suspendReplays(session)
-        services.replays.remove(session)
-        subscriptionHandler.streams?.remove(session.ref)
-        for slot in session.pointee.filters.array { subscriptionHandler.dropFilter(slot, session) }
-        session.pointee.filters.removeAll()
+        replayer.leave(session)
+        subscriptionHandler.leave(session)
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
         if command != nil || DepartureTask.isNeeded(for: session) {
-            let task = DepartureTask(session, owner(session), command)
-            router.departures.add(task)
-            router.depart(task)
+            router.beginDeparture(DepartureTask(session, owner(session), command))
         } else if session.pointee.flags.contains(.owned) {
             services.release(services.sessionName(session), session.pointee.ownerEpoch)
         }

@@ -47,7 +47,7 @@ extension ConnectionHandler {
             session.pointee.cold?.handshake.deferEviction(message)
         } else if let session, isOwner {
             evict(session, message.reason)
-        } else if !router.departures.contains(ref) {
+        } else if !router.isDeparting(ref) {
             // The connection has already closed. Send the release again, in case the first one was
             // lost.
             services.release(message.session, message.ownerEpoch, at: leader)

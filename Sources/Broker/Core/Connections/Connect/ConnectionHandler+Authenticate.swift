@@ -7,12 +7,12 @@ extension ConnectionHandler {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         services.pauseInput(session, for: .controlPacket)
         var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
-        request.cancellation = accessChecker.authorizations.requests.next
+        request.cancellation = accessChecker.nextCancellation
         let token = session.token
         if let result = services.port.authenticate(request, token: token) {
             return authenticated(result, session)
         }
-        accessChecker.authorizations.requests.wait(session.index)
+        accessChecker.beginRequest(of: session)
         // Only a socket that is read reports that the client has given up. Its packets still wait.
         services.watchForClose(session)
     }
@@ -21,7 +21,7 @@ extension ConnectionHandler {
     func completeAuthentication(token: UInt64, _ result: AuthenticationResult) {
         services.withSession(SessionRef(token: token)) { session in
             if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {
-                accessChecker.authorizations.requests.end(session.index)
+                accessChecker.endRequest(of: session)
                 services.stopWatchingForClose(session)
             }
             authenticated(result, session)

@@ -58,16 +58,14 @@ extension ConnectionHandler {
     /// Handles an asynchronous response from the authorizer. A response that is no longer awaited
     /// is ignored.
     func completeAuthorization(token: UInt64, _ verdict: AccessVerdict) {
-        if let finished = accessChecker.authorizations.complete(
-            token: token, verdict, &services.timers)
-        {
+        if let finished = accessChecker.record(verdict, token: token) {
             authorizationFinished(finished)
         }
     }
 
     /// Fails every action of the authorization that has no response yet.
     func authorizationTimedOut(_ number: UInt64) {
-        if let finished = accessChecker.authorizations.timeOut(number) {
+        if let finished = accessChecker.timeOut(number) {
             authorizationFinished(finished)
         }
     }
@@ -88,7 +86,7 @@ extension ConnectionHandler {
         with authorization: PendingAuthorization
     ) {
         services.withSession(ref) { session in
-            if purpose != .standing { accessChecker.authorizations.requests.end(session.index) }
+            if purpose != .standing { accessChecker.endRequest(of: session) }
             switch purpose {
             case .connect:
                 if session.pointee.phase == .authenticating, session.pointee.pause.isPaused {

@@ -8,10 +8,7 @@ extension ConnectionHandler {
         guard let expiry = session.pointee.access?.identity.login?.grant?.expiry else { return }
         let remaining =
             expiry > services.wallTime ? expiry.milliseconds - services.wallTime.milliseconds : 0
-        let token = session.token
-        accessChecker.authorizations.expiries.schedule(
-            session.index, token: token, inMilliseconds: remaining, &services.timers,
-            now: services.now)
+        accessChecker.expireLogin(of: session, inMilliseconds: remaining)
     }
 
     /// D07. The client keeps its permissions, so its will is published.

@@ -82,17 +82,14 @@ extension ConnectionHandler {
         let resumed = services.largePackets.review(
             now: services.now,
             committing: max(
-                services.client.largeBatchBytes(at: services.now), router.fanOuts.stored.largeBytes),
+                services.client.largeBatchBytes(at: services.now), router.largeStoredBytes),
             fits: services.mayStartLarge,
             isBusy: { publisher in
                 guard let session = services.find(publisher) else { return false }
                 return session.pointee.windows.inbound.waitingCount > 0
                     || router.hasUnroutedPublishes(session.pointee.publisherHash)
             })
-        if router.fanOuts.stored.hasCommitting {
-            router.fanOuts.stored.reviewCommitting(services.client, now: services.now)
-            services.largePackets.requestReview(now: services.now)
-        }
+        if router.reviewCommitting() { services.largePackets.requestReview(now: services.now) }
         for waiting in resumed {
             services.withSession(waiting) { session in
                 services.resumeInput(session, from: .largePacket)

@@ -11,8 +11,7 @@ extension ConnectionHandler {
     ) -> Int {
         let session = services.sessions[index]
         session.pointee.lastReceived = services.now
-        router.publisherNames.session = nil
-        router.run.end()
+        router.forgetPublisher()
         services.input.beginReading(index)
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
@@ -183,12 +182,7 @@ extension ConnectionHandler {
     private func handleLive(
         _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) throws(DecodeFault) {
-        if header.type == .publish, router.run.isOpen, !services.overload.isShedding,
-            let packet = PublishPacket.decode(
-                header, bytes, session.pointee.windows.version, like: router.run.first)
-        {
-            return router.handleRepeated(packet, header, bytes, session)
-        }
+        if header.type == .publish, router.passRepeated(header, bytes, session) { return }
         switch header.type {
         case .publish:
             let options = decodeOptions(session)
@@ -230,7 +224,7 @@ extension ConnectionHandler {
         case .auth:
             let packet = try AuthPacket.decode(header, bytes, options)
             // Re-authentication may change the client's permissions.
-            router.run.end()
+            router.forgetPublisher()
             handleAuth(packet, session)
         case .connect, .connack, .suback, .unsuback, .pingresp:
             // A second CONNECT is a protocol error [MQTT-3.1.0-2]. Only a server sends the other

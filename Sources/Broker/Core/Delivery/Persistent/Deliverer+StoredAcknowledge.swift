@@ -72,8 +72,21 @@ extension Deliverer {
         acknowledging.add(session.ref)
     }
 
+    /// Proposes one command for each session whose acknowledgements cannot wait, and holds the
+    /// others. Called at the end of the turn.
+    @inline(__always)
+    func flushAcknowledgements() {
+        guard !acknowledging.due.isEmpty else { return }
+        for ref in acknowledging.due { flushAcknowledgements(of: ref) }
+        acknowledging.removeDue()
+    }
+
+    /// Has the acknowledgements that a range has refused in this turn proposed in the next.
+    @inline(__always)
+    func retryRefusedAcknowledgements() { acknowledging.endTurn() }
+
     /// Also grants more credit if the session has used half of it, even if only for QoS 0.
-    func flushAcknowledgements(of ref: SessionRef) {
+    private func flushAcknowledgements(of ref: SessionRef) {
         guard let session = services.find(ref), let stored = session.pointee.stored else { return }
         stored.marks.remove(.due)
         let messagesLeft = stored.messagesGranted - stored.messagesFinished
@@ -106,15 +119,27 @@ extension Deliverer {
             return proposeAcknowledgements(stored, session, ref)
         }
         stored.marks.insert(.held)
-        proposeHeld(
-            acknowledging.held.add(.session(ref), in: range, &services.timers, now: services.now))
+        hold(.session(ref), in: range)
+    }
+
+    func hold(_ reader: HeldAcknowledgements.Reader, in range: RangeID) {
+        proposeHeld(acknowledging.held.add(reader, in: range, &services.timers, now: services.now))
+    }
+
+    /// Proposes the held acknowledgements that can share a write of this turn.
+    @inline(__always)
+    func releaseHeldAcknowledgements() {
+        guard acknowledging.held.mayHoldSessions else { return }
+        services.client.forEachRangeWithNewCommands { range in
+            proposeHeld(acknowledging.held.release(withCommandsTo: range, now: services.now))
+        }
     }
 
     func heldAcknowledgementsTimerFired() {
         proposeHeld(acknowledging.held.timerFired(&services.timers, now: services.now))
     }
 
-    func proposeHeld(_ released: [HeldAcknowledgements.Reader]) {
+    private func proposeHeld(_ released: [HeldAcknowledgements.Reader]) {
         for reader in released {
             switch reader {
             case .session(let ref):

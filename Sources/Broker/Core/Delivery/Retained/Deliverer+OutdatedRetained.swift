@@ -194,4 +194,19 @@ extension Deliverer {
         topic
             &+ UInt64(session.pointee.generation) &* 0xD6E8_FEB8_6659_FD93
     }
+
+    /// Records that a replay has sent a message whose live copy may still arrive.
+    func recordReplayed(
+        _ message: borrowing Message, version: UInt64, _ qos: QoS, start: SubscriptionStart,
+        _ session: SessionHandle
+    ) {
+        replayedVersions.note(
+            replayKey(message, session), version: version, qos: qos.rawValue, start: start,
+            now: services.now)
+    }
+
+    /// Called if a replayed message was not stored. Its live copy is then no duplicate.
+    func forgetReplayed(topicHash: UInt64, _ session: SessionHandle) {
+        replayedVersions.forget(replayKey(topicHash, session))
+    }
 }

@@ -99,7 +99,7 @@ extension PublishRouter {
     func deliverLocal(
         _ message: inout Message, _ tokens: UnsafeBufferPointer<UInt64>
     ) -> FanOutVerdict {
-        deliverer.frames.removeAll()
+        deliverer.beginMessage()
         services.recordDelivered(message.tenant, tokens.count)
         if tokens.count == 1 {
             let subscribers = services.filters.subscribers(FilterToken(tokens[0]))
@@ -107,13 +107,13 @@ extension PublishRouter {
                 let verdict = sliceIfNeeded(&message, tokens, subscribers)
                 if verdict != .now { return verdict }
             }
-            deliverer.isFanOut = subscribers.count > 1
+            deliverer.shareFrames(subscribers.count > 1)
             deliverer.deliverAll(&message, subscribers)
         } else {
             let verdict = deliverMerged(&message, tokens)
             if verdict != .now { return verdict }
         }
-        deliverer.isFanOut = false
+        deliverer.shareFrames(false)
         return .now
     }
 
@@ -140,7 +140,7 @@ extension PublishRouter {
             let verdict = sliceMergedIfNeeded(&message, tokens)
             if verdict != .now { return verdict }
         }
-        deliverer.isFanOut = merging.count > 1
+        deliverer.shareFrames(merging.count > 1)
         for position in 0..<merging.count {
             let entry = merging[position]
             let delivery = Delivery(
@@ -432,6 +432,24 @@ extension PublishRouter {
             for acknowledgement in services.cleanBackpressure.takeDue() {
                 endFanOut(acknowledgement.end)
             }
+        }
+    }
+
+    /// Stops waiting for the deliveries that a node's process has not acknowledged. It never will,
+    /// and its sessions are gone. Shared-group messages that may go to another member are returned
+    /// to their groups.
+    func forgetDeliveries(of node: NodeID) {
+        let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
+        services.metrics.deliveriesLost &+= UInt64(
+            lost.count { $0.tracker != departures.roundTracker })
+        for block in services.sendBuffer.blocks where block.address.node == node {
+            block.hasDeliveries = false
+        }
+        services.client.unlogged.forget(node, now: services.now)
+        groupOrder.forgetMembers(of: node)
+        for one in lost {
+            if let message = one.message { returnToGroup(message, of: one.tracker) }
+            fanOutLegDone(one.tracker)
         }
     }
 }

@@ -224,8 +224,8 @@ extension PublishRouter {
             record: task.record.bytes, tenant: task.tenant, block: task.record)
         services.cleanBackpressure.swapCurrent(with: &task.delayed)
         defer { services.cleanBackpressure.swapCurrent(with: &task.delayed) }
-        deliverer.frames.removeAll()
-        deliverer.isFanOut = true
+        deliverer.beginMessage()
+        deliverer.shareFrames(true)
         let receivers = task.receivers
         let mayHaveLeft = receivers.unsubscriptions != services.unsubscriptions
         var start = range.lowerBound
@@ -239,7 +239,7 @@ extension PublishRouter {
             if let identifiers { deliver(&message, receivers[position].subscriber, identifiers) }
         }
         deliverer.deliverAll(&message, receivers.subscribers(start..<range.upperBound))
-        deliverer.isFanOut = false
+        deliverer.shareFrames(false)
     }
 
     private func deliver(

@@ -8,6 +8,19 @@ import Policy
 /// Hands a message to the persistent sessions of its plan, at once or in slices. See
 /// `StoredFanOuts`.
 extension PublishRouter {
+    var largeStoredBytes: Int { fanOuts.stored.largeBytes }
+
+    func hasStoredFanOuts(queuedBy moment: Instant) -> Bool {
+        fanOuts.stored.hasMessages(queuedBy: moment)
+    }
+
+    /// Returns false if no large message was being committed.
+    func reviewCommitting() -> Bool {
+        guard fanOuts.stored.hasCommitting else { return false }
+        fanOuts.stored.reviewCommitting(services.client, now: services.now)
+        return true
+    }
+
     /// Proposes the inserts for the next receivers, at most `most`. Returns their number.
     /// Sinks do not count: they get their own inserts, always as QoS 1 and beyond fan-out limits.
     @discardableResult

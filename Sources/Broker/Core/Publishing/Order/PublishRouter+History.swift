@@ -14,6 +14,16 @@ import MQTT
 extension PublishRouter {
     // MARK: The old connection
 
+    /// For an owner resync.
+    var departingOwners: [OwnerAnnounceMessage] { departures.owners }
+
+    func isDeparting(_ connection: SessionRef) -> Bool { departures.contains(connection) }
+
+    func beginDeparture(_ task: DepartureTask) {
+        departures.add(task)
+        depart(task)
+    }
+
     /// Takes the steps of a closed connection until one has to wait.
     func depart(_ task: DepartureTask) {
         while let step = task.step {

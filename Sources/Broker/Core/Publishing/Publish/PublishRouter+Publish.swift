@@ -14,6 +14,24 @@ import Retain
 /// ```
 /// Every check runs before the first proposal, so a rejected publish has no side effects.
 extension PublishRouter {
+    /// Forgets what the last publish has cached about its connection and its permissions.
+    @inline(__always)
+    func forgetPublisher() {
+        publisherNames.session = nil
+        run.end()
+    }
+
+    /// Handles a PUBLISH that is like the one before it. Returns false for any other.
+    @inline(__always)
+    func passRepeated(_ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle) -> Bool {
+        guard run.isOpen, !services.overload.isShedding,
+            let packet = PublishPacket.decode(
+                header, bytes, session.pointee.windows.version, like: run.first)
+        else { return false }
+        handleRepeated(packet, header, bytes, session)
+        return true
+    }
+
     func handlePublish(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {

@@ -84,7 +84,7 @@ extension PublishRouter {
 
     /// Whether nothing is in progress that requires every message to be inspected.
     private var allowsBatching: Bool {
-        !services.overload.isShedding && !accessChecker.authorizations.isReauthorizing
+        !services.overload.isShedding && !accessChecker.isReauthorizing
     }
 
     /// Collects up to `countMax` packets that match `run.first` and that these receivers can take
@@ -310,7 +310,7 @@ extension PublishRouter {
         _ batch: EncodedPublishBatch, _ tenant: TenantSlot, _ token: FilterToken
     ) -> Bool {
         let receivers = services.filters.subscribers(token)
-        guard !accessChecker.authorizations.isReauthorizing, !services.tenants.isAnyDebugged,
+        guard !accessChecker.isReauthorizing, !services.tenants.isAnyDebugged,
             receivers.count <= sliceAbove,
             let terms = copyTerms(receivers, batch.version, batch.qos),
             terms.count >= batch.count, terms.packetSize >= batch.packetSize

@@ -5,6 +5,28 @@ import Policy
 
 /// The publishes that wait for the route lease; see `RouteLease`.
 extension PublishRouter {
+    var leaseExpiresAt: Instant { routeLease.expiresAt }
+    var isLeaseSuspended: Bool { routeLease.isSuspended }
+    var isLeaseReviewDue: Bool { routeLease.isReviewDue }
+
+    var awaitsRepair: Bool {
+        routeLease.gate.isClosed(services.client.map, services.host.nodeRegistry)
+    }
+
+    /// The review takes place at the end of the mail.
+    func requestLeaseReview() { routeLease.requestReview() }
+
+    func clearRouteCache() { routing.clearCache() }
+
+    /// Takes the update of a range of routes.
+    func recordLease(_ update: LeaseUpdate) {
+        routeLease.record(update)
+        // A renewal can wait for the end of the mail, where one review covers all ranges.
+        guard update.until == .zero else { return }
+        clearRouteCache()
+        reviewRouteLeases()
+    }
+
     /// Recomputes how long the routes are valid. A node that lacks a replica of some `dist` range
     /// needs no lease. It queries the leaders until it again has a leased replica of every `dist`
     /// range, and caches their responses under cache leases.

@@ -78,4 +78,8 @@ extension PublishRouter {
         }
         groupOrder.record(RemoteMember(address: sender, token: token), room)
     }
+
+    func handleDiversionResponse(_ diversion: GroupDiversion, _ response: [UInt8]) {
+        groupOrder.endQuery(of: diversion, .decode(response), &services.timers, now: services.now)
+    }
 }

@@ -6,6 +6,15 @@ import Policy
 
 /// Puts the messages that members have given back into their groups' inboxes.
 extension PublishRouter {
+    var returningGroupCount: Int { groupReturns.groupCount }
+    var hasTooManyReturns: Bool { groupReturns.isOverLimit }
+
+    /// The threshold of `hasTooManyReturns`, which tests lower.
+    var returnBytesMax: Int {
+        get { groupReturns.bytesMax }
+        set { groupReturns.bytesMax = newValue }
+    }
+
     func returnToGroup(_ task: GroupReturn) {
         services.metrics.groupReturns &+= 1
         sendReturns(groupReturns.append(task))

@@ -54,7 +54,7 @@ extension StreamReaders {
             subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
             isReplay: true)
         let isAcknowledged = delivery.qos != .atMostOnce
-        deliverer.isFanOut = false
+        deliverer.shareFrames(false)
         let firstSequence = session.pointee.windows.outbound.next
         offer(page, subscription, session) { message in
             guard !session.pointee.flags.contains(.outputHeld),

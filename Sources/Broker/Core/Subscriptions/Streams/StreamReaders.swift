@@ -242,7 +242,7 @@ final class StreamReaders {
                 subscription.awaitsStream = false
                 deliver(page, subscription, session)
             } else if InboxResult.status(of: result) == .noSession, !subscription.awaitsStream,
-                !router.routeLease.isSuspended
+                !router.isLeaseSuspended
             {
                 // During a repair, a missing partition is about to be created again.
                 streamDeleted(subscription, session)

@@ -1,11 +1,5 @@
 /// The entrances to `StreamReaders`, which exists only after the first replay of a stream.
 extension SubscriptionHandler {
-    func streamReaders() -> StreamReaders {
-        let readers = streams ?? StreamReaders(self)
-        streams = readers
-        return readers
-    }
-
     func readsStreams(_ session: SessionHandle) -> Bool {
         streams?.subscriptions(of: session.ref).isEmpty == false
     }

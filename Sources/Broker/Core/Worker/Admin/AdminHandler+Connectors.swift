@@ -80,7 +80,7 @@ extension AdminHandler {
         let isProposed = services.client.map[.inbox].contains {
             services.client.hasPendingCommand(in: $0.id, proposedBy: moment)
         }
-        return isProposed || worker.router.fanOuts.stored.hasMessages(queuedBy: moment)
+        return isProposed || worker.router.hasStoredFanOuts(queuedBy: moment)
             ? .pending : .done
     }
 

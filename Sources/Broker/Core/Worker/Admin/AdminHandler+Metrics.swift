@@ -53,7 +53,7 @@ extension AdminHandler {
         snapshot[.unmatched] = services.metrics.unmatched
         snapshot[.queued] = services.metrics.queued
         snapshot[.parked] = services.metrics.parked
-        snapshot[.parkedBytes] = UInt64(worker.router.lines.byteCount)
+        snapshot[.parkedBytes] = UInt64(worker.router.parkedBytes)
         snapshot[.strayAcknowledgements] = services.metrics.strayAcknowledgements
         snapshot[.deliveriesSent] = services.metrics.deliveriesSent
         snapshot[.deliveriesReceived] = services.metrics.deliveriesReceived
@@ -70,9 +70,9 @@ extension AdminHandler {
         snapshot[.outcomesUnknown] = services.metrics.outcomesUnknown
         snapshot[.damagedFrames] = services.metrics.damagedFrames
         snapshot[.retainedSet] = services.metrics.retainedSet
-        snapshot[.publishesOpen] = UInt64(worker.router.trackers.count)
+        snapshot[.publishesOpen] = UInt64(worker.router.openPublishCount)
         snapshot[.operationsOpen] = UInt64(services.operations.count)
-        snapshot[.routeQueriesOpen] = UInt64(worker.router.routing.openQueryCount)
+        snapshot[.routeQueriesOpen] = UInt64(worker.router.openQueryCount)
         snapshot[.eventsOverflowed] = UInt64(services.events.discardedCount)
         snapshot[.adminRequests] = services.metrics.adminRequests
         snapshot[.connectsShed] = services.metrics.connectsShed
@@ -176,10 +176,10 @@ extension AdminHandler {
         snapshot[.memoryStoreChanges] = UInt64(clamping: services.host.layerBytes)
         snapshot[.memoryTimers] = UInt64(services.timers.byteCount)
         snapshot[.memorySubscriptions] = UInt64(services.filters.byteCount)
-        snapshot[.memoryRouteCache] = UInt64(worker.router.routing.cacheBytes)
+        snapshot[.memoryRouteCache] = UInt64(worker.router.routeCacheBytes)
         snapshot[.memoryPublishes] = UInt64(
-            worker.router.trackers.byteCount + services.operations.byteCount
-                + worker.router.lines.byteCount)
+            worker.router.trackerBytes + services.operations.byteCount
+                + worker.router.parkedBytes)
         services.host.forEachMachine { _, machine in
             if let inbox = machine as? InboxMachine {
                 snapshot[.memoryOwners] += UInt64(inbox.ownerBytes)

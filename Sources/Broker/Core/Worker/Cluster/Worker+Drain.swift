@@ -23,9 +23,9 @@ extension Worker {
             "\($0.store) range \($0.number)"
         }
         let groups =
-            router.groupReturns.isEmpty
+            router.returningGroupCount == 0
             ? ""
-            : ", and for room in the inboxes of \(router.groupReturns.groupCount) shared groups"
+            : ", and for room in the inboxes of \(router.returningGroupCount) shared groups"
         return
             "\(services.sessions.count) clients and \(services.operations.count) pending operations"
             + (ranges.isEmpty ? "" : ", including some on " + ranges.joined(separator: ", "))
@@ -39,9 +39,7 @@ extension Worker {
         guard isDraining, services.sessions.count == 0, !host.clusterView.isNeeded else {
             return false
         }
-        return services.operations.count == 0 && router.groupReturns.isEmpty
-            && router.fanOuts.stored.isEmpty
-            && router.departures.isEmpty
+        return services.operations.count == 0 && !router.hasUnstoredWork
             || isPendingWorkFutile
     }
 

@@ -9,7 +9,7 @@ extension Worker {
             drainCompletions()
             // The new machine numbers its patches from the start, so they cannot be combined with
             // the old machine's responses.
-            if message.range.store == .dist { router.routing.clearCache() }
+            if message.range.store == .dist { router.clearRouteCache() }
         }
         host.receive(.homeMove, body, from: sender, now: now)
     }

@@ -30,33 +30,14 @@ extension Worker {
         if services.cluster.epoch(of: node) != epoch {
             client.checkLanes(afterRestartOf: node, now: now)
         }
-        if services.cluster.peerStarted(node, epoch) { forgetDeliveries(of: node) }
+        if services.cluster.peerStarted(node, epoch) { forgetRequests(to: node) }
     }
 
     /// Records that the node's process with this epoch has been fenced, or has dropped its state
     /// about this node. `epoch` is nil if none was known.
     package func peerEnded(_ node: NodeID, _ epoch: LivenessEpoch?) {
         services.cluster.peerEnded(node, epoch)
-        forgetDeliveries(of: node)
-    }
-
-    /// Stops waiting for the deliveries that a node's process has not acknowledged. It never will,
-    /// and its sessions are gone. Shared-group messages that may go to another member are returned
-    /// to their groups.
-    private func forgetDeliveries(of node: NodeID) {
-        let lost = router.awaited.removeAll(from: node) + router.deferred.removeAll(to: node)
-        metrics.deliveriesLost &+= UInt64(
-            lost.count { $0.tracker != router.departures.roundTracker })
-        for block in sendBuffer.blocks where block.address.node == node {
-            block.hasDeliveries = false
-        }
-        client.unlogged.forget(node, now: now)
-        admin.peerLost(node)
-        router.groupOrder.forgetMembers(of: node)
-        for one in lost {
-            if let message = one.message { router.returnToGroup(message, of: one.tracker) }
-            router.fanOutLegDone(one.tracker)
-        }
+        forgetRequests(to: node)
     }
 
     /// Applies the node epochs from the node registry: which have begun and which are fenced. The
@@ -124,7 +105,7 @@ extension Worker {
                 router.queryOutcome(session)
             case .finish(let wanted):
                 // These include the connections that closed before the scan reached them.
-                for owner in router.departures.owners { announce(owner, wanted) }
+                for owner in router.departingOwners { announce(owner, wanted) }
                 groupHandler.claimLeases(wanted)
                 groupHandler.regrantGroups(isTimer: false)
                 let done = OwnerResyncDone(
@@ -152,5 +133,11 @@ extension Worker {
         if let session, let credit = deliverer.credit(session, restarts: true) {
             services.respond(to: wanted, .inboxCredit, key: key) { credit.encode(into: &$0) }
         }
+    }
+
+    /// Ends all that waits for a response from a node's process, which is gone.
+    private func forgetRequests(to node: NodeID) {
+        admin.peerLost(node)
+        router.forgetDeliveries(of: node)
     }
 }

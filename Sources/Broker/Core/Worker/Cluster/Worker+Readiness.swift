@@ -6,7 +6,7 @@ extension Worker {
     /// Whether every range homed on this worker has a leader, and this node knows all routes, has
     /// caught up and is in the serving majority.
     package var isReady: Bool {
-        host.isReady && now < router.routeLease.expiresAt && services.draining.service == .serving
+        host.isReady && now < router.leaseExpiresAt && services.draining.service == .serving
             && !host.isCatchingUp && roleObstacle == nil && !awaitsRepair
             && StoreKind.allCases.allSatisfy(knowsRanges)
     }
@@ -34,7 +34,7 @@ extension Worker {
         if !host.isKnown { obstacles.append("the cluster to register this node") }
         if awaitsRepair {
             obstacles.append("the repair of routes and queues after a recovery or a restore")
-        } else if now >= router.routeLease.expiresAt {
+        } else if now >= router.leaseExpiresAt {
             obstacles.append("a lease on the routes")
         }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
@@ -47,7 +47,7 @@ extension Worker {
     }
 
     private var awaitsRepair: Bool {
-        router.routeLease.gate.isClosed(client.map, host.nodeRegistry)
+        router.awaitsRepair
     }
 
     private var roleObstacle: String? {

@@ -57,7 +57,7 @@ extension Worker {
         guard let ranges = try? RangeMapMessage.decode(body) else { return }
         host.receive(.remoteRanges, body, from: sender, now: now)
         if client.learn(ranges, now: now) { hasRangeUpdates = true }
-        router.routeLease.requestReview()
+        router.requestLeaseReview()
     }
 
     /// Compares the nodes' disks with the current voters of the ranges. One worker of a node calls

@@ -1,0 +1,47 @@
+import Base
+
+/// The router's parts of a turn, in the order in which `Worker` calls them.
+extension PublishRouter {
+    /// Applies the route changes that this node's replicas have made so far.
+    @inline(__always)
+    func catchUpWithRoutes() { routing.catchUp() }
+
+    /// Continues the fan-outs that need several turns. Returns true if more work is ready.
+    @inline(__always)
+    func continueFanOuts() -> Bool {
+        let isFanningOut = !fanOuts.isEmpty && advanceFanOuts()
+        let isStoring = fanOuts.stored.windows.hasWaiters && advanceStoredFanOuts()
+        // The slices have made room, for which publishers may be waiting.
+        resumeYielded()
+        return isFanningOut || isStoring
+    }
+
+    /// Takes the steps that the other layers' work in this turn has made due.
+    @inline(__always)
+    func endTurn() {
+        if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
+        if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
+        if seenSources.wantsSurvey { survey.add(&seenSources) }
+        // The outboxes above may have published to new topics, which join these queries.
+        if routing.hasNewTopics { queryNewTopics() }
+        if services.client.unlogged.nextDeadline <= services.now { reviewUnlogged() }
+        // A closed connection waits for its publishes, which each step above may have finished.
+        if !departures.isEmpty { advanceDepartures() }
+    }
+
+    /// Whether work has become ready after its step in this turn.
+    @inline(__always)
+    var needsTurn: Bool {
+        !services.operations.refusedInserts.isEmpty || canResumeRouteWaiters
+            || pausedPublishers.waitForRanges
+                && pausedPublishers.hasRangeWithRoom(in: services.client)
+            || groupOrder.hasFreedOutboxes
+    }
+
+    @inline(__always)
+    var nextDeadline: Instant {
+        min(fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline)
+    }
+
+    func surveyTimerFired() { survey.timerFired(&seenSources) }
+}
