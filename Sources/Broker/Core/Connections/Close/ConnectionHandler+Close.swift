@@ -140,15 +140,19 @@ extension ConnectionHandler {
 
     /// Removes the session from this worker: drops its routes, detaches its persistent session, and
     /// releases its client id and quotas. `isForced` means that Apus has ended the connection.
+    ///
+    /// The phase changes last, because the steps must know whether the client had its CONNACK.
     private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
             services.metrics.sessionsLive &-= 1
             if session.pointee.windows.isStored { services.metrics.storedLive &-= 1 }
+            // A queued message can go back to its group only while the session is a member.
             groupHandler.recordSessionEnd(session)
         }
         services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
         accessChecker.leave(session)
+        // This may add an acknowledgement, which `detachCommand` proposes.
         deliverer.abandonDownload(session)
         readProgress.remove(session.ref)
         services.output.stopWatching(session)
@@ -156,7 +160,9 @@ extension ConnectionHandler {
         if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
         services.cleanBackpressure.endDelays(session, &services.timers)
         groupHandler.leaveGroups(session, isForced: isForced)
+        // The inbox accepts the unfinished replays only from the owner, so they precede the detach.
         replayer.leave(session)
+        // A detach can publish the will, which the connection's own filters must no longer match.
         subscriptionHandler.leave(session)
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
         if command != nil || DepartureTask.isNeeded(for: session) {
@@ -164,6 +170,14 @@ extension ConnectionHandler {
         } else if session.pointee.flags.contains(.owned) {
             services.release(services.sessionName(session), session.pointee.ownerEpoch)
         }
+        // The detach has read the will, which goes with the charges.
+        releaseCharges(of: session, isReset: isReset)
+        session.pointee.transition(.closed)
+    }
+
+    /// Gives back the memory and the quotas of a connection, and counts what it was never sent.
+    @inline(__always)
+    private func releaseCharges(of session: SessionHandle, isReset: Bool) {
         let queued = session.pointee.windows.queue.count
         if queued > 0 {
             services.output.memory.recordDequeued(
@@ -194,7 +208,6 @@ extension ConnectionHandler {
         if session.pointee.flags.contains(.countedInNodeLimit) {
             services.nodeLoad.releaseClientSlot()
         }
-        session.pointee.transition(.closed)
     }
 
     /// Proposes the session's last acknowledgements, and returns the command that tells the inbox
