@@ -290,4 +290,12 @@ extension AccessChecker {
         else { return }
         session.pointee.flags.insert(.checksDelivery)
     }
+
+    /// Enables delivery checks if the rules of a new login deny topics that are subscribed to.
+    func checkDeliveriesIfDenied(_ session: SessionHandle) {
+        let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
+        let isDenied = session.pointee.access?.mustCheckDeliveries(
+            to: session, tenant: tenant, services.filters)
+        if isDenied == true { session.pointee.flags.insert(.checksDelivery) }
+    }
 }

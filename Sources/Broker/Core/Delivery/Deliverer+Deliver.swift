@@ -342,11 +342,7 @@ extension Deliverer {
         if !session.pointee.flags.contains(.reportedNearlyFull), !options.isReplay,
             queue.hasBecomeNearlyFull(session, by: record.count)
         {
-            session.pointee.flags.insert(.reportedNearlyFull)
-            let count = session.pointee.windows.queue.count
-            services.report(.queueNearlyFull, session) {
-                .session(.queueNearlyFull(queuedMessages: count))
-            }
+            services.reportNearlyFull(session)
         }
         if !isQoS0, !options.isReplay { delayPublisherIfNearlyFull(message, session) }
     }

@@ -9,13 +9,7 @@ extension Deliverer {
 
     /// Resumes writing if bandwidth is available again.
     func outputDue(_ session: SessionHandle) {
-        let limit = services.tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
-        let cold = services.coldState(session)
-        if cold.bandwidth.holdsOutput(session, limit: limit, &services.timers, now: services.now) {
-            return
-        }
-        session.pointee.flags.remove(.outputHeld)
-        resumeOutput(session)
+        if services.releaseOutput(session) { resumeOutput(session) }
     }
 
     /// Sends queued messages after the output may have room again.
@@ -35,7 +29,7 @@ extension Deliverer {
         else {
             return resumeStoredOutput(session)
         }
-        session.pointee.flags.remove(.outputFull)
+        OutputWriter.markDrained(session)
         session.pointee.cold?.outputAllowance = 0
         guard session.pointee.phase == .live else { return }
         services.resumeInput(session, from: .outputBacklog)
@@ -50,7 +44,7 @@ extension Deliverer {
             let (session, isStalled) = services.output.reviewNextBacklog()
             guard session.pointee.phase == .live else { continue }
             if isStalled, services.output.memory.isFull(session.pointee.tenant) {
-                session.pointee.flags.insert(.outputFull)
+                OutputWriter.markFull(session)
             } else if !isStalled {
                 outputDrained(session.index)
             }

@@ -453,7 +453,7 @@ extension GroupHandler {
             }
             share.leased[packetID] = flight
             session.pointee.windows.leasedCount += 1
-            if !share.hasLeasedID { session.pointee.flags.insert(.sharesFull) }
+            share.markFullIfOutOfIDs(session)
             return
         }
         let sequence = session.pointee.windows.outbound.next

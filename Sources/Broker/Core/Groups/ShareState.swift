@@ -539,6 +539,12 @@ final class ShareState {
         waiting.removeValue(forKey: number)
     }
 
+    /// Called after a lease has taken a packet ID.
+    @inline(__always)
+    func markFullIfOutOfIDs(_ session: SessionHandle) {
+        if !hasLeasedID { session.pointee.flags.insert(.sharesFull) }
+    }
+
     /// Updates the session's flag `sharesFull`. The member gets nothing more from its groups while
     /// its unacknowledged bytes are at the policy's limit, or while no packet id is free for a
     /// lease.

@@ -119,7 +119,7 @@ extension ConnectionHandler {
         guard completion.status == .done, let result = AttachResult.decode(response) else {
             return attachFailed(completion, InboxResult.status(of: response), session)
         }
-        session.pointee.flags.set(.awaitsEarlierWill, to: result.hasEarlierWill)
+        router.setAwaitsEarlierWill(result.hasEarlierWill, session)
         attached(result, session)
     }
 

@@ -165,13 +165,7 @@ extension ConnectionHandler {
                 return services.disconnect(
                     session, .notAuthorized, .disconnect(.reAuthFailed(reason: reason)))
             }
-            let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
-            if session.pointee.access?.mustCheckDeliveries(
-                to: session, tenant: tenant, services.filters)
-                == true
-            {
-                session.pointee.flags.insert(.checksDelivery)
-            }
+            accessChecker.checkDeliveriesIfDenied(session)
             armLoginExpiry(session)
         }
         var packet = AuthPacket(reasonCode: .success)

@@ -116,7 +116,7 @@ extension ConnectionHandler {
             queued.releaseAll()
         }
         if !session.pointee.flags.contains(.outputFull) {
-            session.pointee.flags.subtract([.slow, .reportedNearlyFull])
+            services.recordCaughtUp(session)
         }
         if let share = session.pointee.cold?.share, !share.workersNotifiedBusy.isEmpty,
             router.canSendNow(session)

@@ -42,7 +42,7 @@ extension ConnectionHandler {
                 WorkerLimits.outputHeldMax + session.pointee.outputAllowance, session)
         else { return }
         services.pauseInput(session, for: .outputBacklog)
-        session.pointee.flags.insert(.outputFull)
+        OutputWriter.markFull(session)
     }
 
     private func handlePackets(

@@ -96,6 +96,10 @@ extension PublishRouter {
 
     // MARK: The new connection
 
+    func setAwaitsEarlierWill(_ isAwaited: Bool, _ session: SessionHandle) {
+        session.pointee.flags.set(.awaitsEarlierWill, to: isAwaited)
+    }
+
     /// Asks whether the will of an earlier connection has been published, in case the leader's
     /// notice is lost. The connection is paused at a PUBLISH.
     func queryEarlierWill(_ session: SessionHandle) {

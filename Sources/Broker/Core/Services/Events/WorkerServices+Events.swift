@@ -233,6 +233,18 @@ extension WorkerServices {
         }
     }
 
+    func reportNearlyFull(_ session: SessionHandle) {
+        session.pointee.flags.insert(.reportedNearlyFull)
+        let count = session.pointee.windows.queue.count
+        report(.queueNearlyFull, session) { .session(.queueNearlyFull(queuedMessages: count)) }
+    }
+
+    /// Allows the two reports above again.
+    @inline(__always)
+    func recordCaughtUp(_ session: SessionHandle) {
+        session.pointee.flags.subtract([.slow, .reportedNearlyFull])
+    }
+
     /// Counts one message dropped because of a full queue. The total is reported at the end of the
     /// turn.
     func recordOverflow(_ session: SessionHandle, isOldest: Bool) {
@@ -256,7 +268,7 @@ extension WorkerServices {
 
     /// Records that the client's socket accepts no more output for now.
     func recordStalled(_ session: SessionHandle) {
-        session.pointee.flags.insert(.outputFull)
+        OutputWriter.markFull(session)
         let bytes = output.unsentCount(session)
         let excess = bytes - WorkerLimits.outputHighWatermark
         if excess > LargePacketGate.smallBytesMax {

@@ -65,6 +65,16 @@ extension WorkerServices {
         }
     }
 
+    /// Returns false if the connection's output must still be held.
+    func releaseOutput(_ session: SessionHandle) -> Bool {
+        let limit = tenants[session.pointee.tenant].pointee.settings.outboundBytesPerSecond
+        if coldState(session).bandwidth.holdsOutput(session, limit: limit, &timers, now: now) {
+            return false
+        }
+        session.pointee.flags.remove(.outputHeld)
+        return true
+    }
+
     // MARK: Tenant fan-out limit
 
     /// Meters a message to a transient session. If the tenant has exhausted its fan-out budget for

@@ -248,4 +248,11 @@ struct OutputWriter: ~Copyable {
         session.pointee.flags.remove(.writeWatched)
         writeWatch.remove(session.pointee.generation)
     }
+
+    /// Makes messages wait in the session's queue, until `markDrained`.
+    @inline(__always)
+    static func markFull(_ session: SessionHandle) { session.pointee.flags.insert(.outputFull) }
+
+    @inline(__always)
+    static func markDrained(_ session: SessionHandle) { session.pointee.flags.remove(.outputFull) }
 }
