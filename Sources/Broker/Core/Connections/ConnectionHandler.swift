@@ -2,8 +2,8 @@ import Base
 
 /// Takes a connection from accept to close, and passes its packets to the layers below.
 ///
-/// It owns what a connection can wait in: the queues of CONNECTs, uploads and takeovers. It may call
-/// every other layer, and makes no upward call.
+/// It owns what a connection can wait in: the queues of CONNECTs, uploads and takeovers. It may
+/// call every other layer, and makes no upward call.
 ///
 /// Confined to the worker's loop. Bounded by the node's connection limit and by `limits.memory`.
 final class ConnectionHandler {

@@ -3,8 +3,8 @@ import Base
 /// Writes messages to one session at a time, and commits the acknowledgements of persistent ones.
 ///
 /// It owns the encoded frames of the current message, the downloads, the pushes to sinks and the
-/// held acknowledgements. It calls `WorkerServices` and `AccessChecker`. It calls `UpperLayers` when
-/// a client has room again, and for messages that came from a group or a stream.
+/// held acknowledgements. It calls `WorkerServices` and `AccessChecker`. It calls `UpperLayers`
+/// when a client has room again, and for messages that came from a group or a stream.
 ///
 /// Confined to the worker's loop. Bounded by the sessions' windows and credit.
 final class Deliverer {

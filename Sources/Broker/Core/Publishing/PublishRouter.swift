@@ -10,7 +10,8 @@ import KV
 /// `Deliverer`. It calls `UpperLayers` to deliver to a group's member, and to report the inserts
 /// and publishes that a higher layer has asked for.
 ///
-/// Confined to the worker's loop. Bounded by `WorkerLimits`, `FanOutLimits` and the tenants' windows.
+/// Confined to the worker's loop. Bounded by `WorkerLimits`, `FanOutLimits` and the tenants'
+/// windows.
 final class PublishRouter {
     let services: WorkerServices
     let accessChecker: AccessChecker
@@ -35,7 +36,8 @@ final class PublishRouter {
     var trackers = PublishTrackerTable()
     var merging = MergeTable()
     var awaited = AwaitedDeliveries()
-    /// Messages with many receivers, which are delivered in slices; see `PublishRouter+FanOutSlices`.
+    /// Messages with many receivers, which are delivered in slices; see
+    /// `PublishRouter+FanOutSlices`.
     var fanOuts: FanOutQueues
     /// A message with more receivers may need slices. It is `FanOutLimits.receiversAtOnce`, or 0
     /// while `fanOuts` is not empty.

@@ -21,24 +21,6 @@ extension Worker {
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
         let isDone = completion.status == .done
         switch operation {
-        case .claim(let ref, let name, var charge):
-            connectionHandler.release(&charge)
-            connectionHandler.handleClaimResponse(
-                ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
-        case .attach(let ref, var charge):
-            connectionHandler.release(&charge)
-            services.withSession(ref) {
-                connectionHandler.handleAttachResponse(completion, result.array, $0)
-            }
-        case .storedSubscription(let task, let positions, let tenant):
-            subscriptionHandler.storedSubscriptionDone(
-                task, positions, tenant, isDone ? .decode(result.array) : nil)
-        case .resubscribe(let task, let positions, let tenant):
-            subscriptionHandler.resubscribeDone(
-                task, positions, tenant, isDone ? .decode(result.array) : nil)
-        case .route(let task, let entry):
-            subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
-        case .intentRoute(let task): subscriptionHandler.intentRouteDone(task, isDone: isDone)
         case .match(let batch): router.handleMatchResponse(batch, completion, result)
         case .insert(let task): router.handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
@@ -74,6 +56,50 @@ extension Worker {
         case .slice(let download): deliverer.sliceRead(download, isDone ? result.array : [])
         case .retain(let task): router.retainDone(task, completion.status, result)
         case .retainedCheck(let check): deliverer.retainedChecked(check, result, isDone: isDone)
+        case .departure(let task): router.departed(task, isDone: isDone)
+        case .groupLeave(let membership): groupHandler.groupLeft(membership, isDone: isDone)
+        case .handOverLeave(let step, let group):
+            groupHandler.left(group, for: step, isDone ? result.array : nil)
+        case .groupTake(let lease):
+            groupHandler.taken(lease, BatchResult.decode(result.array), isDone: isDone)
+        case .groupAcknowledge(let membership, let entries):
+            groupHandler.groupAcknowledged(membership, entries, isDone: isDone)
+        case .outboxDone(let task): router.outboxDoneCompleted(task, completion.status)
+        case .delay(let command, let tenant, let origin, let charge):
+            let status = InboxResult.status(of: result.array)
+            router.delayStored(command, tenant, origin, charge, completion.status, status)
+        case .detach, .limits, .responseIgnored: break
+        case .claim, .attach, .storedSubscription, .resubscribe, .route, .intentRoute,
+            .retainedMatch, .stream, .flappingBan, .admin, .nodeRegistry, .groupJoin,
+            .handOverCheck, .sessionSubscriptions, .intentsCompleted, .routeRemoval:
+            completeControl(operation, completion, result)
+        }
+    }
+
+    /// Passes on the responses for connections, subscriptions and the node.
+    private func completeControl(
+        _ operation: Operation, _ completion: Completion, _ result: RawSpan
+    ) {
+        let isDone = completion.status == .done
+        switch operation {
+        case .claim(let ref, let name, var charge):
+            connectionHandler.release(&charge)
+            connectionHandler.handleClaimResponse(
+                ref, name, isDone ? ClaimResponse.decode(result.array) : nil)
+        case .attach(let ref, var charge):
+            connectionHandler.release(&charge)
+            services.withSession(ref) {
+                connectionHandler.handleAttachResponse(completion, result.array, $0)
+            }
+        case .storedSubscription(let task, let positions, let tenant):
+            subscriptionHandler.storedSubscriptionDone(
+                task, positions, tenant, isDone ? .decode(result.array) : nil)
+        case .resubscribe(let task, let positions, let tenant):
+            subscriptionHandler.resubscribeDone(
+                task, positions, tenant, isDone ? .decode(result.array) : nil)
+        case .route(let task, let entry):
+            subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
+        case .intentRoute(let task): subscriptionHandler.intentRouteDone(task, isDone: isDone)
         case .retainedMatch(let task): replayer.retainedPage(task, completion, result)
         case .stream(let operation):
             subscriptionHandler.streams?.complete(operation, isDone ? result.array : [])
@@ -81,32 +107,25 @@ extension Worker {
             if isDone { connectionHandler.flapping.banProposed(report, result) }
         case .admin(let task): admin.rangeResponded(task, completion, result)
         case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
-        case .departure(let task): router.departed(task, isDone: isDone)
         case .groupJoin(let task, let entry):
             subscriptionHandler.joined(
                 task, entry, isDone ? InboxResult.status(of: result.array) : nil)
-        case .groupLeave(let membership): groupHandler.groupLeft(membership, isDone: isDone)
-        case .handOverLeave(let step, let group):
-            groupHandler.left(group, for: step, isDone ? result.array : nil)
         case .handOverCheck(let ref, let attachment):
             services.withSession(ref) {
                 connectionHandler.handOverChecked(attachment, result.array, $0)
             }
-        case .groupTake(let lease):
-            groupHandler.taken(lease, BatchResult.decode(result.array), isDone: isDone)
-        case .groupAcknowledge(let membership, let entries):
-            groupHandler.groupAcknowledged(membership, entries, isDone: isDone)
         case .sessionSubscriptions(let ref, let skip):
             if isDone { connectionHandler.subscriptionsReceived(ref, skip: skip, result) }
         case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
         case .routeRemoval(let vacated, var charge):
             services.subscribing.release(&charge)
             if !isDone { subscriptionHandler.removeRouteLater(vacated) }
-        case .outboxDone(let task): router.outboxDoneCompleted(task, completion.status)
-        case .delay(let command, let tenant, let origin, let charge):
-            let status = InboxResult.status(of: result.array)
-            router.delayStored(command, tenant, origin, charge, completion.status, status)
-        case .detach, .limits, .responseIgnored: break
+        case .match, .insert, .acknowledge, .outboxPut, .pubrel, .outboxOutcome, .earlierWill,
+            .queueProgress, .groupProgress, .ownQueueProgress, .isolation, .sourceSurvey,
+            .leaderCommand, .resumedRelease, .slice, .retain, .retainedCheck, .departure,
+            .groupLeave, .handOverLeave, .groupTake, .groupAcknowledge, .outboxDone, .delay,
+            .detach, .limits, .responseIgnored:
+            break
         }
     }
 

@@ -31,9 +31,6 @@ extension Worker {
         _modify { yield &services.events }
     }
 
-    package var sendBuffer: SendBuffer { services.sendBuffer }
-    package var client: RangeClient { services.client }
-    package var host: RangeHost { services.host }
     package var address: WorkerAddress { services.address }
     package var now: Instant { services.now }
     package var wallTime: WallTime { services.wallTime }

@@ -31,6 +31,11 @@ package final class Worker {
     let subscriptionHandler: SubscriptionHandler
     let connectionHandler: ConnectionHandler
 
+    // Those of `services`. The shell reads them in every turn, and an accessor would retain them.
+    package let sendBuffer: SendBuffer
+    package let client: RangeClient
+    package let host: RangeHost
+
     let admin: AdminHandler
     let rebalancer: Rebalancer
     var remoteRanges: RemoteRanges
@@ -49,6 +54,9 @@ package final class Worker {
             services, accessChecker, deliverer, router, groupHandler, replayer)
         connectionHandler = ConnectionHandler(
             services, accessChecker, deliverer, router, groupHandler, replayer, subscriptionHandler)
+        sendBuffer = parts.sendBuffer
+        client = parts.client
+        host = parts.host
         remoteRanges = RemoteRanges(node: options.address.node, usage: parts.usage)
         usageCorrections = UsageCorrections(parts.usage)
         admin = AdminHandler(services)

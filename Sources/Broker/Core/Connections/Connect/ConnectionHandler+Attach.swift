@@ -10,8 +10,8 @@ import Policy
 ///
 /// The session's queue is in an inbox range. The range's leader pushes entries within the credit
 /// that this worker grants (`Deliverer+Push`). The client's acknowledgements are committed to that
-/// range, in at most one command per session and turn (`Deliverer+StoredAcknowledge`). `ConnectionHandler+Close`
-/// detaches the session when the connection closes.
+/// range, in at most one command per session and turn (`Deliverer+StoredAcknowledge`).
+/// `ConnectionHandler+Close` detaches the session when the connection closes.
 extension ConnectionHandler {
     func attach(_ session: SessionHandle, sentThrough: UInt64) {
         guard let cold = session.pointee.cold else { return }

@@ -6,8 +6,8 @@ import MQTT
 /// Commits the client's acknowledgements of a persistent session's queue entries to the inbox.
 ///
 /// A PUBACK may wait for a later write; see `HeldAcknowledgements`. Every other acknowledgement is
-/// proposed in its own turn, together with the session's PUBACKs. `ConnectionHandler+Close` proposes what is
-/// left when the connection ends.
+/// proposed in its own turn, together with the session's PUBACKs. `ConnectionHandler+Close`
+/// proposes what is left when the connection ends.
 extension Deliverer {
     /// The stage of the QoS exchange that the client has acknowledged.
     enum StoredAcknowledgement {

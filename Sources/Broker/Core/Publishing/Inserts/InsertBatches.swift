@@ -122,7 +122,8 @@ final class InsertBatches {
         }
     }
 
-    /// The messages that follow the current one to its only receiver; see `PublishRouter+StoreBatch`.
+    /// The messages that follow the current one to its only receiver; see
+    /// `PublishRouter+StoreBatch`.
     var following: StoredPublishBatch?
     private var tenant: [UInt8] = []
     private var source: OutboxSource?

@@ -5,8 +5,8 @@ import KV
 import MQTT
 import Policy
 
-/// Stores a batch of publishes (see `PublishRouter+PublishBatch`) whose only receiver is one persistent
-/// session. The batch needs one insert command, one tracker and one result.
+/// Stores a batch of publishes (see `PublishRouter+PublishBatch`) whose only receiver is one
+/// persistent session. The batch needs one insert command, one tracker and one result.
 extension PublishRouter {
     /// Returns the offset after the batch, or nil if the packets must be handled one by one.
     @inline(never)

@@ -21,8 +21,8 @@ import Policy
 /// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
 /// leader knows which persistent members are online. If a member on another worker has gone, that
 /// worker returns the message, which then goes into the group's inbox. The same happens if the
-/// member's connection ends before the message is acknowledged. `PublishRouter+GroupOrder` keeps direct
-/// messages from overtaking those in the inbox.
+/// member's connection ends before the message is acknowledged. `PublishRouter+GroupOrder` keeps
+/// direct messages from overtaking those in the inbox.
 extension PublishRouter {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,

@@ -35,10 +35,11 @@ struct PauseReasons: OptionSet {
     /// The tenant's window of inserts is full, or a message is inserted in slices. Owned by
     /// `StoredFanOuts`.
     static let storedFanOut = PauseReasons(rawValue: 1 << 13)
-    /// A SUBSCRIBE or UNSUBSCRIBE waits in `WorkerServices.subscribing` or in `PacketOrder`. Owned by
-    /// `ConnectionHandler+InputGates`.
+    /// A SUBSCRIBE or UNSUBSCRIBE waits in `WorkerServices.subscribing` or in `PacketOrder`. Owned
+    /// by `ConnectionHandler+InputGates`.
     static let subscriptionChange = PauseReasons(rawValue: 1 << 14)
-    /// A large packet waits in `Uploads` or in `LargePacketGate`. Owned by `ConnectionHandler+InputGates`.
+    /// A large packet waits in `Uploads` or in `LargePacketGate`. Owned by
+    /// `ConnectionHandler+InputGates`.
     static let largePacket = PauseReasons(rawValue: 1 << 15)
 
     /// The reasons that their owners end with `InputScheduler.waitForTurn`.

@@ -49,7 +49,8 @@ extension Session {
         // What the connection has published, and its will must follow; see `DepartureTask`.
         static let publishedQoS0 = Flags(rawValue: 1 << 18)
         static let publishedRetained = Flags(rawValue: 1 << 25)
-        /// The will of an earlier connection has not been published yet; see `PublishRouter+History`.
+        /// The will of an earlier connection has not been published yet; see
+        /// `PublishRouter+History`.
         static let awaitsEarlierWill = Flags(rawValue: 1 << 16)
         /// The connection is read beyond its window of pending publishes; see
         /// `PublishRouter+PublisherPauses`.

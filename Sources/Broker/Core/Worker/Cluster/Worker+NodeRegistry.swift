@@ -74,8 +74,8 @@ extension Worker {
             !registry.supportsRoles
         else { return numbers }
         return numbers + [
-            "cluster.role is \(services.options.role), but the cluster lists this node as full until the "
-                + "upgrade is finalized"
+            "cluster.role is \(services.options.role), but the cluster lists this node as full "
+                + "until the upgrade is finalized"
         ]
     }
 
