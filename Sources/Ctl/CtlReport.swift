@@ -83,8 +83,9 @@ package struct CtlReport {
         table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
     }
 
-    static func table<Item>(_ items: [JSONView<Item>], _ columns: JSONView<Item>.Columns) -> String
-    {
+    static func table<Item: NamedMembers>(
+        _ items: [JSONView<Item>], _ columns: JSONView<Item>.Columns
+    ) -> String {
         table([columns.map(\.key)] + items.map { item in columns.map { item.cell($0.value) } })
     }
 

@@ -1,5 +1,4 @@
 import APIModel
-import Base
 import JSONCoding
 
 /// A response of a node, read through the fields of its type in `APIModel`.
@@ -13,7 +12,9 @@ struct JSONView<Body> {
     typealias Columns = KeyValuePairs<String, PartialKeyPath<Body>>
 
     let json: JSONValue
+}
 
+extension JSONView where Body: NamedMembers {
     /// A field as the node has sent it.
     subscript(field: PartialKeyPath<Body>) -> JSONValue? { json[field.memberName] }
 
@@ -77,36 +78,10 @@ extension JSONValue {
 
     /// The body of a request, with those fields that have a value. The node checks the values, so
     /// that its errors are the same for all clients.
-    static func body<Body>(
+    static func body<Body: NamedMembers>(
         _ type: Body.Type, _ fields: KeyValuePairs<PartialKeyPath<Body>, JSONValue?>
     ) -> JSONValue {
         .object(
             fields.compactMap { field, value in value.map { JSONMember(field.memberName, $0) } })
     }
-}
-
-extension PartialKeyPath {
-    /// The name of the stored property, which is also that of its member in JSON. The path may lead
-    /// through `Inline.fields`, but not into another object.
-    var memberName: String {
-        guard let offset = MemoryLayout<Root>.offset(of: self) else {
-            invariantFailed("\(self) is not a stored property")
-        }
-        let place = FieldPlace(type: ObjectIdentifier(Root.self), offset: offset)
-        return FieldPlace.names.withLock { names in
-            if let name = names[place] { return name }
-            // The description has the form `\Type.property`, also in a stripped binary.
-            let name = String(debugDescription.split(separator: ".").last ?? "")
-            names[place] = name
-            return name
-        }
-    }
-}
-
-private struct FieldPlace: Hashable {
-    /// Describing a key path takes microseconds, and an export reads millions of fields.
-    static let names = Guarded<[FieldPlace: String]>([:])
-
-    let type: ObjectIdentifier
-    let offset: Int
 }

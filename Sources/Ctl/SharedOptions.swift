@@ -71,7 +71,7 @@ struct PageOptions: ParsableArguments {
     @Option(help: "Continue a list that was cut off.")
     var cursor: String?
 
-    func list<Item: ResponseBody>(
+    func list<Item: ResponseBody & NamedMembers>(
         _ type: Item.Type, _ client: APIClient, _ path: APIPath, _ columns: JSONView<Item>.Columns
     ) throws(CtlError) -> CtlReport {
         var report = try fetch(client, path)

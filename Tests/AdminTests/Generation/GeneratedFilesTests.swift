@@ -13,13 +13,14 @@ struct GeneratedFilesTests {
 
     init() throws { notes = try APINotes.read(Self.resources.appendingPathComponent("OpenAPI")) }
 
-    @Test("the OpenAPI document and the console's types are current")
+    @Test("the OpenAPI document, the console's types and the names for ctl are current")
     func files() throws {
         let document = OpenAPIDocument(RouteTable.routes, notes: notes)
         #expect(document.mismatches == [], "add or remove these in Resources/OpenAPI/*.yaml")
         let files = [
             "OpenAPI/openapi.json": document.text,
             "Console/api-types.d.ts": ConsoleTypes(document.json).text,
+            "../../Ctl/MemberNames.swift": MemberNameTable(document.catalog.objects).text,
         ]
         for (name, expected) in files {
             let url = Self.resources.appendingPathComponent(name)

@@ -12,7 +12,7 @@ struct OpenAPIDocument {
     ]
 
     private let notes: JSONValue
-    private var catalog: SchemaCatalog
+    private(set) var catalog: SchemaCatalog
     /// The document in which no member is nullable yet.
     private(set) var json: JSONValue = [:]
     /// The routes that have no note, and the notes about things that do not exist.

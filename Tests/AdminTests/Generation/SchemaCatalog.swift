@@ -10,6 +10,8 @@ struct SchemaCatalog {
     private let notes: JSONValue
     /// The schemas of the top-level types, by their names in the document.
     private(set) var components: [String: JSONValue] = [:]
+    /// The types whose stored properties it has read.
+    private(set) var objects: [Any.Type] = []
     private var usedNotes: Set<String> = []
     private var unknownProperties: Set<String> = []
 
@@ -56,6 +58,7 @@ struct SchemaCatalog {
     }
 
     private mutating func object(of type: Any.Type, _ note: JSONValue) -> JSONValue {
+        objects.append(type)
         var (properties, required) = ([JSONMember](), [JSONValue]())
         var unused = Set(note["properties"]?.members?.map(\.name) ?? [])
         func add(_ name: String, isRequired: Bool, _ schema: (JSONValue) -> JSONValue) {
@@ -109,6 +112,21 @@ struct SchemaCatalog {
         -> JSONValue
     {
         .list(Choice.allCases.map { .text("\($0.rawValue)") })
+    }
+
+    /// This type and all that its fields hold, including those that the document hides.
+    static func types(in type: Any.Type) -> [Any.Type] {
+        if let container = type as? any ContainerType.Type { return types(in: container.part) }
+        guard isStruct(type), String(reflecting: type).hasPrefix("APIModel.") else { return [] }
+        return [type] + fields(of: type).flatMap { types(in: $0.type) }
+    }
+
+    /// The key path and the name of each member, with those of inline parts.
+    static func members(of type: Any.Type) -> [(path: String, name: String)] {
+        fields(of: type).flatMap { name, field in
+            let inner = (field as? any InlineType.Type).map { members(of: $0.part) } ?? []
+            return [(name, name)] + inner.map { ("\(name).fields.\($0.path)", $0.name) }
+        }
     }
 
     private static func fields(of type: Any.Type) -> [(name: String, type: Any.Type)] {

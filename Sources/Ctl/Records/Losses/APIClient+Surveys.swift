@@ -30,7 +30,7 @@ extension APIClient {
     }
 }
 
-extension JSONView {
+extension JSONView where Body: NamedMembers {
     /// A count or size of a response, which may leave a zero out.
     func amount(_ field: PartialKeyPath<Body>) -> Int { self[field]?.integer ?? 0 }
 }
