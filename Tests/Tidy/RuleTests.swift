@@ -164,6 +164,24 @@ struct RuleTests {
             good: "final class Rebalancer {\n    enum A {}\n    @OwningWorker var worker: Worker",
             line: 2),
         RuleSample(
+            rule: WorkerLayerRules.direction, path: "Sources/Broker/Core/Delivery/A.swift",
+            bad: "let services: WorkerServices\nlet router: PublishRouter",
+            good: "let accessChecker: AccessChecker // for `Worker`", line: 2),
+        RuleSample(
+            rule: WorkerLayerRules.folders, path: "Sources/Broker/Core/Worker/A.swift",
+            bad: "extension Deliverer {", good: "extension Worker {"),
+        RuleSample(
+            rule: WorkerLayerRules.privateFields,
+            path: "Sources/Broker/Core/Delivery/Deliverer.swift",
+            bad: "    var frames = FrameCache()\ndeliverer.frames.removeAll()",
+            good: "    var count: Int { 1 }\nlet count = deliverer.count", line: 2),
+        RuleSample(
+            rule: WorkerLayerRules.flagOwners,
+            path: "Sources/Broker/Core/Services/Session/Session+Flags.swift",
+            bad: "// MARK: Owned by WillTable\nstatic let a = 1\ns.pointee.flags.subtract([.a])",
+            good: "// MARK: Owned by Session\nstatic let a = 1\ns.pointee.flags.set(.a, to: b)",
+            line: 3),
+        RuleSample(
             rule: TypeRules.retiredNames, path: "Sources/Base/A.swift",
             bad: "struct A {\n    enum LogDoor {", good: "struct A {\n    let doorCount = 0",
             line: 2),

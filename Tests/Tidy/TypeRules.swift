@@ -6,9 +6,7 @@ enum TypeRules {
 
     /// A type with an `OwningWorker` can reach all of the worker's state, so it is in effect a part
     /// of `Worker`.
-    private static let typesWithWorker: Set = [
-        "AdminHandler", "FlapDetector", "Rebalancer", "SourceSurvey", "StreamReaders",
-    ]
+    private static let typesWithWorker: Set = ["AdminHandler", "Rebalancer"]
 
     static let workerOwners = Rule.perFile(
         "only listed types hold an OwningWorker", where: { $0.isSwift && $0.module == "Broker" }
