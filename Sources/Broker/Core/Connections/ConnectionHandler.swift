@@ -1,4 +1,5 @@
 import Base
+import KV
 
 /// Takes a connection from accept to close, and passes its packets to the layers below.
 ///
@@ -14,6 +15,12 @@ final class ConnectionHandler {
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
     let subscriptionHandler: SubscriptionHandler
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+    let client: RangeClient
+    let host: RangeHost
+    let nodeLoad: NodeLoad
+
     var connecting = ConnectQueue()
     let flapping: FlapDetector
     var redirector = ConnectRedirector()
@@ -36,8 +43,12 @@ final class ConnectionHandler {
         self.groupHandler = groupHandler
         self.replayer = replayer
         self.subscriptionHandler = subscriptionHandler
+        sendBuffer = services.sendBuffer
+        client = services.client
+        host = services.host
+        nodeLoad = services.nodeLoad
         flapping = FlapDetector(services, accessChecker)
-        uploads = Uploads(services.nodeLoad)
+        uploads = Uploads(nodeLoad)
     }
 
     @inline(__always)

@@ -1,4 +1,5 @@
 import Base
+import KV
 
 /// Writes messages to one session at a time, and commits the acknowledgements of persistent ones.
 ///
@@ -10,6 +11,11 @@ import Base
 final class Deliverer {
     let services: WorkerServices
     let accessChecker: AccessChecker
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+    let client: RangeClient
+    let nodeLoad: NodeLoad
+
     var frames = FrameCache()
     /// The current message has several receivers, so its encoded frames are worth sharing.
     var isFanOut = false
@@ -23,6 +29,9 @@ final class Deliverer {
     init(_ services: WorkerServices, _ accessChecker: AccessChecker) {
         self.services = services
         self.accessChecker = accessChecker
+        sendBuffer = services.sendBuffer
+        client = services.client
+        nodeLoad = services.nodeLoad
     }
 
     /// Called before a message is delivered. The frames of the previous one are of no use then.

@@ -137,7 +137,7 @@ extension GroupHandler {
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
             isForced: membership.isForcedOut
-                && services.sendBuffer.versions.active.awaitsAbsentMembers)
+                && sendBuffer.versions.active.awaitsAbsentMembers)
         let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
@@ -255,7 +255,7 @@ extension GroupHandler {
     /// Tells a new leader what the members hold. From now on they ignore the leases of its
     /// predecessors.
     func claimLeases(_ wanted: OwnerResyncRequest) {
-        guard services.sendBuffer.versions.active.claimsLeases else { return }
+        guard sendBuffer.versions.active.claimsLeases else { return }
         for session in groupMembers.all(in: services.sessions) {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
@@ -298,11 +298,11 @@ extension GroupHandler {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
-        if !membership.held.isEmpty, services.sendBuffer.versions.active.namesMembers {
+        if !membership.held.isEmpty, sendBuffer.versions.active.namesMembers {
             message.clientID = membership.clientID
         }
         if resync != nil { message.held = membership.claims(services.options) }
-        if services.sendBuffer.versions.active.tagsOrderedMembers,
+        if sendBuffer.versions.active.tagsOrderedMembers,
             InboxKeys.isOrderedGroup(membership.group.clientID)
         {
             message.tag =
@@ -334,10 +334,10 @@ extension GroupHandler {
     func sendGroupCredit(_ message: GroupCreditMessage) {
         let key = InboxKeys.routingKey(message.group)
         // During an owner resync, the credit must arrive ahead of this worker's response.
-        let leader = services.cluster.resyncLeader(at: key, services.client)
+        let leader = services.cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
-            services.client.send(
-                .groupCredit, .inbox, key: key, to: leader, sendBuffer: services.sendBuffer
+            client.send(
+                .groupCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer
             ) {
                 message.encode(into: &$0)
             }

@@ -28,7 +28,7 @@ extension GroupHandler {
         let isAllowed = accessChecker.authorizeDelivery(
             of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
         )
-        if !isAllowed, services.sendBuffer.versions.active.returnsDeniedMessages,
+        if !isAllowed, sendBuffer.versions.active.returnsDeniedMessages,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {
             reviewAccess(membership, ifSubscribable: .partial, session)
@@ -63,7 +63,7 @@ extension GroupHandler {
         _ session: SessionHandle
     ) -> Bool {
         let isUnlogged = entry.sequence == 0
-        guard services.sendBuffer.versions.active.returnsDeniedMessages,
+        guard sendBuffer.versions.active.returnsDeniedMessages,
             isUnlogged || !membership.held.contains(entry.sequence)
         else { return false }
         return entry.record.withUnsafeBytes { record in
@@ -91,7 +91,7 @@ extension GroupHandler {
     func returnIfDenied(
         _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
     ) -> Bool {
-        guard services.sendBuffer.versions.active.returnsDeniedMessages,
+        guard sendBuffer.versions.active.returnsDeniedMessages,
             let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
             !mayRead(message, queued.qos, membership, session)
         else { return false }

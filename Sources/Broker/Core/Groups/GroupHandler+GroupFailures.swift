@@ -116,7 +116,7 @@ extension GroupHandler {
     func finishRefused(_ flight: SharedInFlightMessage, _ session: SessionHandle) {
         guard flight.sequence != 0, flight.qos == .atLeastOnce,
             flight.membership.declaration(services.options)?.deliveriesMax ?? 0 > 0,
-            services.sendBuffer.versions.active.hasGroupFailures
+            sendBuffer.versions.active.hasGroupFailures
         else {
             services.countRefused(flight.qos, flight.record, session)
             return services.groupAcknowledgements.finish(flight)

@@ -160,7 +160,7 @@ extension GroupHandler {
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = services.find(membership.session), session.pointee.phase == .live,
             !accessChecker.isAccessRevoked(session),
-            !services.sendBuffer.versions.active.returnsDeniedMessages
+            !sendBuffer.versions.active.returnsDeniedMessages
                 || mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
@@ -220,7 +220,7 @@ extension GroupHandler {
         let message = Message(
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let slot = services.tenants.register(tenantOf: message) else { return }
-        services.inserts.begin(
+        inserts.begin(
             tenant: membership.group.tenant, source: source,
             expiry: message.remainingSeconds(services.messageTime), terms: router.insertTerms(slot))
         membership.clientID.withUnsafeBytes { clientID in
@@ -230,9 +230,9 @@ extension GroupHandler {
                 subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
             let options = DeliveryOptions(
                 qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
-            services.inserts.add(receiver, options, message, by: services.client)
+            inserts.add(receiver, options, message, by: client)
         }
-        services.inserts.forEach { batch in
+        inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease
             if !router.propose(batch, task) { services.retryLater(.transfer(lease, incarnation)) }
@@ -326,7 +326,7 @@ extension GroupHandler {
         else { return false }
         if membership.marks.contains(.held) { return true }
         let key = membership.routingKey
-        guard let range = key.withRawSpan({ services.client.range(.inbox, at: $0) }) else {
+        guard let range = key.withRawSpan({ client.range(.inbox, at: $0) }) else {
             return false
         }
         membership.marks.insert(.held)
@@ -340,7 +340,7 @@ extension GroupHandler {
         membership.acknowledgements = []
         membership.finished = FinishedEntries()
         let token =
-            services.sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
+            sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [

@@ -13,6 +13,11 @@ final class GroupHandler {
     let accessChecker: AccessChecker
     let deliverer: Deliverer
     let router: PublishRouter
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+    let client: RangeClient
+    let inserts: InsertBatches
+
     var groupMembers = GroupMemberTable()
 
     init(
@@ -23,6 +28,9 @@ final class GroupHandler {
         self.accessChecker = accessChecker
         self.deliverer = deliverer
         self.router = router
+        sendBuffer = services.sendBuffer
+        client = services.client
+        inserts = services.inserts
     }
 
     func creditTimerFired() {

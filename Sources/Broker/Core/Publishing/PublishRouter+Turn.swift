@@ -17,14 +17,15 @@ extension PublishRouter {
     }
 
     /// Takes the steps that the other layers' work in this turn has made due.
-    @inline(__always)
+    /// Inlined into the worker, it would retain `client`.
+    @inline(never)
     func endTurn() {
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
         if seenSources.wantsSurvey { survey.add(&seenSources) }
         // The outboxes above may have published to new topics, which join these queries.
         if routing.hasNewTopics { queryNewTopics() }
-        if services.client.unlogged.nextDeadline <= services.now { reviewUnlogged() }
+        if client.unlogged.nextDeadline <= services.now { reviewUnlogged() }
         // A closed connection waits for its publishes, which each step above may have finished.
         if !departures.isEmpty { advanceDepartures() }
     }
@@ -34,7 +35,7 @@ extension PublishRouter {
     var needsTurn: Bool {
         !services.operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges
-                && pausedPublishers.hasRangeWithRoom(in: services.client)
+                && pausedPublishers.hasRangeWithRoom(in: client)
             || groupOrder.hasFreedOutboxes
     }
 

@@ -16,6 +16,12 @@ final class PublishRouter {
     let services: WorkerServices
     let accessChecker: AccessChecker
     let deliverer: Deliverer
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+    let client: RangeClient
+    let host: RangeHost
+    let inserts: InsertBatches
+    let nodeLoad: NodeLoad
 
     // Incoming publishes.
     var publisherNames = PublisherNames()
@@ -63,6 +69,11 @@ final class PublishRouter {
         self.services = services
         self.accessChecker = accessChecker
         self.deliverer = deliverer
+        sendBuffer = services.sendBuffer
+        client = services.client
+        host = services.host
+        inserts = services.inserts
+        nodeLoad = services.nodeLoad
         let options = services.options
         routing = RouteResolver(
             address: options.address, patches: options.routePatches, seed: options.seed)
@@ -74,6 +85,6 @@ final class PublishRouter {
         seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
         survey = SourceSurvey(services)
         outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)
-        services.client.splitter = self
+        client.splitter = self
     }
 }

@@ -53,7 +53,7 @@ extension RetainedReplayer {
         guard !ReplayTask.hasWildcard(filter), !SharedName.hasPrefix(filter) else { return false }
         let tenant = services.tenants.name(of: slot)
         let key = RetainKeys.routingKey(tenant: tenant, topic: filter)
-        let machine = services.host.home(of: .retain, at: key)?.machine as? RetainMachine
+        let machine = host.home(of: .retain, at: key)?.machine as? RetainMachine
         return machine?.mayHold(topic: filter, of: tenant) == false
     }
 
@@ -149,7 +149,7 @@ extension RetainedReplayer {
         let free = room - services.replays.requestedCount(session)
         if free <= 0 {
             services.replays.waitForPages(task)
-        } else if services.host.hasHome(of: .retain, at: task.position.key) {
+        } else if host.hasHome(of: .retain, at: task.position.key) {
             // Read page by page, so that other clients do not wait for the whole replay.
             localPages.append(task, for: session.pointee.tenant)
         } else {
@@ -234,12 +234,12 @@ extension RetainedReplayer {
     private func walkPage(_ task: ReplayTask, _ session: SessionHandle, _ visitsLeft: inout Int) {
         let room = replayRoom(session) - services.replays.requestedCount(session)
         guard room > 0, !waitsForMemory(task, session),
-            let home = services.host.home(of: .retain, at: task.position.key),
+            let home = host.home(of: .retain, at: task.position.key),
             let machine = home.machine as? RetainMachine
         else { return requestNextPage(task, session) }
         guard mayStore(session) else { return replayFailed(task, session) }
         let snapshot = task.snapshot(machine.lastVersion)
-        let lead = services.host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
+        let lead = host.isClustered ? WorkerLimits.messageClockErrorMilliseconds : 0
         let newest = RetainMachine.moment(of: snapshot).shifted(byMilliseconds: lead)
         if task.expectsLiveCopy(from: newest, now: services.messageTime) {
             return queryPage(task, room, session)
@@ -289,7 +289,7 @@ extension RetainedReplayer {
     /// true for a transient session.
     private func mayStore(_ session: SessionHandle) -> Bool {
         !session.pointee.windows.isStored
-            || services.client.hasRoom(
+            || client.hasRoom(
                 .inbox, key: InboxKeys.routingKey(services.sessionName(session)))
     }
 
@@ -498,7 +498,7 @@ extension RetainedReplayer {
         else { return }
         services.replays.endPage(of: task)
         defer { resumeQueuedReplays(session) }
-        guard services.client.canRetryQuery else { return replayFailed(task, session) }
+        guard client.canRetryQuery else { return replayFailed(task, session) }
         task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
     }
 
@@ -509,7 +509,7 @@ extension RetainedReplayer {
         let tenant = session.pointee.tenant
         let isMarked =
             session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && services.sendBuffer.versions.active.recordsDroppedRetained
+            && sendBuffer.versions.active.recordsDroppedRetained
         let shared =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)
@@ -587,7 +587,7 @@ extension RetainedReplayer {
             let isLarge = size > LargePacketGate.smallBytesMax
             if isLarge,
                 !services.mayStartLarge(
-                    size, behind: services.client.largeBatchBytes(at: services.now))
+                    size, behind: client.largeBatchBytes(at: services.now))
             {
                 return
             }
@@ -600,14 +600,14 @@ extension RetainedReplayer {
     private func inboxRange(of copy: ReplayedCopy) -> RangeID? {
         let name = SessionName(
             tenant: services.tenants.name(of: copy.tenant), clientID: copy.clientID)
-        return InboxKeys.routingKey(name).withRawSpan { services.client.range(.inbox, at: $0) }
+        return InboxKeys.routingKey(name).withRawSpan { client.range(.inbox, at: $0) }
     }
 
     /// Inserts a replayed message into the sessions' own queues, so that it survives a disconnect.
     private func storeReplayed(_ record: SharedBlock, for copies: [ReplayedCopy]) {
         let tenant = copies[0].tenant
         let message = Message(record: record.bytes, tenant: tenant, block: record)
-        services.inserts.begin(
+        inserts.begin(
             tenant: services.tenants.name(of: tenant), source: nil,
             expiry: message.remainingSeconds(services.messageTime),
             terms: router.insertTerms(tenant))
@@ -618,13 +618,13 @@ extension RetainedReplayer {
                 let receiver = StoredReceiver(
                     clientID: clientID, incarnation: copy.incarnation, maximumQoS: copy.qos,
                     retainAsPublished: true, subscriptionIDs: identifier == 0 ? [] : [identifier])
-                let batch = services.inserts.add(
+                let batch = inserts.add(
                     receiver, DeliveryOptions(qos: copy.qos.rawValue, retain: true), message,
-                    by: services.client)
+                    by: client)
                 if copies.count > 1 { byBatch[batch, default: []].append(copy) }
             }
         }
-        services.inserts.forEach { batch in
+        inserts.forEach { batch in
             let insert = InsertTask(tracker: nil, tenant: tenant, receivers: batch.receivers)
             insert.replay = byBatch[ObjectIdentifier(batch)] ?? copies
             // `mayStore` has admitted each of the copies.

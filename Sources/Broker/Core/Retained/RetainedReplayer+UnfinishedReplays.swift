@@ -12,7 +12,7 @@ import Policy
 extension RetainedReplayer {
     private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && services.sendBuffer.versions.active.keepsUnfinishedReplays
+            && sendBuffer.versions.active.keepsUnfinishedReplays
     }
 
     func keepLater(_ task: ReplayTask, _ session: SessionHandle) {
@@ -41,7 +41,7 @@ extension RetainedReplayer {
         guard !tasks.isEmpty || services.replays.hasChange(of: session.ref) else { return }
         for task in tasks { task.isKept = true }
         // A fenced node can store nothing, and the inbox treats that like a crash.
-        if services.client.isFenced, services.sendBuffer.versions.active.keepsReplaysOfLostNodes {
+        if client.isFenced, sendBuffer.versions.active.keepsReplaysOfLostNodes {
             return
         }
         for task in keepReplays(session) {

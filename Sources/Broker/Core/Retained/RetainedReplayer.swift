@@ -1,4 +1,5 @@
 import Base
+import KV
 
 /// Sends the retained messages that match a new subscription.
 ///
@@ -10,6 +11,12 @@ final class RetainedReplayer {
     let services: WorkerServices
     let deliverer: Deliverer
     let router: PublishRouter
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+    let client: RangeClient
+    let host: RangeHost
+    let inserts: InsertBatches
+
     /// Replays from a range on this worker. They share one budget of visits at the end of the turn.
     var localPages = TenantRotation<ReplayTask>()
     /// The pages that other workers are searching for, and the replays that wait to ask.
@@ -21,6 +28,10 @@ final class RetainedReplayer {
         self.services = services
         self.deliverer = deliverer
         self.router = router
+        sendBuffer = services.sendBuffer
+        client = services.client
+        host = services.host
+        inserts = services.inserts
     }
 
     /// Returns true if more work is ready.

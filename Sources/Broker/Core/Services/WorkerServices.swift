@@ -32,9 +32,6 @@ final class WorkerServices {
     var tenants: TenantRegistry
     var events: EventReporter
     var operations = PendingOperations()
-    /// `client` adds results here, and `drainCompletions` removes them. It is a constant, because a
-    /// reference inside a mutable component is retained for every call.
-    let completions = CompletionList()
 
     // Ranges and the cluster.
     let sendBuffer: SendBuffer
@@ -103,10 +100,9 @@ final class WorkerServices {
     @inline(__always)
     var nextDeadline: Instant {
         min(
-            min(timers.nextDeadline, client.nextDeadline, draining.nextDeadline),
+            min(timers.nextDeadline, draining.nextDeadline),
             min(largePackets.nextReview, input.mail.nextReview),
-            min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)),
-            host.nextDeadline(now: now, steadyTime: clock.steadyTime))
+            min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)))
     }
 
     @inline(__always)

@@ -1,3 +1,5 @@
+import KV
+
 /// Carries out SUBSCRIBE and UNSUBSCRIBE, from the packet to the routes and the response.
 ///
 /// It owns the readers of streams. It calls the layers from `WorkerServices` to `RetainedReplayer`,
@@ -11,6 +13,9 @@ final class SubscriptionHandler {
     let router: PublishRouter
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
+    // Those of `services`, through which they would be retained for every call.
+    let sendBuffer: SendBuffer
+
     /// Nil until the first replay of a stream.
     private(set) var streams: StreamReaders?
 
@@ -24,6 +29,7 @@ final class SubscriptionHandler {
         self.router = router
         self.groupHandler = groupHandler
         self.replayer = replayer
+        sendBuffer = services.sendBuffer
     }
 
     func streamReaders() -> StreamReaders {

@@ -6,13 +6,13 @@ import KV
 extension Worker {
     /// Handles the responses that have arrived in this turn.
     func drainCompletions() {
-        while !services.completions.isEmpty {
+        while !completions.isEmpty {
             // Handling a response never adds to this list. New completions appear only in the range
             // client's next call.
-            services.completions.forEach { completion, result in
+            completions.forEach { completion, result in
                 complete(services.operations.take(for: completion), completion, result)
             }
-            services.completions.removeAll()
+            completions.removeAll()
         }
         // Their publishers must be stopped before they are read again.
         if !services.operations.refusedInserts.isEmpty { router.failRefusedInserts() }

@@ -41,11 +41,11 @@ extension Worker {
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
-            client.receive(kind, body, from: sender, now: now, completions: services.completions)
+            client.receive(kind, body, from: sender, now: now, completions: completions)
             if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
         case .rangeMap:
             host.receive(kind, body, from: sender, now: now)
-            client.receive(kind, body, from: sender, now: now, completions: services.completions)
+            client.receive(kind, body, from: sender, now: now, completions: completions)
             hasRangeUpdates = true
             router.requestLeaseReview()
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)

@@ -31,11 +31,13 @@ package final class Worker {
     let subscriptionHandler: SubscriptionHandler
     let connectionHandler: ConnectionHandler
 
-    // Those of `services`. The shell reads them in every turn, and an accessor would retain them.
+    // Those of `services`. Every turn uses them, and would retain them through `services`.
     package let sendBuffer: SendBuffer
     package let client: RangeClient
     package let host: RangeHost
 
+    /// `client` adds results here, and `drainCompletions` removes them.
+    let completions = CompletionList()
     let admin: AdminHandler
     let rebalancer: Rebalancer
     var remoteRanges: RemoteRanges
@@ -98,7 +100,7 @@ package final class Worker {
         let hasReplicaWork =
             host.turn(now: now, wallTime: wallTime, steadyTime: services.clock.steadyTime)
         if host.hasOutcomes { admin.respondToRangeChanges() }
-        client.tick(now: now, completions: services.completions)
+        client.tick(now: now, completions: completions)
         drainCompletions()
         let isReplaying = resumeWaitingWork()
         flushTurn()
@@ -146,7 +148,7 @@ package final class Worker {
         deliverer.flushAcknowledgements()
         if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
         // Held acknowledgements go with other commands to their range, those above included.
-        deliverer.releaseHeldAcknowledgements()
+        if deliverer.mayHoldSessions { deliverer.releaseHeldAcknowledgements() }
         router.sendDeliveryDone()
         deliverer.flushSinkPushes()
         // An overflow is reported through its session, so that must not be closed yet.
@@ -167,6 +169,9 @@ package final class Worker {
     package var nextDeadline: Instant {
         min(
             min(services.nextDeadline, router.nextDeadline),
-            min(replayer.nextDeadline, connectionHandler.nextDeadline))
+            min(replayer.nextDeadline, connectionHandler.nextDeadline),
+            min(
+                client.nextDeadline,
+                host.nextDeadline(now: now, steadyTime: services.clock.steadyTime)))
     }
 }

@@ -206,7 +206,7 @@ extension ConnectionHandler {
             ofListener: session.pointee.listener, isCompact: isCompact)
         services.tenants.giveBackConnection(session, tlsBytes: tlsBytes)
         if session.pointee.flags.contains(.countedInNodeLimit) {
-            services.nodeLoad.releaseClientSlot()
+            nodeLoad.releaseClientSlot()
         }
     }
 
@@ -233,7 +233,7 @@ extension ConnectionHandler {
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
         command.isClosedByStop =
-            isClosedByDrain(session) && services.sendBuffer.versions.active.outlastsStops
+            isClosedByDrain(session) && sendBuffer.versions.active.outlastsStops
         // The next CONNACK must not report a session that the client has never had.
         if session.pointee.phase == .subscribing,
             session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
@@ -248,7 +248,7 @@ extension ConnectionHandler {
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
         if command.reason == .connectionLost,
-            services.sendBuffer.versions.active.ordersRetainedWills,
+            sendBuffer.versions.active.ordersRetainedWills,
             let will = services.sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.

@@ -34,7 +34,7 @@ extension ConnectionHandler {
                 session, .serverShuttingDown, .disconnect(.byServer), reason: cause?.text,
                 because: cause)
         }
-        let isForGood = services.host.nodeRegistry[services.address.node]?.isLeaving == true
+        let isForGood = host.nodeRegistry[services.address.node]?.isLeaving == true
         services.disconnect(
             session, isForGood ? .serverMoved : .useAnotherServer,
             .disconnect(

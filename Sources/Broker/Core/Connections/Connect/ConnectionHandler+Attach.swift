@@ -27,7 +27,7 @@ extension ConnectionHandler {
             sentThrough: sentThrough,
             will: services.sessions.wills.stored(
                 of: session, tenant: name.tenant, at: services.messageTime))
-        if services.sendBuffer.versions.active.tracksCleanSessions {
+        if sendBuffer.versions.active.tracksCleanSessions {
             command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
             if var will = command.will {
                 MessageEnvelope.wrap(

@@ -146,7 +146,7 @@ extension ConnectionHandler {
     /// How long a listener should pause after a new connection, because the ranges are behind. A
     /// single node needs no pause: it has no links, and its ranges run on the loops that accept.
     var acceptPause: Duration {
-        services.host.isClustered ? connecting.acceptPause(now: services.now) : .zero
+        host.isClustered ? connecting.acceptPause(now: services.now) : .zero
     }
 
     /// Continues the CONNECTs that have waited for their tenant's window.
@@ -221,7 +221,7 @@ extension ConnectionHandler {
         services.pauseInput(session, for: .controlPacket)
         // If the client gives up and moves to another node, this will must not be published. Only
         // a read shows that, so the connection is read until more input arrives.
-        if services.host.isClustered, session.pointee.flags.contains(.hasWill) {
+        if host.isClustered, session.pointee.flags.contains(.hasWill) {
             services.watchForClose(session)
         }
         let name = services.sessionName(session)
@@ -229,9 +229,9 @@ extension ConnectionHandler {
             return services.rejectAtAdmission(
                 .serverUnavailable, DrainController.majorityStops, session)
         }
-        if services.host.hasUnreachablePeers,
-            let range = services.client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
-            services.host.clusterView.lacksQuorum(range)
+        if host.hasUnreachablePeers,
+            let range = client.map.descriptor(.inbox, at: InboxKeys.routingKey(name)),
+            host.clusterView.lacksQuorum(range)
         {
             let cause = EventCause("the range of this client id has no majority")
             return services.rejectAtAdmission(.serverUnavailable, cause, session)
@@ -242,8 +242,8 @@ extension ConnectionHandler {
                 session: name, principal: session.pointee.principal, address: services.address,
                 connectionToken: session.token,
                 bindsPrincipal: settings.clientIDBoundToPrincipal,
-                sparesOwner: services.host.isClustered
-                    && services.sendBuffer.versions.active.sparesLiveOwners
+                sparesOwner: host.isClustered
+                    && sendBuffer.versions.active.sparesLiveOwners
                     && session.pointee.cold?.handshake.isTakeover == false))
         // A takeover waits for another connection, which says nothing about the load of the range.
         let isTakeover = session.pointee.cold?.handshake.isTakeover == true
@@ -265,7 +265,7 @@ extension ConnectionHandler {
         case .ok: break
         case .notAuthorised: return claimRefused(session)
         case .repeated
-        where services.host.isClustered && !services.coldState(session).handshake.isTakeover:
+        where host.isClustered && !services.coldState(session).handshake.isTakeover:
             // A stalled node or link may have held this CONNECT until its client gave up, and the
             // owner may be its next attempt. Reading shows whether the connection is still open.
             services.coldState(session).handshake.isTakeover = true

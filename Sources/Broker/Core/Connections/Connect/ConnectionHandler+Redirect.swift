@@ -13,17 +13,17 @@ extension ConnectionHandler {
 
     /// Sends an authenticated MQTT 5 client to an emptier node. Returns false if it may stay.
     func redirects(_ packet: ConnectPacket, _ session: SessionHandle) -> Bool {
-        guard packet.version == .v5, services.host.isClustered else { return false }
+        guard packet.version == .v5, host.isClustered else { return false }
         let turn = nextReferenceTurn()
         let reference = redirector.reference(
-            services.options, services.host, percent: services.limits.redirectAbovePercent,
+            services.options, host, percent: services.limits.redirectAbovePercent,
             turn: turn,
             now: services.now)
         let client =
             packet.clientID.isEmpty
             ? BucketHash.hash(Array((session.pointee.peerAddress?.description ?? "").utf8))
             : session.pointee.publisherHash
-        guard let reference, services.nodeLoad.redirected.add(client, now: services.now) else {
+        guard let reference, nodeLoad.redirected.add(client, now: services.now) else {
             return false
         }
         let cause = EventCause("other nodes have fewer clients", "cluster.redirectAbovePercent")

@@ -82,7 +82,7 @@ extension ConnectionHandler {
         let resumed = services.largePackets.review(
             now: services.now,
             committing: max(
-                services.client.largeBatchBytes(at: services.now), router.largeStoredBytes),
+                client.largeBatchBytes(at: services.now), router.largeStoredBytes),
             fits: services.mayStartLarge,
             isBusy: { publisher in
                 guard let session = services.find(publisher) else { return false }

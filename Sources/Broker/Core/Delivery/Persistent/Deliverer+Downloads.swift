@@ -16,7 +16,7 @@ extension Deliverer {
         -> Download?
     {
         guard entry.flags.qos > 0, !Download.isCheap(block),
-            services.sendBuffer.versions.active.downloadsInSlices,
+            sendBuffer.versions.active.downloadsInSlices,
             block.count + services.output.unsentCount(session)
                 > session.pointee.windows.pacer.windowBytes(at: services.now),
             Message(record: entry.record, tenant: session.pointee.tenant).payload.count
@@ -98,7 +98,7 @@ extension Deliverer {
     /// has room.
     func reviewDownloads() {
         guard !downloads.isEmpty || !pinnedRecords.isEmpty else { return }
-        let shares = services.nodeLoad.shares(services.limits)
+        let shares = nodeLoad.shares(services.limits)
         var freed = 0
         for download in downloads.reversed() {
             if let session = services.find(download.session) {
@@ -150,7 +150,7 @@ extension Deliverer {
         if pinnedRecords.contains(download.key) { return 0..<download.size }
         let added =
             services.sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
-        return mayCache(added, session.pointee.tenant, services.nodeLoad.shares(services.limits))
+        return mayCache(added, session.pointee.tenant, nodeLoad.shares(services.limits))
             ? 0..<download.size : download.nextRead
     }
 
@@ -165,10 +165,10 @@ extension Deliverer {
         let name = services.sessionName(session)
         let mayReadAll =
             pinnedRecords.contains(download.key)
-            || services.nodeLoad.shares(services.limits).hasRoom(forResponse: download.size)
+            || nodeLoad.shares(services.limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
         let query: InboxQuery =
-            services.sendBuffer.versions.active.hasSliceQueries
+            sendBuffer.versions.active.hasSliceQueries
             ? .slice(
                 name, sequence: download.sequence, offset: UInt32(part.lowerBound),
                 count: UInt32(part.count))

@@ -14,10 +14,10 @@ extension Deliverer {
         // A grant that is lost with a leader is repeated during the next leader's owner resync. If
         // a leader has already run a resync, send the grant there, because the worker that handled
         // the attach may no longer be the leader.
-        let leader = services.cluster.resyncLeader(at: key, services.client)
+        let leader = services.cluster.resyncLeader(at: key, client)
         _ = key.withRawSpan { key in
-            services.client.send(
-                .inboxCredit, .inbox, key: key, to: leader, sendBuffer: services.sendBuffer
+            client.send(
+                .inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer
             ) {
                 message.encode(into: &$0)
             }

@@ -114,7 +114,7 @@ extension Deliverer {
             KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
         }
         guard
-            let range = InboxKeys.withRoutingKey(bucket, { services.client.range(.inbox, at: $0) })
+            let range = InboxKeys.withRoutingKey(bucket, { client.range(.inbox, at: $0) })
         else {
             return proposeAcknowledgements(stored, session, ref)
         }
@@ -126,11 +126,12 @@ extension Deliverer {
         proposeHeld(acknowledging.held.add(reader, in: range, &services.timers, now: services.now))
     }
 
+    var mayHoldSessions: Bool { acknowledging.held.mayHoldSessions }
+
     /// Proposes the held acknowledgements that can share a write of this turn.
-    @inline(__always)
+    @inline(never)
     func releaseHeldAcknowledgements() {
-        guard acknowledging.held.mayHoldSessions else { return }
-        services.client.forEachRangeWithNewCommands { range in
+        client.forEachRangeWithNewCommands { range in
             proposeHeld(acknowledging.held.release(withCommandsTo: range, now: services.now))
         }
     }

@@ -94,7 +94,7 @@ extension Deliverer {
     }
 
     private func sendQuery(for check: RetainedCheck, _ session: SessionHandle) -> Bool {
-        guard services.client.canRetryQuery else { return false }
+        guard client.canRetryQuery else { return false }
         let name = services.sessionName(session)
         switch check.subject {
         case .replayedCopy:

@@ -57,7 +57,7 @@ extension PublishRouter {
     /// be rejected.
     func pauseIfRangeCongested(_ batch: InsertBatches.Batch) {
         guard let reading = services.input.reading,
-            !InboxKeys.withRoutingKey(batch.bucket, { services.client.hasRoom(.inbox, key: $0) }),
+            !InboxKeys.withRoutingKey(batch.bucket, { client.hasRoom(.inbox, key: $0) }),
             services.beginYield(services.sessions[reading], for: .congestedRange)
         else { return }
         pausedPublishers.add(services.sessions[reading].ref, waitingFor: batch)
@@ -71,11 +71,11 @@ extension PublishRouter {
         services.input.adaptQuantum(deliveriesCaused: services.metrics.deliveriesCaused)
         if canResumeRouteWaiters { services.input.releaseWaitingForRoutes() }
         if pausedPublishers.waitForRanges {
-            pausedPublishers.removeWithRoom(in: services.client) { services.input.waitForTurn($0) }
+            pausedPublishers.removeWithRoom(in: client) { services.input.waitForTurn($0) }
         }
         if !services.input.mail.isEmpty {
             let resumed = services.input.mail.review(now: services.now) {
-                services.port.mailInTransit(to: $0) &+ services.sendBuffer.block(to: $0).bytes.count
+                services.port.mailInTransit(to: $0) &+ sendBuffer.block(to: $0).bytes.count
             }
             for publisher in resumed { services.input.waitForTurn(publisher) }
         }

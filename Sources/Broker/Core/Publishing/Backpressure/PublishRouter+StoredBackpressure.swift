@@ -22,7 +22,7 @@ extension PublishRouter {
         return InsertTerms(
             limits: services.tenants.queuePolicy(tenant).storedLimits,
             backlogBytesMax: allowance.queueBytesMax,
-            tenantLevel: allowance.level(in: services.sendBuffer.versions.active))
+            tenantLevel: allowance.level(in: sendBuffer.versions.active))
     }
 
     /// The insert terms for a published message.
@@ -31,7 +31,7 @@ extension PublishRouter {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
-        let version = services.sendBuffer.versions.active
+        let version = sendBuffer.versions.active
         if version.growsQueues { services.tenants.queuePolicy(tenant).allowGrowth(&terms) }
         if progress.hasSpace == false, terms.tenantLevel == .withinLimit,
             version.carriesStorageLevels
@@ -51,12 +51,12 @@ extension PublishRouter {
     /// Leaves only the tenant's quota and its share of the budget in force.
     @inline(never)
     private func ignoreFreeSpace(in terms: inout InsertTerms, _ tenant: TenantSlot) {
-        let budget = services.nodeLoad.queueSpace(services.limits).budget
+        let budget = nodeLoad.queueSpace(services.limits).budget
         let space = NodeLoad.QueueSpace(
-            budget: budget, left: budget - max(services.nodeLoad.queuedBytes, 0))
+            budget: budget, left: budget - max(nodeLoad.queuedBytes, 0))
         let allowance = services.tenants.backlogAllowance(tenant, space)
         terms.backlogBytesMax = allowance.queueBytesMax
-        terms.tenantLevel = allowance.level(in: services.sendBuffer.versions.active)
+        terms.tenantLevel = allowance.level(in: sendBuffer.versions.active)
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
@@ -131,7 +131,7 @@ extension PublishRouter {
         let allowance = services.backlogAllowance(tenant.flatMap { services.tenants.slot(of: $0) })
         let query = ProgressQuery(
             session: name, backlogBytesMax: allowance.queueBytesMax,
-            tenantLevel: allowance.level(in: services.sendBuffer.versions.active), timeout: timeout)
+            tenantLevel: allowance.level(in: sendBuffer.versions.active), timeout: timeout)
         return services.sendQuery(
             .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }

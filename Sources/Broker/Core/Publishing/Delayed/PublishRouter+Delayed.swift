@@ -47,7 +47,7 @@ extension PublishRouter {
                     let command = delayed.command(
                         for: &$0, of: accessChecker.storedIdentity(session),
                         on: services.address.node,
-                        version: services.sendBuffer.versions.active)
+                        version: sendBuffer.versions.active)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored
@@ -65,9 +65,9 @@ extension PublishRouter {
     func admitsDelayed(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin)
         -> Bool
     {
-        if !services.sendBuffer.versions.active.hasDelayedMessages {
+        if !sendBuffer.versions.active.hasDelayedMessages {
             dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
-        } else if services.nodeLoad.isDiskFull {
+        } else if nodeLoad.isDiskFull {
             dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)
         } else if !services.mayGrow(tenant) {
             dropDelayed(command.envelope, tenant, .memoryPressure, .memoryShare)

@@ -29,7 +29,7 @@ extension PublishRouter {
             progress.topicHash = BucketHash.hash(message.topicName)
         }
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
-        let isDiskFull = mayStore && services.nodeLoad.isDiskFull
+        let isDiskFull = mayStore && nodeLoad.isDiskFull
         if isDiskFull {
             if refusesToStore(&message, plan, origin) { return }
             progress.reserve = services.takeReserve(for: message, plan, origin)
@@ -86,7 +86,7 @@ extension PublishRouter {
     ) {
         task.holdsLane =
             isTracked && plan.groups.count > 1
-            && plan.groupsMayShareMember(in: services.sendBuffer.versions.active)
+            && plan.groupsMayShareMember(in: sendBuffer.versions.active)
         if isQueued { task.holdsLane = true }
         if !task.holdsLane { outboxFannedOut(task) }
     }
@@ -205,7 +205,7 @@ extension PublishRouter {
         var flags: DeliveryFlags = source == nil ? [] : .hasSource
         if message.series != 0,
             address.node == self.services.address.node
-                || services.sendBuffer.versions.active.carriesSeries
+                || sendBuffer.versions.active.carriesSeries
         {
             flags.insert(.hasSeries)
         }
@@ -226,7 +226,7 @@ extension PublishRouter {
         _ write: (inout ByteWriter) -> Void
     ) {
         services.metrics.deliveriesSent &+= UInt64(count)
-        let block = services.sendBuffer.block(to: address)
+        let block = sendBuffer.block(to: address)
         let start = block.bytes.count
         block.bytes.append(bigEndian: UInt32(0))
         block.bytes.append(MessageKind.delivery.rawValue)
@@ -374,7 +374,7 @@ extension PublishRouter {
     /// reached their sessions' queues.
     func sendDeliveryDone() {
         awaited.forEachReceived { position, count in
-            services.sendBuffer.send(.deliveryDone, to: position) { $0.append(bigEndian: count) }
+            sendBuffer.send(.deliveryDone, to: position) { $0.append(bigEndian: count) }
         }
     }
 
@@ -442,10 +442,10 @@ extension PublishRouter {
         let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
         services.metrics.deliveriesLost &+= UInt64(
             lost.count { $0.tracker != departures.roundTracker })
-        for block in services.sendBuffer.blocks where block.address.node == node {
+        for block in sendBuffer.blocks where block.address.node == node {
             block.hasDeliveries = false
         }
-        services.client.unlogged.forget(node, now: services.now)
+        client.unlogged.forget(node, now: services.now)
         groupOrder.forgetMembers(of: node)
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }

@@ -213,7 +213,7 @@ extension PublishRouter {
         case .nobody: break
         case .publish(let tracker): fanOutLegDone(tracker)
         case .worker(let address, let number):
-            services.sendBuffer.send(.deliveryFinished, to: address) {
+            sendBuffer.send(.deliveryFinished, to: address) {
                 $0.append(bigEndian: number)
             }
         }
@@ -265,10 +265,10 @@ extension PublishRouter {
     /// ```
     func deferResponse(to sender: WorkerAddress) -> FanOutEnd {
         if let count = awaited.takeReceived(from: sender) {
-            services.sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
+            sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
         }
         let number = deferred.nextNumber()
-        services.sendBuffer.send(.deliveryDeferred, to: sender) { $0.append(bigEndian: number) }
+        sendBuffer.send(.deliveryDeferred, to: sender) { $0.append(bigEndian: number) }
         return .worker(sender, number: number)
     }
 

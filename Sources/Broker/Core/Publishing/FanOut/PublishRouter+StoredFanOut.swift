@@ -17,7 +17,7 @@ extension PublishRouter {
     /// Returns false if no large message was being committed.
     func reviewCommitting() -> Bool {
         guard fanOuts.stored.hasCommitting else { return false }
-        fanOuts.stored.reviewCommitting(services.client, now: services.now)
+        fanOuts.stored.reviewCommitting(client, now: services.now)
         return true
     }
 
@@ -53,20 +53,20 @@ extension PublishRouter {
             }
             guard SinkQueueID.takes(id, topic: message.topicName, publisher: message.publisher)
             else { continue }
-            guard progress.waits || !services.nodeLoad.isDiskFull else {
+            guard progress.waits || !nodeLoad.isDiskFull else {
                 dropBeforeReceivers(.diskFull, message, 1)
                 continue
             }
             services.metrics.storedOut &+= 1
-            services.inserts.begin(
+            inserts.begin(
                 tenant: services.tenants.name(of: message.tenant),
                 source: progress.origin.outboxSource,
                 expiry: message.remainingSeconds(services.messageTime),
                 terms: insertTerms(message.tenant, progress)
                     .forSink(
                         receiver, canHoldPublisher: progress.origin.canBeHeld(services.sessions)))
-            services.inserts.add(receiver, DeliveryOptions(qos: 1), message, by: services.client)
-            services.inserts.forEach {
+            inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
+            inserts.forEach {
                 propose($0, message.tenant, &progress, returning: nil, round: nil)
             }
         }
@@ -83,7 +83,7 @@ extension PublishRouter {
     private func hasSpace(for message: borrowing Message, _ receivers: Int) -> Bool {
         let slice = fanOuts.stored.slice(payloadBytes: message.payload.count)
         let commands =
-            services.client.map[.inbox].count * (receivers / slice + 1) + receivers
+            client.map[.inbox].count * (receivers / slice + 1) + receivers
             / InboxLimits.receiversPerCommandMax
         return services.backlogAllowance(message.tenant).fits(
             size: message.recordSize, receivers: receivers, commands: commands)
@@ -103,7 +103,7 @@ extension PublishRouter {
         let routes = plan.stored.count
         let isLarge =
             fanOuts.stored.isLarge(
-                size: size, routes: routes, ranges: services.client.map[.inbox].count)
+                size: size, routes: routes, ranges: client.map[.inbox].count)
             && services.isLogged(message, progress)
         let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
         guard
@@ -196,7 +196,7 @@ extension PublishRouter {
                 sliceSize, of: &task.receivers, into: &list, &message, &task.progress)
             task.isLastSlice = count < sliceSize
             task.steps = InsertSteps(
-                list, tenant: services.tenants.nameBytes(of: message.tenant), services.client)
+                list, tenant: services.tenants.nameBytes(of: message.tenant), client)
             task.queueBytesMax = services.backlogAllowance(message.tenant).queueBytesMax
         }
         let step = task.steps.take(fanOuts.stored.commandsPerStep(size: task.record.count))

@@ -50,7 +50,7 @@ extension PublishRouter {
         round: GroupDiversion.Round?
     ) {
         let isLogged = services.isLogged(message, progress)
-        services.inserts.begin(
+        inserts.begin(
             tenant: services.tenants.name(of: message.tenant), source: source,
             expiry: message.remainingSeconds(services.messageTime), terms: terms,
             omitsRecord: isLogged && message.payload.count >= WorkerLimits.keptBatchBytesMax)
@@ -67,9 +67,9 @@ extension PublishRouter {
                 qos: min(message.qos, receiver.maximumQoS).rawValue,
                 retain: receiver.retainAsPublished && message.retain,
                 queuesQoS0: tenant.pointee.settings.queueQoS0Offline)
-            services.inserts.add(receiver, options, message, by: services.client)
+            inserts.add(receiver, options, message, by: client)
         }
-        services.inserts.forEach { batch in
+        inserts.forEach { batch in
             if isLogged {
                 propose(batch, message.tenant, &progress, returning: returned, round: round) {
                     message.appendRecord(into: &$0)
@@ -128,15 +128,15 @@ extension PublishRouter {
     /// session is online and drops it otherwise.
     private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
         let stream =
-            !services.sendBuffer.versions.active.streamsUnloggedMessages
+            !sendBuffer.versions.active.streamsUnloggedMessages
             ? nil
             : InboxKeys.withRoutingKey(batch.bucket) {
-                services.client.stream(at: $0, services.sendBuffer, now: services.now)
+                client.stream(at: $0, sendBuffer, now: services.now)
             }
         var leader = stream?.destination
         if stream == nil {
             leader = InboxKeys.withRoutingKey(batch.bucket) {
-                services.client.leader(.inbox, key: $0)
+                client.leader(.inbox, key: $0)
             }
         }
         let tenant = message.tenant.index
@@ -145,19 +145,19 @@ extension PublishRouter {
         }
         let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
             if let stream {
-                return services.client.unlogged.send(
-                    batch.encoder.bytes, key: key, on: stream, tenant: tenant, services.sendBuffer,
+                return client.unlogged.send(
+                    batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer,
                     now: services.now)
             }
-            return services.client.send(
-                .inboxUnlogged, .inbox, key: key, sendBuffer: services.sendBuffer
+            return client.send(
+                .inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer
             ) {
                 $0.append(batch.encoder.bytes)
             }
         }
         if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
         guard let leader else { return }
-        let block = services.sendBuffer.block(to: leader)
+        let block = sendBuffer.block(to: leader)
         block.uncheckedBytesLeft &-= batch.encoder.bytes.count
         if block.uncheckedBytesLeft < 0 {
             services.pauseIfMailBehind(block, size: batch.encoder.bytes.count)
@@ -166,7 +166,7 @@ extension PublishRouter {
 
     /// Sends held QoS 0 messages to their new leaders, and counts those that had to be dropped.
     func reviewUnlogged() {
-        for bytes in services.client.reviewUnlogged(services.sendBuffer, now: services.now) {
+        for bytes in client.reviewUnlogged(sendBuffer, now: services.now) {
             guard case .insert(let command)? = InboxCommand.decode(bytes) else { continue }
             for one in command.messages where one.record.withRawSpan({ Message.isRecord($0) }) {
                 one.record.withUnsafeBytes { record in

@@ -14,7 +14,7 @@ extension PublishRouter {
     ) -> Bool {
         let isAccepted = services.submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
-                services.client.propose(
+                client.propose(
                     .inbox, key: key, token: token, now: services.now,
                     mayExceedLimits: mayExceedLimits
                 ) { batch.write(into: &$0, writeRecord) }

@@ -39,7 +39,7 @@ extension PublishRouter {
     ) -> Bool {
         var first: InsertTask?
         let hasJoined = InboxKeys.withRoutingKey(batch.bucket) { key in
-            services.client.extendLastCommand(.inbox, key: key, now: services.now) {
+            client.extendLastCommand(.inbox, key: key, now: services.now) {
                 token, offset, bytes in
                 guard case .insert(let task) = services.operations.operation(token),
                     task.isJoinable,

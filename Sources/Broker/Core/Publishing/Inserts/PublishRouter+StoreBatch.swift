@@ -19,7 +19,7 @@ extension PublishRouter {
         let isPartitioned = QueueRole(id).isPartitioned
         guard run.first.qos != .atMostOnce, plan.ownTokens.isEmpty, plan.addresses.isEmpty,
             plan.groups.isEmpty, !isPartitioned || SinkQueueID.isOnlyPartition(id),
-            !services.isolation.plans.isObserving, !services.nodeLoad.isDiskFull,
+            !services.isolation.plans.isObserving, !nodeLoad.isDiskFull,
             fanOuts.stored.isEmpty,
             record.pointee.settings.persistentFanoutMax > 0,
             record.pointee.settings.persistentFanoutBytesMax >= WorkerLimits.sharedPayloadMin,
@@ -42,9 +42,9 @@ extension PublishRouter {
         }
         withCommonMessage(bytes, session) { common in
             var first = packets.removeFirst(like: common)
-            services.inserts.following = packets
+            inserts.following = packets
             let receiverCount = storeNext(.max, of: &receivers, &first, &progress)
-            services.inserts.following = nil
+            inserts.following = nil
             services.metrics.storedOut &+= UInt64(
                 (isPartitioned ? 1 : receiverCount) * packets.count)
         }

@@ -40,7 +40,7 @@ extension PublishRouter {
         case .sessions(let worker, let tokens, let sample):
             guard !services.cluster.isLost(worker.node) else { return }
             IsolationMessage.probe(plan: entry.id, tokens: tokens, sample)
-                .send(from: services.address, to: worker, services.sendBuffer)
+                .send(from: services.address, to: worker, sendBuffer)
         case .queue(let clientID, let place):
             let name = SessionName(
                 tenant: services.tenants.name(of: entry.tenant), clientID: clientID)
@@ -67,7 +67,7 @@ extension PublishRouter {
         for (worker, tokens) in entry.suspects(own: services.address, names)
         where !services.cluster.isLost(worker.node) {
             IsolationMessage.charge(tokens: tokens, hasBudget: true)
-                .send(from: services.address, to: worker, services.sendBuffer)
+                .send(from: services.address, to: worker, sendBuffer)
         }
         entry.keepQueues { storedBackpressure[$0] != nil }
         for queue in entry.queues.compactMap({ storedBackpressure[$0] })
@@ -116,10 +116,10 @@ extension PublishRouter {
             let message = IsolationMessage.balance(
                 tenant.pointee.name, subscriber: key.hash, balance)
             for node in [services.address.node]
-                + services.host.nodeRegistry.alive.filter({ $0 != services.address.node })
+                + host.nodeRegistry.alive.filter({ $0 != services.address.node })
             {
                 let worker = WorkerAddress(node: node, worker: WorkerIndex(0))
-                message.send(from: services.address, to: worker, services.sendBuffer)
+                message.send(from: services.address, to: worker, sendBuffer)
             }
             return balance
         }
@@ -187,7 +187,7 @@ extension PublishRouter {
             // Only the session's worker knows whether the rules discard what its queue receives.
             guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
                 owner.node == services.address.node
-                    || services.sendBuffer.versions.active.exchangesIsolation
+                    || sendBuffer.versions.active.exchangesIsolation
             else { return recordWitness(id, at: place) }
             let key = SubscriberKey(entry.tenant, clientID: session.clientID)
             let topics = entry.topics(at: place, now: services.now)
@@ -197,7 +197,7 @@ extension PublishRouter {
                 plan: id, place: UInt32(clamping: place.position),
                 services.tenants[entry.tenant].pointee.name,
                 subscriber: key.hash, topics: topics
-            ).send(from: services.address, to: owner, services.sendBuffer)
+            ).send(from: services.address, to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal
             let isEssential = user.map {
@@ -225,13 +225,13 @@ extension PublishRouter {
                     tokens, sample, services.filters, services.sessions, now: services.now)
             else { return }
             IsolationMessage.keepsUp(plan: plan, place: nil)
-                .send(from: services.address, to: sender, services.sendBuffer)
+                .send(from: services.address, to: sender, sendBuffer)
         case .confirm(let plan, let place, let name, let subscriber, let topics):
             guard let tenant = services.tenants.slot(of: name) else { return }
             let key = SubscriberKey(tenant: tenant, hash: subscriber)
             guard !services.isolation.isDenied(topics, to: key, now: services.now) else { return }
             IsolationMessage.keepsUp(plan: plan, place: place)
-                .send(from: services.address, to: sender, services.sendBuffer)
+                .send(from: services.address, to: sender, sendBuffer)
         case .keepsUp(let plan, let position):
             let place = position.map { DelayedPlan.Place(position: Int($0)) }
             recordWitness(plan, at: place)
@@ -242,10 +242,10 @@ extension PublishRouter {
                 services.isolation.budgets.merge(balance, of: key, now: services.now)
             }
             guard services.address.worker == WorkerIndex(0) else { return }
-            for number in 1..<max(services.host.workers, 1) {
+            for number in 1..<max(host.workers, 1) {
                 let worker = WorkerAddress(
                     node: services.address.node, worker: WorkerIndex(UInt16(number)))
-                message.send(from: services.address, to: worker, services.sendBuffer)
+                message.send(from: services.address, to: worker, sendBuffer)
             }
         }
     }

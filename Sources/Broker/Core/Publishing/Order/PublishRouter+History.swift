@@ -31,7 +31,7 @@ extension PublishRouter {
             case .routing:
                 if hasUnroutedPublishes(task.publisher) { return departures.waitForRoutes(task) }
             case .abandoned:
-                if services.client.hasAbandonedCommands(.retain) {
+                if client.hasAbandonedCommands(.retain) {
                     return departures.waitForAbandoned(task)
                 }
             case .inserts:
@@ -64,11 +64,11 @@ extension PublishRouter {
 
     /// Called at the end of a turn.
     func advanceDepartures() {
-        for task in departures.takeCommitted(services.client) { departed(task, isDone: true) }
+        for task in departures.takeCommitted(client) { departed(task, isDone: true) }
         while true {
             if departures.needsRound { beginRound() }
             guard let tracker = departures.roundTracker,
-                trackers[tracker].pointee.remaining == 1 && !services.client.unlogged.isConfirming
+                trackers[tracker].pointee.remaining == 1 && !client.unlogged.isConfirming
                     || departures.nextDeadline <= services.now
             else { return }
             fanOutLegDone(tracker)
@@ -82,9 +82,9 @@ extension PublishRouter {
         let timeout =
             services.isDraining ? WorkerLimits.drainRoundTimeout : WorkerLimits.roundTimeout
         departures.beginRound(track(&progress), until: services.now + timeout)
-        services.client.unlogged.requestConfirmation(services.sendBuffer)
+        client.unlogged.requestConfirmation(sendBuffer)
         let nobody = UnsafeBufferPointer<UInt64>(start: nil, count: 0)
-        for block in services.sendBuffer.blocks where block.hasDeliveries {
+        for block in sendBuffer.blocks where block.hasDeliveries {
             if !services.cluster.isLost(block.address.node) {
                 sendDelivery(nobody, to: block.address, flags: [], count: 1, &progress) {
                     MessageRecord.appendPlaceholder(into: &$0)
@@ -107,7 +107,7 @@ extension PublishRouter {
         let name = services.sessionName(session)
         let query = InboxQuery.outboxOutcome(name, packetID: OutboxOutcome.willPacketID)
         let isSent =
-            services.client.canRetryQuery
+            client.canRetryQuery
             && services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .earlierWill(session.ref), query.encoded)
         if !isSent { handleEarlierWill(nil, session) }

@@ -126,7 +126,7 @@ extension PublishRouter {
     func failure(of outcome: PublishOutcome, _ tenant: TenantSlot? = nil) -> DropReason? {
         guard outcome.isRepeatedByClient else { return nil }
         guard outcome.reasonCode == .quotaExceeded else { return .storeError }
-        if services.nodeLoad.isDiskFull { return .diskFull }
+        if nodeLoad.isDiskFull { return .diskFull }
         let stopped = tenant.map { services.tenants[$0].pointee.account.stopped }
         return stopped?.contains(.broadcasts) == true ? .memoryPressure : .overflow
     }

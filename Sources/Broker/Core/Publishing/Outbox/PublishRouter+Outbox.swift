@@ -55,7 +55,7 @@ extension PublishRouter {
     }
 
     func isOutboxHome(_ publisher: SessionName) -> Bool {
-        services.host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
+        host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
     }
 
     private func startOutbox(_ ready: OutboxReadyMessage) {
@@ -79,8 +79,8 @@ extension PublishRouter {
         }
         // The message is acknowledged and stored, so it waits for space instead of being dropped. A
         // will must not wait, because the publishes of its client's next connection follow it.
-        if !ready.isWill, services.nodeLoad.isDiskFull,
-            services.nodeLoad.reserve.isSpent || !services.backlogAllowance(tenant).admitsEveryQueue
+        if !ready.isWill, nodeLoad.isDiskFull,
+            nodeLoad.reserve.isSpent || !services.backlogAllowance(tenant).admitsEveryQueue
         {
             return putBack(task)
         }
@@ -90,7 +90,7 @@ extension PublishRouter {
         let will = ready.isWill ? MessageEnvelope(ready.record) : nil
         if will?.hasIdentity == true, !services.port.hasCurrentAccessRules { return putBack(task) }
         if let node = will?.node,
-            !wills.announceFence(of: node, ready.willCause, services.host, services.sendBuffer)
+            !wills.announceFence(of: node, ready.willCause, host, sendBuffer)
         {
             return putBack(task)
         }
@@ -98,10 +98,10 @@ extension PublishRouter {
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)
             if let will {
-                if services.sendBuffer.versions.active.storesWillContext {
+                if sendBuffer.versions.active.storesWillContext {
                     // The stored will has the time of its CONNECT.
                     let end = wills.endTime(
-                        on: will.node, ready.willCause, services.host, now: services.messageTime)
+                        on: will.node, ready.willCause, host, now: services.messageTime)
                     task.connectionEndedAt = max(end, message.publishedAt)
                 }
                 message.publishedAt = services.messageTime
@@ -208,7 +208,7 @@ extension PublishRouter {
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
             ], isQueueFull: task.isQueueFull,
-            origin: services.sendBuffer.versions.active.namesOutboxOrigins
+            origin: sendBuffer.versions.active.namesOutboxOrigins
                 ? task.source.origin : nil)
         let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
@@ -226,10 +226,10 @@ extension PublishRouter {
 
     /// Until the node registry arrives, a process that has started assumes the oldest version.
     var knowsActiveVersion: Bool {
-        if services.sendBuffer.versions.active == services.sendBuffer.versions.supported.newest {
+        if sendBuffer.versions.active == sendBuffer.versions.supported.newest {
             return true
         }
-        if services.options.isClustered { return services.host.isKnown }
-        return services.options.versions == nil || services.host.nodeRegistry.activeVersion != nil
+        if services.options.isClustered { return host.isKnown }
+        return services.options.versions == nil || host.nodeRegistry.activeVersion != nil
     }
 }

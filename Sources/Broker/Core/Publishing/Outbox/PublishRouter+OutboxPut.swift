@@ -10,7 +10,7 @@ extension PublishRouter {
         _ record: [UInt8], _ packet: PublishPacket, _ fingerprint: MessageFingerprint,
         serial: UInt32, _ session: SessionHandle
     ) {
-        if services.nodeLoad.isDiskFull {
+        if nodeLoad.isDiskFull {
             return finishPublish(serial, .refused(.quotaExceeded), session)
         }
         let name = services.sessionName(session)
@@ -24,7 +24,7 @@ extension PublishRouter {
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     packetID: packet.packetID, record: record,
-                    fingerprint: services.sendBuffer.versions.active.hasFingerprints
+                    fingerprint: sendBuffer.versions.active.hasFingerprints
                         ? fingerprint : .unknown)
             ], options: options)
         let accepted = services.propose(

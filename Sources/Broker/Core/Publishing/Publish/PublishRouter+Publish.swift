@@ -432,7 +432,7 @@ extension PublishRouter {
         case .success: services.callUp { $0.respondToAdmin(ticket, .published(.delivered)) }
         case .noMatchingSubscribers:
             services.callUp { $0.respondToAdmin(ticket, .published(.noMatchingSubscribers)) }
-        case .refused(.quotaExceeded) where services.nodeLoad.isDiskFull:
+        case .refused(.quotaExceeded) where nodeLoad.isDiskFull:
             services.callUp { $0.respondToAdmin(ticket, .refused(.storageFull)) }
         case .queueFull where ConnectorTicket.matches(ticket):
             // A source that retried for an ordinary subscriber would repeat it for all others.

@@ -34,9 +34,9 @@ extension PublishRouter {
             will = WillCondition(
                 publisherHash: message.publisherHash, endedAt: endedAt,
                 dispatchedAt: message.publishedAt)
-        } else if services.host.isClustered, source == nil, let reading = services.input.reading,
+        } else if host.isClustered, source == nil, let reading = services.input.reading,
             services.sessions.wills.isRetained(on: topic, by: services.sessions[reading]),
-            services.sendBuffer.versions.active.ordersRetainedWills
+            sendBuffer.versions.active.ordersRetainedWills
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
         }
@@ -44,7 +44,7 @@ extension PublishRouter {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
             let isStatistic = ReservedTopics.isBrokerStatistic(topic)
-            if services.nodeLoad.isDiskFull,
+            if nodeLoad.isDiskFull,
                 !services.mayRetainOnFullDisk(task, isStatistic: isStatistic)
             {
                 return retainRefused(task, .diskFull)
@@ -192,7 +192,7 @@ extension PublishRouter {
         let query = InboxQuery.pendingWills(
             tenant: services.tenants.name(of: task.tenant), bucket: bucket)
         let isSent =
-            services.client.canRetryQuery
+            client.canRetryQuery
             && services.sendQuery(
                 .inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
         if !isSent { services.retryLater(.replacedWill(task)) }
@@ -207,7 +207,7 @@ extension PublishRouter {
             + WorkerLimits.promptWillMilliseconds
         // A partition closes connections whose clients return at once.
         let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
-        let isFailover = services.host.clusterView.outside.contains { $0 == node }
+        let isFailover = host.clusterView.outside.contains { $0 == node }
         guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
             return endCommit(task, isRouted: true)
         }

@@ -5,17 +5,17 @@ import KV
 /// `RangeHost+CacheLeases`. A worker without them still routes, with a query for every publish.
 extension PublishRouter {
     func renewCacheLeases() {
-        guard services.client.queriesLeadersForRoutes,
+        guard client.queriesLeadersForRoutes,
             routing.shouldRenewLeases(
                 publishCount: services.metrics.publishesIn &+ services.metrics.parked,
                 at: services.now)
         else { return }
-        for range in services.client.map[.dist] {
+        for range in client.map[.dist] {
             guard let leader = range.leader else { continue }
             let request = LeaseRequest(
                 range: range.id, boundaryVersion: range.boundaryVersion, holder: services.address,
                 epoch: services.epoch, number: services.now.nanoseconds, appliedIndex: 0)
-            services.sendBuffer.send(.cacheLeaseRequest, to: leader) { request.encode(into: &$0) }
+            sendBuffer.send(.cacheLeaseRequest, to: leader) { request.encode(into: &$0) }
         }
     }
 
@@ -24,8 +24,8 @@ extension PublishRouter {
             services.metrics.damagedFrames &+= 1
             return
         }
-        guard grant.epoch == services.epoch, services.client.queriesLeadersForRoutes else { return }
-        services.client.grantors.record(grantor, of: grant.range, until: grant.until)
+        guard grant.epoch == services.epoch, client.queriesLeadersForRoutes else { return }
+        client.grantors.record(grantor, of: grant.range, until: grant.until)
         if !routing.record(grant, from: grantor) {
             acknowledgeEntry(grant.index, of: grant.range, to: grantor)
         }
@@ -37,13 +37,13 @@ extension PublishRouter {
             services.metrics.damagedFrames &+= 1
             return
         }
-        if services.client.queriesLeadersForRoutes { routing.record(invalidation, from: grantor) }
+        if client.queriesLeadersForRoutes { routing.record(invalidation, from: grantor) }
         acknowledgeEntry(invalidation.index, of: invalidation.range, to: grantor)
     }
 
     /// Drops the plans from other nodes if their leases have ended, and sets the next check.
     func reviewCacheLeases() {
-        let ranges = services.client.queriesLeadersForRoutes ? routeLease.ranges : nil
+        let ranges = client.queriesLeadersForRoutes ? routeLease.ranges : nil
         routeLease.limitCache(until: routing.reviewLeases(of: ranges, at: services.clock.readTime))
     }
 
@@ -52,6 +52,6 @@ extension PublishRouter {
             range: range, boundaryVersion: 0, holder: services.address, epoch: services.epoch,
             number: 0,
             appliedIndex: index)
-        services.sendBuffer.send(.cacheLeaseRequest, to: grantor) { request.encode(into: &$0) }
+        sendBuffer.send(.cacheLeaseRequest, to: grantor) { request.encode(into: &$0) }
     }
 }

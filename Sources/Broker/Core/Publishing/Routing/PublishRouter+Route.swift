@@ -74,11 +74,11 @@ extension PublishRouter {
         case .miss:
             let name = services.tenants.nameBytes(of: message.tenant)
             if let plan = routing.resolveLocally(
-                message, tenantName: name, services.host, services.client)
+                message, tenantName: name, host, client)
             {
                 return .found(plan)
             }
-            return routing.openQuery(message, services.tenants, services.client).map {
+            return routing.openQuery(message, services.tenants, client).map {
                 .queried($0)
             } ?? .exhausted
         }
@@ -143,7 +143,7 @@ extension PublishRouter {
     func unpark(_ id: QueryID) {
         guard
             let (plan, released) = routing.finish(
-                id, services.tenants, services.client, readTime: services.clock.readTime)
+                id, services.tenants, client, readTime: services.clock.readTime)
         else { return }
         let changes = routing.changes
         for publish in released {

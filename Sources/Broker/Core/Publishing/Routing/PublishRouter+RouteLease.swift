@@ -10,7 +10,7 @@ extension PublishRouter {
     var isLeaseReviewDue: Bool { routeLease.isReviewDue }
 
     var awaitsRepair: Bool {
-        routeLease.gate.isClosed(services.client.map, services.host.nodeRegistry)
+        routeLease.gate.isClosed(client.map, host.nodeRegistry)
     }
 
     /// The review takes place at the end of the mail.
@@ -31,12 +31,12 @@ extension PublishRouter {
     /// needs no lease. It queries the leaders until it again has a leased replica of every `dist`
     /// range, and caches their responses under cache leases.
     func reviewRouteLeases() {
-        if routeLease.isOutdated(services.client) {
-            _ = routeLease.reviewRepair(services.client.map, services.host)
+        if routeLease.isOutdated(client) {
+            _ = routeLease.reviewRepair(client.map, host)
         }
         let queriesLeaders = routeLease.review(
-            services.client, node: services.address.node, readTime: services.clock.readTime)
-        routing.setQueriesLeaders(queriesLeaders, services.client)
+            client, node: services.address.node, readTime: services.clock.readTime)
+        routing.setQueriesLeaders(queriesLeaders, client)
         if services.draining.lacksRoutes, services.now < routeLease.expiresAt {
             setLacksRoutes(false)
         }
@@ -46,8 +46,8 @@ extension PublishRouter {
 
     /// Called when the node registry has changed.
     func reviewRepair() {
-        guard routeLease.reviewRepair(services.client.map, services.host) else { return }
-        if services.host.isClustered { reviewRouteLeases() } else { releaseLeased() }
+        guard routeLease.reviewRepair(client.map, host) else { return }
+        if host.isClustered { reviewRouteLeases() } else { releaseLeased() }
     }
 
     private func releaseLeased() {
@@ -78,7 +78,7 @@ extension PublishRouter {
         for publish in late { giveUp(publish) }
         routeLease.armTimer(&services.timers)
         // The clients gain from moving only if this node is the one that is behind.
-        if !late.isEmpty, services.host.clusterView.lagging == [services.address.node],
+        if !late.isEmpty, host.clusterView.lagging == [services.address.node],
             services.draining.service == .serving
         {
             setLacksRoutes(true)

@@ -17,7 +17,7 @@ extension PublishRouter {
         guard routing.hasNewTopics else { return }
         var exact = TopicBatchList<DistRangeStamp>()
         var wildcards = TopicBatchList<[UInt8]>()
-        while let abandoned = routing.batchNewTopics(&exact, &wildcards, services.client) {
+        while let abandoned = routing.batchNewTopics(&exact, &wildcards, client) {
             giveUp(abandoned)
         }
         for batch in exact.batches where !queryRange(batch) { giveUp(batch) }
@@ -32,7 +32,7 @@ extension PublishRouter {
     private func queryWildcards(_ batch: TopicBatch) -> Bool {
         services.submit(.match(batch)) { token in
             let query = routing.encodeQuery(batch, part: 1)
-            return services.client.queryOverlapping(
+            return client.queryOverlapping(
                 .dist, DistKeys.wildcardBounds(tenant: batch.key), token: token, now: services.now
             ) { $0.append(query) }
         }
@@ -47,7 +47,7 @@ extension PublishRouter {
         for asked in batch.topics {
             let topic = response.nextTopic(result)
             switch routing.receive(
-                topic, of: asked, in: batch, response, completion, result, services.client)
+                topic, of: asked, in: batch, response, completion, result, client)
             {
             case .wait: break
             case .nextPage(let page): if !queryRange(page) { giveUp(asked.id) }

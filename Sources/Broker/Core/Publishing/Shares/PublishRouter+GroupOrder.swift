@@ -40,7 +40,7 @@ extension PublishRouter {
         let notified = RemoteMember(address: sender, token: token.rawValue)
         if isDelivered, share.backlog.exists(session, now: services.now),
             sender.node == services.address.node
-                || services.sendBuffer.versions.active.announcesMemberBacklogs,
+                || sendBuffer.versions.active.announcesMemberBacklogs,
             share.backlog.announce(to: notified)
         {
             announce(.backlogBegan, to: [notified])
@@ -61,7 +61,7 @@ extension PublishRouter {
 
     func announce(_ room: MemberRoom, to workers: [RemoteMember]) {
         for notified in workers where !services.cluster.isLost(notified.address.node) {
-            services.sendBuffer.send(.memberRoom, to: notified.address) { writer in
+            sendBuffer.send(.memberRoom, to: notified.address) { writer in
                 writer.append(bigEndian: notified.token)
                 writer.append(room.rawValue)
             }

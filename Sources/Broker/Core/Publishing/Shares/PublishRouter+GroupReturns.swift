@@ -51,7 +51,7 @@ extension PublishRouter {
         // Without a tag, an ordered group would spread one publisher's messages over its members.
         let isOrdered =
             InboxKeys.isOrderedGroup(task.group.clientID)
-            && services.sendBuffer.versions.active.tagsOrderedMembers
+            && sendBuffer.versions.active.tagsOrderedMembers
         let tag = isOrdered ? MemberTag(keyHash: message.publisherHash) : .none
         storeForGroup(&message, task.group.clientID, origin, &progress, tag: tag)
         return progress.tracker != nil

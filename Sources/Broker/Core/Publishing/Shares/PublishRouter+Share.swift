@@ -41,7 +41,7 @@ extension PublishRouter {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        if origin.mayRepeat(message.qos), services.sendBuffer.versions.active.tagsOrderedMembers {
+        if origin.mayRepeat(message.qos), sendBuffer.versions.active.tagsOrderedMembers {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {
@@ -247,7 +247,7 @@ extension PublishRouter {
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
         var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
-        if services.sendBuffer.versions.active.returnsDeniedMessages {
+        if sendBuffer.versions.active.returnsDeniedMessages {
             identifiers.append(OrderedGroupMark.of(name))
         }
         let receiver = StoredReceiver(
@@ -262,7 +262,7 @@ extension PublishRouter {
         _ progress: inout FanOutProgress, returning returned: GroupReturn? = nil,
         round: GroupDiversion.Round? = nil
     ) {
-        if services.nodeLoad.isDiskFull, services.isDroppedOnFullDisk(message, progress) {
+        if nodeLoad.isDiskFull, services.isDroppedOnFullDisk(message, progress) {
             return dropBeforeReceivers(.diskFull, message, 1)
         }
         store(
@@ -335,9 +335,9 @@ extension PublishRouter {
             // Acknowledge earlier deliveries first, because the sender matches acknowledgements by
             // counting.
             if let count = awaited.takeReceived(from: sender) {
-                services.sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
+                sendBuffer.send(.deliveryDone, to: sender) { $0.append(bigEndian: count) }
             }
-            services.sendBuffer.send(.deliveryReturned, to: sender) {
+            sendBuffer.send(.deliveryReturned, to: sender) {
                 $0.append(bigEndian: UInt16(name.count))
                 $0.append(UnsafeRawBufferPointer(rebasing: bytes[name.range]))
                 $0.append(record)
@@ -393,7 +393,7 @@ extension PublishRouter {
         guard let tenant = services.tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
         let publish = trackers[tracker]
-        if services.nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
+        if nodeLoad.isDiskFull, !publish.pointee.origin.isStored {
             publish.pointee.outcome = .refused(.quotaExceeded)
             return
         }

@@ -64,7 +64,7 @@ extension SubscriptionHandler {
             var join = GroupJoinCommand(group: group, member: member, limits: limits)
             join.isSole =
                 services.tenants.isExclusive(intent.subscription.filter, tenant)
-                && services.sendBuffer.versions.active.hasExclusiveSubscriptions
+                && sendBuffer.versions.active.hasExclusiveSubscriptions
             command = .groupJoin(join)
         }
         task.waiting += 1

@@ -27,7 +27,7 @@ extension SubscriptionHandler {
         // If this node is lost before it sends the retained messages, open intents restart them.
         let awaitsReplays =
             task.isSubscribe && refused.isEmpty
-            && services.sendBuffer.versions.active.keepsReplaysOfLostNodes
+            && sendBuffer.versions.active.keepsReplaysOfLostNodes
         if !awaitsReplays { replayer.completeIntents(task) }
         defer { if task.replaying == 0 { replayer.completeIntents(task) } }
         services.withSession(task.session) { session in
