@@ -1,4 +1,6 @@
-/// A list in which paused connections wait, for `Worker.checkInvariants`.
+/// A list in which paused connections wait. Add one to `pauseOwners` for a new reason with a list.
+/// `Worker.checkInvariants` then checks that each connection with that reason is in the list, and
+/// `Worker.leftovers` that the list empties.
 struct PauseOwner {
     let reason: PauseReasons
     /// What the connections wait for, in the words of a finding.
