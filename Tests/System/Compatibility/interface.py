@@ -1,7 +1,7 @@
 """Checks that the interface of a release still exists, and lists the interface of a new one.
 
 Each file in Interfaces lists one release: its commands, flags, options, routes, statuses, JSON fields and metrics, and
-the targets and variables of its Makefile. Those files never change.
+the targets and variables of its Makefile that build, run or install it. Those files never change.
 """
 
 import functools
@@ -43,6 +43,14 @@ def make_targets():
     return set(re.findall(r"^([a-z-]+):.*\n(?:#.*\n)*\t", make_database(), re.MULTILINE))
 
 
+def product_targets():
+    """The help line of each target that does more than test or measure, by its name."""
+    packaging = (REPOSITORY / "Tests/targets.mk").read_text().split("##@ ")[1]
+    assert packaging.startswith("Building and packaging"), "the sections of Tests/targets.mk have changed"
+    lines = re.findall(r"^([a-z-]+):.*## (.*)", (REPOSITORY / "Makefile").read_text() + packaging, re.MULTILINE)
+    return {name: text for name, text in lines if not re.search(r"test|check|bench|lint|^ci$", name)}
+
+
 def field_paths(value):
     """The key paths of a JSON value. The first item of an array stands for all."""
     value = value[0] if isinstance(value, list) and value else value
@@ -74,7 +82,7 @@ class Interface:
         paths = {entry.split()[1] for entry in earlier if entry.startswith("field ")}
         settings = self.response("/api/v1/tenants/plant")["effectiveSettings"]
         leaves = {name for name in self.options if not any(other.startswith(name + ".") for other in self.options)}
-        helped = re.findall(r"\b([A-Z_]+)=", output("make", "-s", "-C", REPOSITORY, "help-all"))
+        helped = re.findall(r"\b([A-Z_]+)=", " ".join(product_targets().values()))
         return sorted({
             *earlier,
             *self.commands("apus"),
@@ -84,7 +92,7 @@ class Interface:
             *(f"status {method} {path} {code}" for path, item in self.openapi["paths"].items()
               for method in METHODS & {*item} for code in item[method]["responses"]),
             *(f"metric {name}" for name in self.metrics),
-            *(f"target {name}" for name in make_targets()),
+            *(f"target {name}" for name in product_targets()),
             *(f"variable {name}" for name in helped),
         })
 
