@@ -288,9 +288,10 @@ extension RetainedReplayer {
     /// Whether the range of a persistent session's queue has room for replayed messages. Always
     /// true for a transient session.
     private func mayStore(_ session: SessionHandle) -> Bool {
-        !session.pointee.windows.isStored
-            || client.hasRoom(
-                .inbox, key: InboxKeys.routingKey(services.sessionName(session)))
+        guard session.pointee.windows.isStored else { return true }
+        return InboxKeys.withRoutingKey(services.bucket(of: session)) {
+            client.hasRoom(.inbox, key: $0)
+        }
     }
 
     /// Suspends the replay until the client has consumed some messages.

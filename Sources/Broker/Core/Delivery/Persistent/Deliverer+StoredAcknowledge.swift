@@ -110,9 +110,7 @@ extension Deliverer {
     private func holdAcknowledgements(
         _ stored: StoredState, _ session: SessionHandle, _ ref: SessionRef
     ) {
-        let bucket = services.tenants.name(of: session.pointee.tenant).withUnsafeBytes {
-            KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
-        }
+        let bucket = services.bucket(of: session)
         guard
             let range = InboxKeys.withRoutingKey(bucket, { client.range(.inbox, at: $0) })
         else {

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import KV
 
 /// Shorthands for finding a session and for referring to it.
 extension WorkerServices {
@@ -18,5 +19,13 @@ extension WorkerServices {
     func sessionName(_ session: SessionHandle) -> SessionName {
         SessionName(
             tenant: tenants.name(of: session.pointee.tenant), clientID: session.pointee.clientID)
+    }
+
+    /// The bucket of the session's rows in the inbox store. It needs no copy of the names.
+    @inline(__always)
+    func bucket(of session: SessionHandle) -> UInt16 {
+        tenants.name(of: session.pointee.tenant).withUnsafeBytes {
+            KeySchema.bucket(tenant: $0, id: session.pointee.names.clientID)
+        }
     }
 }
