@@ -12,7 +12,7 @@ extension Worker {
             let name = dropped.session.tenant.withRawSpan({ TenantName(bytes: $0) }),
             let tenant = services.tenants.register(name)
         else {
-            metrics.damagedFrames &+= 1
+            services.metrics.damagedFrames &+= 1
             return
         }
         // The reader of a sink's queue is no client, so only its dropped messages are reported.
@@ -89,7 +89,7 @@ extension Worker {
             }
         }
         guard let reason, dropped.count > 0 else {
-            return events.report(event.kind, tenant, build)
+            return services.events.report(event.kind, tenant, build)
         }
         services.countDrop(
             reason, kind: event.kind, tenant, count: Int(dropped.count),

@@ -14,18 +14,16 @@ extension Worker {
     package var isWakeUpReviewDue: Bool { services.isWakeUpReviewDue }
 
     /// Another module would copy the whole reporter to ask `events.isEmpty`.
-    package var hasEvents: Bool { !events.isEmpty }
+    package var hasEvents: Bool { !services.events.isEmpty }
     package var waitsForMailRoom: Bool { services.input.mail.waitsForLoop }
     package var isStarting: Bool {
         get { services.draining.isStarting }
         set { services.draining.isStarting = newValue }
     }
 
-    package var metrics: WorkerMetrics {
-        _read { yield services.metrics }
-        _modify { yield &services.metrics }
-    }
+    package var metrics: WorkerMetrics { services.metrics }
 
+    /// For setting up and for tests. From another module, each access allocates.
     package var events: EventReporter {
         _read { yield services.events }
         _modify { yield &services.events }

@@ -79,7 +79,7 @@ package final class Worker {
         router.catchUpWithRoutes()
         guard services.clock.advance(now: now, wallTime: wallTime) else { return }
         accessChecker.noticeChangedRules()
-        events.history.milliseconds = wallTime.milliseconds
+        services.events.history.milliseconds = wallTime.milliseconds
         if services.output.tracer != nil { services.advanceTracer() }
     }
 
@@ -152,7 +152,7 @@ package final class Worker {
         router.sendDeliveryDone()
         deliverer.flushSinkPushes()
         // An overflow is reported through its session, so that must not be closed yet.
-        if events.hasOverflows { services.reportOverflows() }
+        if services.events.hasOverflows { services.reportOverflows() }
         // Closing a slow consumer frees the acknowledgements that the router sends next.
         if services.cleanBackpressure.hasOverflowed { deliverer.endSlowConsumers() }
         router.endTurn()
