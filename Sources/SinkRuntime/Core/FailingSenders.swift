@@ -4,7 +4,10 @@ import Sinks
 /// The senders whose messages have lately got a handler error. A few are bad devices, and more are
 /// a partial outage.
 ///
-/// Owned by a `RefusalRun`, with at most `countMax` entries.
+/// A *suspect* fails, but is not known to be at fault. Each needs twenty *witnesses*: other
+/// publishers that were accepted meanwhile, each on another topic. An outage adds suspects faster.
+///
+/// Owned by a `RefusalRun`, with at most `countMax` senders and `probesMax` witnesses.
 struct FailingSenders {
     private struct Sender {
         let publisher: [UInt8]
@@ -26,22 +29,30 @@ struct FailingSenders {
     private static let memoryTime = SinkLimits.retryDelayMax * 2
 
     /// More than a round of probes can blame.
-    private static let countMax = SenderSurvey.probesMax / PublisherProbes.acceptancesPerFailure + 2
+    private static let countMax =
+        PublisherProbes.probesMax / PublisherProbes.acceptancesPerFailure + 2
 
     /// The latest failure is last.
     private var senders: [Sender] = []
+    /// Since the oldest suspect began to fail. Both sets have the same size.
+    private var witnesses = (publishers: Set<[UInt8]>(), topics: Set<[UInt8]>())
 
     var isEmpty: Bool { senders.isEmpty }
     var count: Int { senders.count(where: \.isFailing) }
     var countAtFault: Int { senders.count { $0.isFailing && $0.isAtFault } }
-    /// Whether only known bad devices fail.
-    var areAllAtFault: Bool { senders.allSatisfy { $0.isAtFault || !$0.isFailing } }
+    private var suspectCount: Int { senders.count { $0.isFailing && !$0.isAtFault } }
+
+    /// Whether every failing sender is a known bad device, or has its witnesses.
+    var areAllAtFault: Bool {
+        witnesses.publishers.count >= suspectCount * PublisherProbes.acceptancesPerFailure
+    }
 
     func isAtFault(for message: SinkMessage) -> Bool {
         senders.contains { $0.isAtFault && $0.hasSent(message) }
     }
 
     mutating func recordFailure(at offset: Int, in waiting: WaitingMessages, now: Instant) {
+        if suspectCount == 0 { witnesses = ([], []) }
         let message = waiting[offset]
         let isRegular = (offset + 1..<waiting.count).contains {
             waiting[$0].clientID == message.clientID && waiting[$0].topic == message.topic
@@ -57,6 +68,11 @@ struct FailingSenders {
         for index in senders.indices where senders[index].hasSent(message) {
             senders[index].isFailing = false
         }
+        guard witnesses.publishers.count < PublisherProbes.probesMax, suspectCount > 0,
+            !witnesses.topics.contains(message.topic),
+            witnesses.publishers.insert(message.clientID).inserted
+        else { return }
+        witnesses.topics.insert(message.topic)
     }
 
     mutating func blameAll() {

@@ -14,6 +14,8 @@ import Sinks
 struct PublisherProbes {
     /// One failing publisher among this many is no outage.
     static let acceptancesPerFailure = 20
+    /// The most publishers that a round probes. It thus allows 256 bad devices to wait at once.
+    static let probesMax = 5_120
 
     /// The messages before this sequence number have been probed or passed in this round.
     private var cursor: UInt64 = 0
@@ -30,7 +32,7 @@ struct PublisherProbes {
     private var topics: Set<[UInt8]> = []
     private var isPausing = false
     /// Set while the destination is down or has asked for the pause.
-    private var mustPause = false
+    private(set) var mustPause = false
     /// The sequence number of the latest probe that was accepted in this round.
     private(set) var accepted: UInt64?
     /// The latest handler error of this round.
@@ -79,7 +81,7 @@ struct PublisherProbes {
     }
 
     private mutating func advance(in waiting: WaitingMessages) -> Int? {
-        guard probes < SenderSurvey.probesMax else { return nil }
+        guard probes < Self.probesMax else { return nil }
         for offset in waiting.count(before: cursor)..<waiting.count {
             let (topic, publisher) = (waiting[offset].topic, waiting[offset].clientID)
             cursor = waiting.sequence(at: offset)

@@ -6,7 +6,7 @@ import Sinks
 /// While messages are held, `ProbeRounds` looks for one that is accepted. That message ends the
 /// run. It shows that the destination works, so the older ones that are still refused are at fault.
 /// A destination that is half down also accepts some messages, and gives handler errors for the
-/// others. After such an error, `PublisherProbes` therefore tries every waiting publisher.
+/// others. After such an error, `PublisherProbes` therefore tries the other waiting publishers.
 ///
 /// Owned by a `SinkMachine`.
 struct RefusalRun {
@@ -127,13 +127,13 @@ struct RefusalRun {
         }
         if isDue, publisherProbes?.endPause() == true { failing.forgetOld(now: now) }
         publisherProbes?.knownFailures = failing.countAtFault
-        // A known bad device would slow all others if each of its messages needed a whole round.
+        // In a large fleet, a whole round for each bad message would slow all other devices.
         let isKnown = publisherProbes?.accepted != nil && failing.areAllAtFault
         if !isKnown, let offset = publisherProbes?.next(in: waiting) {
             return .single(offset: offset)
         }
-        if let round = publisherProbes, let accepted = round.accepted, !round.isCutShort,
-            failing.count <= round.failuresMax
+        if let round = publisherProbes, let accepted = round.accepted,
+            isKnown && !round.mustPause || !round.isCutShort && failing.count <= round.failuresMax
         {
             failing.blameAll()
             end(blamingBefore: accepted)

@@ -209,6 +209,47 @@ struct FailurePolicyTests {
         #expect(sink.queued.count < 300 && sink.letters.isSubset(of: bad))
     }
 
+    /// 1,000 devices send 100 messages a second for two minutes. Returns the bad messages.
+    private static func runFleet(
+        _ sink: inout ModelSink, taking time: Duration, isBad: (_ number: Int) -> Bool
+    ) -> Set<UInt64> {
+        var bad: Set<UInt64> = []
+        for second in 0..<120 {
+            for number in second * 100..<second * 100 + 100 {
+                let sequence = sink.publish("t/\(number % 1_000)", by: "\(number % 1_000)")
+                if isBad(number) { bad.insert(sequence) }
+            }
+            sink.run(for: .seconds(1), Self.handler(taking: time, failing: bad.contains))
+        }
+        return bad
+    }
+
+    @Test("twenty devices that always fail do not stop a fleet of 1,000", arguments: [1, 50])
+    func manyBadDevicesInFleet(distance: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        let bad = Self.runFleet(&sink, taking: .milliseconds(1)) { number in
+            let device = number % 1_000
+            return device % distance == 0 && device / distance < 20
+        }
+        #expect(sink.queued.count < 1_000 && sink.letters.isSubset(of: bad))
+    }
+
+    @Test("a slow receiver keeps up with a fleet in which another device fails every ten seconds")
+    func rareBadMessagesInFleet() throws {
+        var sink = try ModelSink(destination: Self.http)
+        let bad = Self.runFleet(&sink, taking: .milliseconds(50)) { $0 % 997 == 100 }
+        #expect(sink.queued.count < 1_000 && sink.letters.isSubset(of: bad))
+        #expect(sink.requests < 3_000)
+    }
+
+    @Test("a shard of a large fleet that is down causes no letter", arguments: [2, 4, 10])
+    func partialOutageOfFleet(shards: Int) throws {
+        var sink = try ModelSink(destination: Self.http)
+        _ = Self.runFleet(&sink, taking: .milliseconds(1)) { $0 % shards == 0 }
+        sink.run(for: .seconds(120), Self.handler { _ in false })
+        #expect(sink.letters == [] && sink.queued.isEmpty)
+    }
+
     @Test("devices that share a topic cannot be probed, and cost at most three letters a minute")
     func partialOutageOfSharedTopic() throws {
         var sink = try ModelSink(destination: Self.http)
