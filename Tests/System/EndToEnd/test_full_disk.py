@@ -89,6 +89,13 @@ class FullDiskTests(unittest.TestCase):
         self.expect_survival()
         self.assertEqual(self.node.api("GET", "/retained/state").json["payload"], "u" * WILL_BYTES)
 
+    def test_the_api_replaces_a_value_only_with_qos_0(self) -> None:
+        self.assertLess(self.connect().publish("state", "first", retain=True), 0x80)
+        self.fill_disk()
+        for qos, expected in (1, "first"), (0, "second"):
+            self.node.api("POST", "/publish", {"topic": "state", "qos": qos, "retain": True, "payload": "second"})
+            self.assertEqual(self.node.api("GET", "/retained/state").json["payload"], expected)
+
     def test_deletions_go_on(self) -> None:
         self.fill_disk()
         cleaner = self.connect()

@@ -45,7 +45,7 @@ extension PublishRouter {
         } else {
             let isStatistic = ReservedTopics.isBrokerStatistic(topic)
             if nodeLoad.isDiskFull,
-                !services.mayRetainOnFullDisk(task, isStatistic: isStatistic)
+                !services.mayRetainOnFullDisk(task, message.qos, isStatistic: isStatistic)
             {
                 return retainRefused(task, .diskFull)
             }
@@ -247,7 +247,8 @@ extension PublishRouter {
         case .none: endCommit(task, isRouted: true)
         // A source would repeat the message for as long as the quota lasts, and send no other.
         case .outbox where isRefused, .group where isRefused,
-            .admin where reason == .retainRefused && task.origin.isConnector:
+            .admin where reason == .retainRefused && task.origin.isConnector,
+            .admin where isRefused && message.qos == .atMostOnce && task.origin.isConnector:
             endCommit(task, isRouted: true)
         case .outbox, .session, .batch, .group, .admin:
             finish(

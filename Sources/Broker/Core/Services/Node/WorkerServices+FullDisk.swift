@@ -18,6 +18,10 @@ extension WorkerServices {
     {
         let bytes = (plan.stored.count + plan.groups.count) * message.recordSize
         switch origin {
+        // A source or the API may go on replacing values, so their copies need the same bound.
+        case .admin where message.qos == .atMostOnce:
+            guard isTooLateToRefuse(message) else { return .unused }
+            return nodeLoad.reserve.takeReplacementSpace(bytes) ? .granted : .unused
         // Few are between their commit and their routes when the disk becomes full.
         case .session, .batch, .admin: return isTooLateToRefuse(message) ? .granted : .unused
         // A will can neither wait nor be repeated.
@@ -44,7 +48,7 @@ extension WorkerServices {
     /// Whether a retained message may be committed. Sets `RetainTask.isOnFullDisk` if it may only
     /// replace another.
     @inline(never)
-    func mayRetainOnFullDisk(_ task: RetainTask, isStatistic: Bool) -> Bool {
+    func mayRetainOnFullDisk(_ task: RetainTask, _ qos: QoS, isStatistic: Bool) -> Bool {
         let (reserve, size) = (nodeLoad.reserve, task.record.count)
         if task.isWill { return reserve.takeMessageSpace(size) || reserve.takeWillSpace(size) }
         if task.origin.isStored {
@@ -55,10 +59,8 @@ extension WorkerServices {
         // The node's own statistics never reach the disk.
         if isStatistic { return true }
         // A replaced value must not be served [MQTT-3.3.1-7]. But an acknowledgement would promise
-        // the message to persistent sessions, so a publisher that can be refused must repeat it.
-        guard case .none = task.origin, size <= WorkerLimits.resumedWillBytesMax else {
-            return false
-        }
+        // the message to persistent sessions, so a publisher with QoS 1 or 2 must repeat it.
+        guard qos == .atMostOnce, size <= WorkerLimits.resumedWillBytesMax else { return false }
         return reserve.takeReplacementSpace(size)
     }
 
