@@ -19,6 +19,8 @@ struct FailingSenders {
         var isFailing = true
         /// Whether it has failed while nearly all other senders were accepted.
         var isAtFault = false
+        /// Whether it had its witnesses then. Otherwise too few publishers were waiting.
+        var hadWitnesses = false
 
         func hasSent(_ message: SinkMessage) -> Bool {
             message.clientID == publisher || message.topic == topic
@@ -38,7 +40,8 @@ struct FailingSenders {
     private var witnesses = (publishers: Set<[UInt8]>(), topics: Set<[UInt8]>())
 
     var isEmpty: Bool { senders.isEmpty }
-    var count: Int { senders.count(where: \.isFailing) }
+    /// Those that could belong to a partial outage.
+    var count: Int { senders.count { $0.isFailing && !$0.hadWitnesses } }
     var countAtFault: Int { senders.count { $0.isFailing && $0.isAtFault } }
     private var suspectCount: Int { senders.count { $0.isFailing && !$0.isAtFault } }
 
@@ -59,7 +62,8 @@ struct FailingSenders {
         }
         let sender = Sender(
             publisher: message.clientID, topic: isRegular ? nil : message.topic, failedAt: now,
-            isAtFault: isAtFault(for: message))
+            isAtFault: isAtFault(for: message),
+            hadWitnesses: senders.contains { $0.hadWitnesses && $0.hasSent(message) })
         senders = senders.filter { !$0.hasSent(message) }.suffix(Self.countMax - 1)
         senders.append(sender)
     }
@@ -76,8 +80,10 @@ struct FailingSenders {
     }
 
     mutating func blameAll() {
-        for index in senders.indices where senders[index].isFailing {
+        let hasWitnesses = areAllAtFault
+        for index in senders.indices where senders[index].isFailing && !senders[index].isAtFault {
             senders[index].isAtFault = true
+            senders[index].hadWitnesses = hasWitnesses
         }
     }
 

@@ -42,12 +42,13 @@ struct PublisherProbes {
 
     /// The most failing publishers that count as bad devices. A large fleet has more than a few.
     var failuresMax: Int {
-        let fleet = max(acceptances, candidates ?? 0)
-        return max(SenderSurvey.fewSenders, knownFailures, fleet / Self.acceptancesPerFailure)
+        max(SenderSurvey.fewSenders, max(acceptances, candidates ?? 0) / Self.acceptancesPerFailure)
     }
 
+    private var hasTooManyFailures: Bool { failures > max(failuresMax, knownFailures) }
+
     /// Whether the round has ended before every publisher had its probe.
-    var isCutShort: Bool { mustPause || failures > failuresMax }
+    var isCutShort: Bool { mustPause || hasTooManyFailures }
 
     /// Returns whether a new round has begun. Call it when the last pause is over.
     mutating func endPause() -> Bool {
