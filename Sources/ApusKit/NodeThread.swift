@@ -47,7 +47,8 @@ struct NodeThread {
         }
         addExtensions(to: &assembly.options, assembly.access)
         let sinks = SinkEnvironment(
-            assembly.adminGateway, assembly.environment, configuration.sinks
+            assembly.adminGateway, assembly.environment, configuration.sinks,
+            memoryLimit: { [limits = assembly.options.limits] in limits.current.memory }
         ) {
             [connectors = embedded.connectors] definition, context throws(ConnectorFailure) in
             try CustomSinkConnector(definition, context, among: connectors)

@@ -10,8 +10,9 @@ extension SinkService {
     convenience init(_ configuration: Configuration, _ assembly: NodeAssembly) {
         self.init(
             SinkEnvironment(
-                assembly.adminGateway, assembly.environment, configuration.sinks, Self.makeConnector
-            ))
+                assembly.adminGateway, assembly.environment, configuration.sinks,
+                memoryLimit: { [limits = assembly.options.limits] in limits.current.memory },
+                Self.makeConnector))
     }
 
     private static func makeConnector(

@@ -10,6 +10,7 @@ final class SinkDelivery {
     private let reader: QueueReader
     private let gate: HandoverGate?
     private let usualWindow: ReaderCredit.Amount
+    private let batchBytes: Int
     /// From this size, the waiting messages keep later ones out of the queue.
     private let crowdingBytes: UInt64
     private var machine: SinkMachine
@@ -22,9 +23,10 @@ final class SinkDelivery {
     init(_ run: PartitionRun, _ sink: SinkDefinition, _ connector: any SinkConnector) {
         self.run = run
         self.connector = connector
+        batchBytes = sink.batch.bytes
         usualWindow = (
             max(sink.batch.messages * SinkLimits.creditBatches, SinkLimits.creditMessagesMin),
-            max(sink.batch.bytes * SinkLimits.creditBatches, SinkLimits.creditBytesMin)
+            run.environment.readAhead(batchBytes: batchBytes)
         )
         // A limit of 0 means none. A stream fills only half of the queue.
         crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
@@ -55,7 +57,7 @@ final class SinkDelivery {
     private func window(isPaused: Bool) -> ReaderCredit.Amount {
         if isPaused { return (usualWindow.messages, 0) }
         if machine.isSearching { return searchWindow }
-        return (usualWindow.messages, min(usualWindow.bytes, run.environment.creditShare))
+        return (usualWindow.messages, run.environment.readAhead(batchBytes: batchBytes))
     }
 
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner,

@@ -16,16 +16,19 @@ package final class SinkEnvironment: Sendable {
     let stopped = Cancellation()
     private let factory: Factory
     private let options: SinkConfiguration
+    /// Returns `limits.memory`, or 0 if it is not known.
+    private let memoryLimit: @Sendable () -> Int
     /// The number of partitions that run on this node.
     private let running = AtomicCells(count: 1)
 
     package init(
         _ gateway: AdminGateway, _ node: NodeEnvironment, _ options: SinkConfiguration,
-        _ factory: @escaping Factory
+        memoryLimit: @escaping @Sendable () -> Int = { 0 }, _ factory: @escaping Factory
     ) {
         self.gateway = gateway
         self.node = node
         self.options = options
+        self.memoryLimit = memoryLimit
         self.factory = factory
         gateway.configuration.connectorsMax = options.countMax
     }
@@ -38,6 +41,13 @@ package final class SinkEnvironment: Sendable {
 
     /// Each running partition's share of `SinkLimits.nodeCreditBytes`.
     var creditShare: Int { SinkLimits.nodeCreditBytes / max(Int(running.load(0)), 1) }
+
+    /// How far a partition reads ahead while its destination refuses nothing.
+    func readAhead(batchBytes: Int) -> Int {
+        let share = SinkLimits.readAhead(
+            batchBytes: batchBytes, memoryLimit: memoryLimit(), partitions: Int(running.load(0)))
+        return min(share, creditShare)
+    }
 
     func countRunning(_ change: Int) {
         let before = running.add(0, UInt64(truncatingIfNeeded: change))
