@@ -389,9 +389,11 @@ struct ClusterTests {
             })
     }
 
-    @Test("a group's stored QoS 0 message is delivered at most once when the range's leader dies")
-    func groupStoredQoS0() throws {
-        let rig = Self.rig(3)
+    @Test(
+        "a group's stored QoS 0 message is delivered at most once when the range's leader dies",
+        arguments: [1, 4, 7] as [UInt64])
+    func groupStoredQoS0(seed: UInt64) throws {
+        let rig = Self.rig(3, seed: seed)
         var overrides = TenantOverrides()
         try overrides.set("QueueQoS0Offline", to: "true")
         try rig.options.tenants.update { [overrides] table throws(SettingError) in

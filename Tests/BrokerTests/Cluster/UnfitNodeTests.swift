@@ -123,6 +123,8 @@ struct UnfitNodeTests {
         let cluster = try Cluster(publishingOn: 2)
         cluster.rig.fillDisk(of: 2)
         #expect(cluster.pass(seconds: 5) { !cluster.leads(2) })
+        // The node's workers learn of the full disk later than its cluster loop.
+        cluster.pass(seconds: 3)
         let stored = cluster.publish()
         cluster.pass(seconds: 1)
         #expect(cluster.unfitness(of: 2) == Unfitness(.fullDisk))
