@@ -15,11 +15,8 @@ struct TransferWatch {
     /// words of 8 bytes. glibc's declaration ends before them.
     private static let countWords = 15...16
 
-    /// A slower input does not fill even a slow link, so no response waits behind it.
-    private static let backlogBytesPerSecondMin: UInt64 = 1_024
-
-    /// At the last call of `receivesBacklog` that measured.
-    private var sample: (received: UInt64, at: Instant) = (0, .zero)
+    /// What had been received when `hasReceived` last returned true, and when it measures next.
+    private var sample: (received: UInt64, nextCheck: Instant) = (0, .zero)
     /// At the last advance.
     private var bytes: (sent: UInt64, received: UInt64) = (0, 0)
     private var nextCheck = Instant.zero
@@ -35,15 +32,17 @@ struct TransferWatch {
         return true
     }
 
-    /// Measures once a second, and returns false in between.
-    mutating func receivesBacklog(_ descriptor: Int32) -> Bool {
+    /// Whether input has arrived, however slowly. Measures once a second, and returns false in
+    /// between.
+    mutating func hasReceived(_ descriptor: Int32) -> Bool {
         let now = Deadline.now
-        let seconds = UInt64(clamping: (now - sample.at).nanoseconds / 1_000_000_000)
-        guard seconds > 0, let received = Self.counts(of: descriptor)?.received else {
-            return false
-        }
-        defer { sample = (received, now) }
-        return (received &- sample.received) / seconds >= Self.backlogBytesPerSecondMin
+        guard now >= sample.nextCheck else { return false }
+        sample.nextCheck = now + .seconds(1)
+        guard let received = Self.counts(of: descriptor)?.received,
+            received &- sample.received >= Self.progressBytesMin
+        else { return false }
+        sample.received = received
+        return true
     }
 
     /// The bytes that the peer has acknowledged, and those that it has sent.

@@ -115,7 +115,7 @@ final class RemoteSocket: LoopHandler {
 
     /// A response that the broker has sent arrives before that to a later ping.
     private func mayBeBehindBacklog(_ socket: Int32) -> Bool {
-        guard transfer.receivesBacklog(socket) else { return false }
+        guard transfer.hasReceived(socket) else { return false }
         if !endsWithPing { startPing() }
         return input.pingsPending > 0
     }
