@@ -56,10 +56,13 @@ package struct SinkMachine {
     var isFinishingSource = false
 
     /// `loopGuard` is set if messages can return from the destination.
-    package init(_ sink: SinkDefinition, loopGuard: LoopGuard? = nil, seed: UInt64) {
+    /// `batchBytes` replaces the definition's limit.
+    package init(
+        _ sink: SinkDefinition, batchBytes: Int? = nil, loopGuard: LoopGuard? = nil, seed: UInt64
+    ) {
         let isBridge = if case .mqtt = sink.destination { true } else { false }
         refusals = RefusalRun(blockAfter: sink.blockAfter, isBridge: isBridge)
-        bytesMax = sink.batch.bytes
+        bytesMax = batchBytes ?? sink.batch.bytes
         delay = sink.batch.delay
         condition = sink.condition
         self.loopGuard = loopGuard

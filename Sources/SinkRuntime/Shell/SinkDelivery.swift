@@ -38,7 +38,14 @@ final class SinkDelivery {
             case .kafka, .republish: LoopGuard(run.record)
             case .http, .postgres, .custom: nil
             }
-        machine = SinkMachine(sink, loopGuard: loopGuard, seed: run.channel.runtime.randomNumber())
+        // librdkafka copies the whole batch, so that shrinks with the window on a small node.
+        let isKafka = if case .kafka = sink.destination { true } else { false }
+        let share = min(
+            batchBytes, max(usualWindow.bytes / SinkLimits.creditBatches, SinkLimits.creditBytesMin)
+        )
+        machine = SinkMachine(
+            sink, batchBytes: isKafka ? share : nil, loopGuard: loopGuard,
+            seed: run.channel.runtime.randomNumber())
     }
 
     var failure: ConnectorFailure? { machine.backoff.failure ?? gate?.failure }
