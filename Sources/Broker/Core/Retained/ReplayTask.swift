@@ -26,8 +26,8 @@ final class ReplayTask {
     var sent = 0
     /// The maximum number of messages that the page in flight can return.
     var asked = 0
-    /// The share of `ReplayTable.queries` that the page in flight holds. While the replay waits for
-    /// that, its share of `WorkerServices.subscribing`.
+    /// The share of `RetainedReplayer.pageQueries` that the page in flight holds. While the replay
+    /// waits for that, its share of `WorkerServices.subscribing`.
     var charge = WindowCharge.none
     /// Whether the last query failed and the failure has been reported.
     var isFailing = false
