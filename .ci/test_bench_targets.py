@@ -96,16 +96,21 @@ class BenchTargetsTests(unittest.TestCase):
     def test_a_capacity_without_a_tried_rate_is_not_called_failed(self) -> None:
         self.assertIn("| no result | – |", self.render({"capacity": {"Apus": []}}))
 
-    def test_fleets_run_on_default_loops_and_flashmq_gets_as_many_threads(self) -> None:
-        for line in self.commands("--only", "^(real|fleet|lasting)$"):
+    def test_the_tables_of_the_readme_run_on_default_loops_and_flashmq_gets_as_many_threads(self) -> None:
+        for line in self.commands("--only", "^(real|fleet|stored|memory|lasting)$"):
             for name, options in re.findall(r"--broker (\w+):(\S+)", line):
                 self.assertEqual("loops=auto" in options, name in ("apus", "earlier", "flashmq"), line)
         self.assertNotIn("loops=auto", "".join(self.commands("--only", "capacity|burst")))
 
-    def test_the_pages_say_how_many_loops_the_fleets_had(self) -> None:
+    def test_the_pages_say_how_many_loops_are_the_default(self) -> None:
         self.expect("--only ^real-1n-3000$", 0)
-        self.assertIn("in the fleets | 4 |", self.page())
+        self.assertIn("Default loops of Apus | 4 |", self.page())
         self.assertIn("default number of event loops (4)", self.page("README.md"))
+
+    def test_only_the_row_that_says_so_does_not_sync(self) -> None:
+        unsynced = [line.split(":")[0] for line in self.commands() if "fsync" in line]
+        self.assertEqual(unsynced, ["real-1n-3000-false-unsynced"])
+        self.assertIn("`fsync.inbox: false` |", self.render({unsynced[0]: {"Apus": [{"p50": 300}]}}))
 
     def test_only_one_memory_row_sets_compact(self) -> None:
         changed = [line for line in self.commands() if "compact=" in line]

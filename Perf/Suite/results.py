@@ -14,7 +14,7 @@ Run = dict[str, float]
 Line = dict[str, Any]
 INTERVAL_SECONDS = 10
 # The condition that says how many loops were the default on the machine. Older files lack it.
-FLEET_LOOPS = "Loops of Apus and threads of FlashMQ in the fleets"
+DEFAULT_LOOPS = "Default loops of Apus"
 
 
 @dataclasses.dataclass
@@ -69,7 +69,7 @@ class Results:
             if broker != TWO_LOOPS and (version := head["broker"].get("version")):
                 self.conditions[broker] = version
             if has_default_loops and broker == APUS and (loops := head["broker"].get("loops")):
-                self.conditions[FLEET_LOOPS] = str(loops)
+                self.conditions[DEFAULT_LOOPS] = str(loops)
             found = metrics(end, seconds)
             if row == COMMANDS:
                 # apus-perf cannot know that each command is for exactly one device.

@@ -4,7 +4,7 @@ import re
 import statistics
 from collections.abc import Iterable
 
-from .results import FLEET_LOOPS, Results
+from .results import DEFAULT_LOOPS, Results
 from .rows import APUS, CAPACITY, FORMER_ROWS, LASTING, PEERS, ROWS, Row, Target
 
 TITLES = {
@@ -107,9 +107,9 @@ def headline(results: Results) -> str:
                     ([title, *(figure(row, one, metric) for one in brokers)] for row, metric, title in shown))
     if "†" in text:
         text += LOWER_BOUND_NOTE
-    if shown and (loops := results.conditions.get(FLEET_LOOPS)):
-        text += (f"\nFor CPU and latency, Apus has its default number of event loops ({loops}), and FlashMQ as many "
-                 "threads. In the other rows, each has one.\n")
+    if shown and (loops := results.conditions.get(DEFAULT_LOOPS)):
+        text += (f"\nApus has its default number of event loops ({loops}), and FlashMQ as many threads. "
+                 "On one core, each has one.\n")
     if shown:
         text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
     return text
