@@ -418,6 +418,31 @@ struct GroupTests {
         #expect(join("anna") != incarnation)
     }
 
+    @Test("a hand-over's new leader repeats a refused message, which is then stored once")
+    func repeatedHandOver() throws {
+        func attempt(_ number: UInt64, on host: InboxHarness, room: UInt32) -> [InsertOutcome] {
+            let limits = QueueLimits(messagesMax: room, bytesMax: 0, policy: .dropNewest)
+            let source = OutboxSource(
+                identity: 7, origin: HandOverCommand.sourceOrigin, sequence: number)
+            let receiver = InsertCommand.Receiver(
+                clientID: group.clientID, incarnation: 0, options: DeliveryOptions(qos: 2))
+            return host.insert(
+                "returned", to: [receiver], source: source, terms: InsertTerms(limits: limits))
+        }
+        let incarnation = try #require(join("anna"))
+        #expect(insert("other", incarnation) == [.stored])
+        // The window of a mark has 64 sequences.
+        for number: UInt64 in 1...100 {
+            #expect(attempt(number, on: host, room: 1) == [.droppedFullMessages])
+        }
+        for replica in [host.rebuilt(), host] {
+            #expect(attempt(1, on: replica, room: 1) == [.droppedFullMessages])
+            #expect(attempt(2, on: replica, room: 10) == [.stored])
+            #expect(attempt(1, on: replica, room: 10) == [.duplicate])
+            #expect(attempt(200, on: replica, room: 10) == [.duplicate])
+        }
+    }
+
     @Test("a group that is recreated in time still deduplicates an outbox message")
     func remembered() throws {
         func insert() -> [InsertOutcome] {

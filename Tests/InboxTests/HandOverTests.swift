@@ -71,6 +71,27 @@ struct HandOverTests {
         #expect(other.store.count < 10 && dropped(host) + dropped(other) == 0)
     }
 
+    @Test("the groups keep the marks of a step until it is complete")
+    func pendingMarks() throws {
+        func pending() -> PendingSources? {
+            host.responses[host.ask(.pendingSources)].flatMap(PendingSources.decode)?.sources
+        }
+        member.disconnect(host)
+        host.insert("once", to: [member.receiver(qos: 2, ids: [mark])])
+        host.pass(seconds: 61)
+        #expect(handOver(host, steps: 0).isEmpty)
+        let step = try #require(
+            host.take(.inboxCommand).lazy.compactMap {
+                $0.body.withUnsafeBytes(LeaderCommandMessage.decode)
+                    .flatMap { HandOverCommand(requestIn: $0) }
+            }.first)
+        let identity = try #require(step.messages.first).identity
+        let origin = HandOverCommand.sourceOrigin
+        #expect(pending()?.mayContain(identity: identity, origin: origin) == true)
+        host.apply(bytes: step.completion.command)
+        #expect(pending() == PendingSources())
+    }
+
     @Test("a group that one step finds to have ended gets nothing from later steps")
     func endedGroup() {
         for number in 0..<3_000 { host.insert("\(number)", to: [member.receiver(ids: [mark])]) }

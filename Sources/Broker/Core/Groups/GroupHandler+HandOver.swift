@@ -16,7 +16,8 @@ extension GroupHandler {
             let task = GroupReturn(group: group, record: record)
             task.step = step
             if Message(record: record.bytes, tenant: TenantSlot(0)).qos == .exactlyOnce {
-                task.source = OutboxSource(identity: message.identity, origin: 1, sequence: 1)
+                task.source = OutboxSource(
+                    identity: message.identity, origin: HandOverCommand.sourceOrigin, sequence: 1)
             }
             record.release()
             router.returnToGroup(task)

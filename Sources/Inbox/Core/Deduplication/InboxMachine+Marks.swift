@@ -12,10 +12,22 @@ extension InboxMachine {
     /// The outcome for a repeated message, or nil for a new one. A message that the full queue has
     /// dropped is dropped again, because the queue may have stored later ones of its outbox since.
     func earlierOutcome(_ index: Int32, _ source: OutboxSource) -> InsertOutcome? {
-        guard let mark = sessions[index].pointee.extras?.sources[(source.identity, source.origin)],
-            mark.entries.has(source.sequence)
+        guard let mark = sessions[index].pointee.extras?.sources[(source.identity, source.origin)]
         else { return nil }
-        return mark.entries.wasDropped(source.sequence) ? .droppedFullMessages : .duplicate
+        let sequence = sequence(of: source, after: mark.entries, index)
+        guard mark.entries.has(sequence) else { return nil }
+        return mark.entries.wasDropped(sequence) ? .droppedFullMessages : .duplicate
+    }
+
+    /// The source of a hand-over has one message, and its sequence counts the attempts to store it.
+    /// Each new leader of the hand-over counts from 1, so the group continues the count itself.
+    private func sequence(of source: OutboxSource, after seen: SequenceWindow, _ index: Int32)
+        -> UInt64
+    {
+        guard source.origin == HandOverCommand.sourceOrigin, version.countsHandOvers,
+            sessions[index].pointee.kind == .group
+        else { return source.sequence }
+        return seen.wasDropped(seen.highest) ? seen.highest + 1 : seen.highest
     }
 
     /// Records that the receiver has seen this entry of the publisher's outbox.
@@ -26,15 +38,17 @@ extension InboxMachine {
         var mark = SourceMark(
             identity: source.identity, origin: source.origin,
             entries: SequenceWindow(highest: source.sequence), usedAt: time.milliseconds)
+        var added = source.sequence
         if let known = extras.sources[mark.key] {
+            added = sequence(of: source, after: known.entries, index)
             mark.entries = known.entries
-            mark.entries.add(source.sequence)
+            mark.entries.add(added)
         } else if !version.keepsMarksUntilDone {
             if extras.sources.count >= InboxLimits.sourceMarksKept { evictSources(index, output) }
         } else if extras.sources.count >= options.marksKept {
             requestSweep(index, output)
         }
-        if isDropped { mark.entries.markDropped(source.sequence) }
+        if isDropped { mark.entries.markDropped(added) }
         extras.sources.put(mark)
         beginSourceKey(index, mark)
         beginValue()
@@ -87,6 +101,7 @@ extension InboxMachine {
                 pending.insert(PendingSources.identity(ofEntry: taken.sequence, inGroup: group))
             }
         }
+        for identity in handOverIdentities.values.joined() { pending.insert(identity) }
         output.respond(ticket) { writer in
             writer.append(status: .ok)
             pending.encode(into: &writer)

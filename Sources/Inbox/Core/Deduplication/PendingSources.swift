@@ -1,7 +1,7 @@
 import Base
 
-/// The sources whose messages may still be sent again: outboxes with entries, and the messages
-/// that group members have taken.
+/// The sources whose messages may still be sent again: outboxes with entries, the messages that
+/// group members have taken, and those of the open steps of hand-overs.
 ///
 /// It is a set of 14-bit hashes, which bounds it. A collision only keeps a mark for longer.
 package struct PendingSources: Equatable, Sendable, WireRecord {

@@ -16,6 +16,9 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
         package var record: [UInt8]
     }
 
+    /// The origin of the `OutboxSource` of each message with QoS 2. No outbox has it.
+    package static var sourceOrigin: UInt64 { 1 }
+
     package var session: SessionName
     var first: UInt64
     var end: UInt64

@@ -95,6 +95,12 @@ extension InboxMachine {
             .handOver(first: sequences.lowerBound), output)
     }
 
+    /// Lets `continueHandOver` start a step again.
+    func closeHandOverStep(_ index: Int32) {
+        extras(index).isHandingOver = false
+        handOverIdentities[index] = nil
+    }
+
     private func leaveGroups(_ handOver: HandOver, _ index: Int32, _ output: MachineOutput) {
         let (name, first) = (name(index), handOver.sequences.lowerBound)
         var command = HandOverCommand(
@@ -120,6 +126,7 @@ extension InboxMachine {
         var command = HandOverCommand(
             session: name, first: first, end: first + UInt64(rows.count), dropped: 0, messages: [],
             through: handOver.sequences.upperBound)
+        var marked: [UInt64] = []
         for (sequence, row) in zip(first..., rows) {
             // An acknowledged entry has no row, or that of a gap.
             guard let entry = row.flatMap(StoredEntry.decode),
@@ -138,7 +145,10 @@ extension InboxMachine {
             let own = identity &+ sequence &+ BucketHash.hash(record)
             command.messages.append(
                 .init(group: handOver.groups[group], identity: own, record: record))
+            if entry.flags & 3 == 2 { marked.append(own) }
         }
+        // Another leader would repeat the step, so the groups must keep its marks.
+        handOverIdentities[index] = marked
         propose(.handOver(command), for: index, output)
     }
 
@@ -168,7 +178,7 @@ extension InboxMachine {
         }
         rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
         setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)
-        if !command.isFirstStep { extras(index).isHandingOver = false }
+        if !command.isFirstStep { closeHandOverStep(index) }
         continueHandOver(index, output)
         schedule(index)
     }

@@ -165,8 +165,8 @@ extension InboxMachine {
             queue.paged?.loading = .idle
             right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }
-        if let extras = sessions[index].pointee.extras, extras.handOver != nil {
-            extras.isHandingOver = false
+        if sessions[index].pointee.extras?.handOver != nil {
+            closeHandOverStep(index)
             right.restartsReadsAt = right.leaderTerm == nil ? nil : 0
         }
         let count = UInt64(sessions[index].pointee.subscriptionCount)

@@ -83,6 +83,8 @@ package final class InboxMachine: RangeMachine {
     var workSummary = WorkSummary()
     /// The records of shared groups. Their order must have no effect.
     var groupRecords: Set<Int32> = []
+    /// Leader only: for each open step of a hand-over, the identities of its QoS 2 messages.
+    var handOverIdentities: [Int32: [UInt64]] = [:]
     var reads: [UInt64: PendingRead] = [:]
     /// The total bytes of messages that in-flight reads for queues will return.
     var readBytes = 0
@@ -356,7 +358,7 @@ package final class InboxMachine: RangeMachine {
             extras.emittedThrough = 0
             extras.sources.awaitsSweepUntil = 0
             extras.isReadingOutbox = false
-            extras.isHandingOver = false
+            if extras.isHandingOver { closeHandOverStep(index) }
             _ = extras.stream?.tails.takeAll()
         }
     }
