@@ -19,6 +19,7 @@ import format4  # noqa: E402
 import format5  # noqa: E402
 import format6  # noqa: E402
 import format7  # noqa: E402
+import format8  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -71,6 +72,7 @@ def fill(cluster):
     format5.create(node)
     format6.create(node)
     format7.create(node)
+    format8.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()
@@ -80,6 +82,7 @@ def fill(cluster):
     count = len(node.json("/api/v1/cluster/ranges?store=inbox")["ranges"])
     node.change("POST", "/cluster/presplit", {"store": "inbox", "count": count + 1})
     publish(node, range(25, 50))
+    format8.finish(node)
     configure(node)
     cluster.kill()
 

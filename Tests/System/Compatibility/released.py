@@ -24,6 +24,7 @@ The folders differ as follows:
 - From format-5 (0.7.0) on, it also has what format5.py describes.
 - From format-6 (0.8.0) on, it also has what format6.py describes.
 - From format-7 (0.9.0) on, it also has what format7.py describes.
+- From format-8 (0.10.0) on, it also has what format8.py describes.
 
 Unless those files say so, no message is in flight. expected.json is what the release itself reads from its data.
 
@@ -53,6 +54,7 @@ import format4  # noqa: E402
 import format5  # noqa: E402
 import format6  # noqa: E402
 import format7  # noqa: E402
+import format8  # noqa: E402
 import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface  # noqa: E402
@@ -114,6 +116,8 @@ def steps(cluster, release):
         yield "queues", format6.drain(nodes[0])
     if format7.is_in(release):
         yield "fingerprints", format7.drain(nodes[0])
+    if format8.is_in(release):
+        yield "backlogs", format8.drain(nodes[0])
     if release in STREAM_RELEASES:
         yield "history", log_stream.drain(nodes)
     if release in (SINK_RELEASE, *STREAM_RELEASES):
