@@ -54,12 +54,10 @@ class FailClosedTests(harness.ClusterTest):
         return options
 
     def configure(self, order, tenancy=None, **authentication):
-        before = len(self.node.log)
         self.node.config.write_text(
             json.dumps({"authentication": {"order": order} | authentication, "tenancy": tenancy or {}}))
-        self.node.reload()
-        harness.wait_until(
-            lambda: any("RELOADED" in line and "users" in line for line in self.node.log[before:].splitlines()))
+        # The log folds the lines of reloads that follow each other quickly.
+        self.assertIn("users, rules and tenants", self.node.api("POST", "/reload").json["reloaded"])
 
     def certified(self, subject, listener="tls"):
         chain, key = self.cluster.directory / "device.crt", self.cluster.directory / "device.key"
