@@ -89,13 +89,15 @@ class TraceTests(harness.ClusterTest):
     def test_tenant_sees_only_its_own_clients_and_no_failed_login(self):
         own, everything = self.start(key=self.acme, address="127.0.0.0/8"), self.start(client="twin")
         self.assertNotEqual(self.node.login("twin", user="ann", password="wrong"), 0)
+        # The records of two connections on different loops may interleave.
+        refused = self.read(everything, "CLOSED")
         self.client(0, "twin").disconnect()
         self.client(0, "twin", user="acme/bob").disconnect()
         connection = ["in CONNECT", "out CONNACK", "in DISCONNECT", "event CLOSED"]
         records = self.read(own, "CLOSED", key=self.acme)
         self.assertEqual(self.packets(records), connection)
         self.assertIn("user='bob'", records[1]["detail"])
-        records = self.read(everything, "CLOSED", 2)
+        records = refused + self.read(everything, "CLOSED")
         self.assertEqual(self.packets(records), ["in CONNECT", "out CONNACK", "event CLOSED", *connection])
         self.assertIn("wrong password", records[2]["detail"])
         self.assertEqual(self.node.api("GET", everything, key=self.acme).status, 404)
