@@ -132,6 +132,26 @@ struct StoredFanOutTests {
         #expect(isInOrder)
     }
 
+    @Test("a large retained message also goes to one range after another")
+    func largeRetainedMessage() throws {
+        // A worker may then have 1 MiB of large messages in progress.
+        var limits = NodeLimits()
+        limits.memory = 64 << 20
+        let rig = try SettingRig(workers: 1) { $0.limits = NodeLimitStore(limits) }
+        let worker = rig.rig.rigWorkers[0].worker
+        let image = String(repeating: "x", count: 600_000)
+        _ = rig.publish(rig.connect("publisher"), "image", image, retain: true)
+        let readers = (0..<24).map { rig.connect("reader-\($0)", expiry: 600) }
+        for reader in readers { _ = reader.subscribe(["image"]) }
+        var pendingMax = 0
+        let isDone = rig.settle {
+            pendingMax = max(pendingMax, worker.client.largeBatchBytes(at: .zero))
+            return readers.allSatisfy { $0.received.count == 1 }
+        }
+        #expect(isDone && worker.client.map[.inbox].count > 1)
+        #expect((600_000..<1_200_000).contains(pendingMax))
+    }
+
     @Test("a large message reaches every offline session if all its copies fit into the quota")
     func largeMessageNearQuota() throws {
         let (images, size) = (8, 300_000)

@@ -583,14 +583,15 @@ extension RetainedReplayer {
     /// message goes to one at a time, and only as fast as large publishes would.
     func storeSharedReplays() {
         defer { sharedReplays.armTimer(&services.timers, now: services.now) }
+        // The client counts a batch only after it has sent it, at the end of the turn.
+        var startedBytes = 0
         while let message = sharedReplays.next(now: services.now) {
             let size = message.record.block.count
             let isLarge = size > LargePacketGate.smallBytesMax
-            if isLarge,
-                !services.mayStartLarge(
-                    size, behind: client.largeBatchBytes(at: services.now))
-            {
-                return
+            if isLarge {
+                let ahead = client.largeBatchBytes(at: services.now) + startedBytes
+                guard services.mayStartLarge(size, behind: ahead) else { return }
+                startedBytes += size
             }
             let range = inboxRange(of: message.copies[0])
             let copies = sharedReplays.take { !isLarge || inboxRange(of: $0) == range }
