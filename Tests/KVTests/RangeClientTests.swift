@@ -277,6 +277,32 @@ struct RangeClientTests {
         #expect(receivers == [Self.here])
     }
 
+    @Test("the leader that applied the latest batch stays known after a late response or a split")
+    func confirmedLeader() {
+        var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(7), workers: 1)[0]
+        range.voters = [NodeID(7), NodeID(8)]
+        let isolated = IsolatedClient(map: RangeMap([range]))
+        let other = WorkerAddress(node: NodeID(8), worker: WorkerIndex(0))
+        func leader(after time: Instant) -> WorkerAddress? {
+            isolated.client.leader(of: range.id, confirmedAfter: time)
+        }
+        let start = isolated.now
+        isolated.proposeUntilRetry()
+        #expect(leader(after: .zero) == nil)
+        #expect(isolated.propose(2) == nil)
+        #expect(isolated.sent() == [2])
+        isolated.respond(2, .applied, from: other)
+        isolated.respond(1, .applied)
+        #expect(leader(after: start) == other)
+        #expect(leader(after: isolated.now) == nil)
+
+        var halves = RangeMap.initialRanges(store: .inbox, count: 2, node: NodeID(7), workers: 1)
+        for index in halves.indices { halves[index].boundaryVersion += 1 }
+        isolated.learn(halves)
+        #expect(leader(after: start) == other)
+        #expect(isolated.client.leader(of: halves[1].id, confirmedAfter: .zero) == nil)
+    }
+
     @Test("proposals in flight to another node are resent to a leader that responds to a query")
     func leaderFoundByQuery() {
         var range = RangeMap.initialRanges(store: .inbox, count: 1, node: NodeID(8), workers: 1)[0]

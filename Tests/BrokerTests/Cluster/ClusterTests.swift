@@ -230,6 +230,12 @@ struct ClusterTests {
         attached it
         """)
     func creditToCaller() throws {
+        let counts = try (0..<10).compactMap { try creditsToCaller(requestingAfter: $0) }
+        #expect(!counts.isEmpty && counts.allSatisfy { $0 == 1 }, "\(counts)")
+    }
+
+    /// Returns nil unless the attach is in flight after this many turns.
+    private func creditsToCaller(requestingAfter turns: Int) throws -> Int? {
         let rig = Rig(seed: 7)
         let name = SessionName(tenant: TenantName.standard.bytes, clientID: Array("client".utf8))
         let range = try #require(
@@ -247,12 +253,15 @@ struct ClusterTests {
             ).encode(into: &$0)
         }
         rig.isolated = [caller]
-        _ = rig.reply(of: owner, to: wanted.block(to: rigWorker).bytes.array, from: caller)
         let client = RigClient(rig, "client")
         client.connect(to: owner, cleanStart: false, expirySeconds: 60)
+        _ = rig.settle([client], turns) { false }
+        let reply = rig.reply(of: owner, to: wanted.block(to: rigWorker).bytes.array, from: caller)
+        guard Rig.count(.ownerAnnounce, in: reply) == 1, Rig.count(.inboxCredit, in: reply) == 0
+        else { return nil }
         #expect(rig.settle([client]) { client.isConnected })
         let mail = rig.blocks(from: owner, to: caller).flatMap { $0 }
-        #expect(Rig.count(.inboxCredit, in: mail) == 1)
+        return Rig.count(.inboxCredit, in: mail)
     }
 
     @Test(

@@ -334,7 +334,7 @@ extension GroupHandler {
     func sendGroupCredit(_ message: GroupCreditMessage) {
         let key = InboxKeys.routingKey(message.group)
         // During an owner resync, the credit must arrive ahead of this worker's response.
-        let leader = services.cluster.resyncLeader(at: key, client)
+        let leader = services.cluster.creditLeader(at: key, client)
         _ = key.withRawSpan { key in
             client.send(
                 .groupCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer

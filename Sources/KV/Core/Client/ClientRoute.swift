@@ -16,6 +16,9 @@ final class ClientRoute {
     /// Whether `descriptor.leader` is unconfirmed: it is only the next member to try, or came from
     /// a hint.
     private(set) var isLeaderGuessed = false
+    /// The worker that applied the latest batch, and when that batch was first sent. The worker led
+    /// the range at some later time. A timeout does not change this, unlike `descriptor.leader`.
+    private(set) var lastApplied: (leader: WorkerAddress, proposedAt: Instant)?
     /// The index among the voters of the member that was last tried in round-robin order.
     private var lastAsked = -1
     /// The first eight bytes of the start key, to speed up the search.
@@ -100,6 +103,13 @@ final class ClientRoute {
         return true
     }
 
+    /// Responses may arrive in any order.
+    func recordApplied(_ batch: CommandBatch, by leader: WorkerAddress) {
+        confirmLeader(leader)
+        guard lastApplied?.proposedAt ?? .zero <= batch.proposedAt else { return }
+        lastApplied = (leader, batch.proposedAt)
+    }
+
     /// Returns the leader and members of `known` if they are newer, or nil. The lane keeps its own
     /// bounds: a range that has been split since must still respond to the batches in flight,
     /// wherever it has moved.
@@ -153,6 +163,7 @@ final class ClientRoute {
         let splitter = descriptor.id.store == .inbox ? splitter : nil
         let routes = tiles.map { ClientRoute(descriptor: $0, nextNumber: nextNumber) }
         let keeper = routes.first { $0.descriptor.id == descriptor.id } ?? routes[0]
+        if keeper.descriptor.id == descriptor.id { keeper.lastApplied = lastApplied }
         for batch in inFlight {
             if batch.number < next {
                 keeper.inFlight.append(batch)

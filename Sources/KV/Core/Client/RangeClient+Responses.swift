@@ -39,7 +39,7 @@ extension RangeClient {
         route.heardAt = now
         switch response.status {
         case .applied:
-            route.confirmLeader(sender)
+            route.recordApplied(route.inFlight[index], by: sender)
             try complete(route.inFlight[index], body, &reader, completions)
             progressed(route, index, now)
         case .staleBoundary:

@@ -22,6 +22,15 @@ extension RangeClient {
         map.range(store, at: key) ?? route(store, key)?.descriptor.id
     }
 
+    /// The worker that applied this client's latest batch for a range. Nil unless that batch was
+    /// first sent after `time`.
+    package func leader(of range: RangeID, confirmedAfter time: Instant) -> WorkerAddress? {
+        guard let route = routeByRange[range], route.descriptor.id == range,
+            let applied = route.lastApplied, applied.proposedAt > time
+        else { return nil }
+        return applied.leader
+    }
+
     /// Whether every gap in the map of a store comes from a recent split, one half of which is not
     /// known yet. Requests for its keys wait in the lane of the unsplit range.
     package func hasOnlyRecentGaps(in store: StoreKind, at now: Instant) -> Bool {

@@ -11,10 +11,8 @@ extension Deliverer {
     func grantCredit(_ session: SessionHandle, restarts: Bool) {
         guard let message = credit(session, restarts: restarts) else { return }
         let key = InboxKeys.routingKey(message.session)
-        // A grant that is lost with a leader is repeated during the next leader's owner resync. If
-        // a leader has already run a resync, send the grant there, because the worker that handled
-        // the attach may no longer be the leader.
-        let leader = services.cluster.resyncLeader(at: key, client)
+        // A grant that is lost with a leader is repeated during the next leader's owner resync.
+        let leader = services.cluster.creditLeader(at: key, client)
         _ = key.withRawSpan { key in
             client.send(
                 .inboxCredit, .inbox, key: key, to: leader, sendBuffer: sendBuffer

@@ -14,7 +14,7 @@ struct ClusterCoordinator {
     /// node is reached, which is before it can serve clients.
     private var epochsSetAside: [NodeID: LivenessEpoch] = [:]
     /// The last leader of each inbox range that requested an owner resync.
-    private var resyncLeaders: [RangeID: (term: UInt64, leader: WorkerAddress)] = [:]
+    private var resyncLeaders: [RangeID: (term: UInt64, leader: WorkerAddress, at: Instant)] = [:]
     var ownerScans = OwnerScans()
     /// A proposal to register this node's address is in flight.
     private(set) var isRegistering = false
@@ -71,24 +71,36 @@ struct ClusterCoordinator {
 
     // MARK: Owner resync
 
-    /// Records a leader's request. Returns false if a leader of a later term has already sent one.
-    mutating func accept(_ request: OwnerResyncRequest, _ client: RangeClient) -> Bool {
+    /// Records a leader's request. Returns false if a leader of a later term is known.
+    ///
+    /// That leader has sent no request here if it was elected before this process started. Mail
+    /// from its predecessor may have waited for this process meanwhile.
+    mutating func accept(_ request: OwnerResyncRequest, _ client: RangeClient, now: Instant) -> Bool
+    {
+        if let range = client.map.descriptor(.inbox, at: request.bounds.start),
+            range.id == request.range, range.leader != nil, range.leaderTerm > request.term
+        {
+            return false
+        }
         if let known = resyncLeaders[request.range] {
             guard known.term <= request.term else { return false }
         } else {
             // A new range is the occasion to forget those that no longer exist.
             resyncLeaders = resyncLeaders.filter { client.map.descriptor($0.key) != nil }
         }
-        resyncLeaders[request.range] = (request.term, request.leader)
+        resyncLeaders[request.range] = (request.term, request.leader, now)
         return true
     }
 
-    /// Returns the last leader that requested a resync for the inbox range of `key`.
-    func resyncLeader(at key: [UInt8], _ client: RangeClient) -> WorkerAddress? {
-        guard !resyncLeaders.isEmpty, let range = client.map.descriptor(.inbox, at: key) else {
-            return nil
-        }
-        return resyncLeaders[range.id]?.leader
+    /// Where credit for the inbox range of `key` goes: to the last leader that requested a resync,
+    /// or to one that has applied a command that was sent after that request.
+    ///
+    /// Credit is not acknowledged, and only a new leader's resync replaces a grant that was lost.
+    /// It must therefore never go to a former leader or to a guess while the leader stays.
+    func creditLeader(at key: [UInt8], _ client: RangeClient) -> WorkerAddress? {
+        guard let range = client.map.range(.inbox, at: key) else { return nil }
+        let request = resyncLeaders[range]
+        return client.leader(of: range, confirmedAfter: request?.at ?? .zero) ?? request?.leader
     }
 
     // MARK: This node

@@ -75,7 +75,7 @@ extension Worker {
             services.metrics.damagedFrames &+= 1
             return
         }
-        guard services.cluster.accept(wanted, client) else { return }
+        guard services.cluster.accept(wanted, client, now: now) else { return }
         host.renewNodeRegistry(for: wanted)
         // A response from the previous leader may have arrived in the same mail. Process it first,
         // so that any connection that it made an owner is announced too.
