@@ -34,6 +34,7 @@ struct Journal: Sendable {
         var renewedBefore = 0
         var attemptCount = 1
         var isResentAfterRestore = false
+        var expirySeconds: UInt32?
     }
 
     private var sent: [String: Sent] = [:]
@@ -95,10 +96,12 @@ struct Journal: Sendable {
     }
 
     mutating func recordSent(
-        _ payload: String, topic: String, qos: QoS, step: Int, connection: Int
+        _ payload: String, topic: String, qos: QoS, step: Int, connection: Int,
+        expirySeconds: UInt32? = nil
     ) {
         sent[payload] = Sent(
-            topic: topic, qos: qos, step: step, number: sent.count, connection: connection)
+            topic: topic, qos: qos, step: step, number: sent.count, connection: connection,
+            expirySeconds: expirySeconds)
     }
 
     mutating func recordResent(_ payload: String, mayHaveMissedRefusal: Bool, followsRestore: Bool)
@@ -234,22 +237,38 @@ struct Journal: Sendable {
             // resends it.
             let isLater =
                 original.step > actor.firstSubscribed[orderingKey.connection] ?? .max
-            // A full queue may have rejected the message, and the publisher may have disconnected
-            // before it received the rejection. The queue may then accept the messages that were
-            // sent before the repetition. At QoS 2 only a restore forgets the rejection.
-            let mayHaveBeenRefused =
-                allowsFullQueues && actor.isStored
-                && (original.qos == .atLeastOnce || original.isResentAfterRestore)
             let connections = "\(orderingKey.connection) \(orderingKey.publisherConnection)"
             if isFirst, let later = order.record(message.payload, key: connections, self),
-                !mayReorder, isLater,
-                !mayHaveBeenRefused || sent[later]?.number ?? .max >= original.resentBefore
+                !mayReorder, isLater, !mayBeRepetition(message.payload, after: later, to: actor)
             {
                 fail(
                     "\(actor.client.clientID) received \(message.payload) after \(later): "
                         + "sent at \(original.step), came at \(step)")
             }
         }
+    }
+
+    /// Whether a queue may have lost the first copy of a message that its publisher sent again. The
+    /// repetition then follows the messages that were sent before it. At QoS 2 the broker
+    /// recognizes a repetition, except after a restore.
+    private func mayBeRepetition(_ payload: String, after later: String, to actor: SimulatedActor)
+        -> Bool
+    {
+        guard let original = sent[payload], actor.isStored,
+            original.qos == .atLeastOnce || original.isResentAfterRestore,
+            sent[later]?.number ?? .max < original.resentBefore
+        else { return false }
+        // The publisher may have disconnected before it received the rejection.
+        if allowsFullQueues { return true }
+        guard let seconds = original.expirySeconds, let own = position(of: payload) else {
+            return false
+        }
+        let overtakenAt = zip(actor.client.received, actor.receivedAt).first { message, _ in
+            guard let other = position(of: message.payload) else { return false }
+            return other.sequence == own.sequence && other.number > own.number
+        }?.1
+        // The expiry is rounded to seconds.
+        return overtakenAt ?? 0 > original.step + 1_000 * (Int(seconds) - 1)
     }
 
     /// Checks that the subscriber received every acknowledged message that was sent after its

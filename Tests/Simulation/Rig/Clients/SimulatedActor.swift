@@ -148,7 +148,8 @@ final class SimulatedActor {
         serials[orderingKey] = serial + 1
         let payload = "\(orderingKey) \(serial)"
         journal.recordSent(
-            payload, topic: topic, qos: qos, step: step, connection: client.connectionCount)
+            payload, topic: topic, qos: qos, step: step, connection: client.connectionCount,
+            expirySeconds: expirySeconds)
         client.publish(
             topic, payload, qos: qos, retain: retain, padding: padding, expirySeconds: expirySeconds
         )
