@@ -6,10 +6,6 @@ package enum SinkLimits {
     static let creditBatches = 4
     static let creditMessagesMin = 8_192
     static let creditBytesMin = 2 << 20
-    /// Beyond one batch and `assuredCreditBytes` each, all partitions together read this fraction
-    /// of `limits.memory` ahead. They keep it while their destinations are down.
-    private static let memoryDivisor = 16
-    private static let assuredCreditBytes = 8 << 20
     /// How far a partition reads ahead while its destination refuses all that it has read. A much
     /// longer burst would fill the dead letters anyway.
     static let searchBytes = 32 << 20
@@ -49,12 +45,4 @@ package enum SinkLimits {
     static let unconfirmedOwnerTime = Duration.seconds(10)
     /// After this long without entries, a reader checks whether the leader has lost its credit.
     static let silenceTime = Duration.milliseconds(500)
-
-    /// The bytes that each of a node's partitions reads ahead. A `memoryLimit` of 0 is not known.
-    package static func readAhead(batchBytes: Int, memoryLimit: Int, partitions: Int) -> Int {
-        let wanted = max(batchBytes * creditBatches, creditBytesMin)
-        guard memoryLimit > 0 else { return wanted }
-        let share = memoryLimit / memoryDivisor / max(partitions, 1)
-        return min(wanted, max(share, batchBytes, assuredCreditBytes))
-    }
 }

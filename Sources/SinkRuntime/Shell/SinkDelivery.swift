@@ -23,7 +23,11 @@ final class SinkDelivery {
     init(_ run: PartitionRun, _ sink: SinkDefinition, _ connector: any SinkConnector) {
         self.run = run
         self.connector = connector
-        batchBytes = sink.batch.bytes
+        batchBytes =
+            switch sink.destination {
+            case .kafka: run.environment.readShare.copiedBatchBytes(limit: sink.batch.bytes)
+            case .http, .postgres, .mqtt, .republish, .custom: sink.batch.bytes
+            }
         usualWindow = (
             max(sink.batch.messages * SinkLimits.creditBatches, SinkLimits.creditMessagesMin),
             run.environment.readAhead(batchBytes: batchBytes)
@@ -38,13 +42,8 @@ final class SinkDelivery {
             case .kafka, .republish: LoopGuard(run.record)
             case .http, .postgres, .custom: nil
             }
-        // librdkafka copies the whole batch, so that shrinks with the window on a small node.
-        let isKafka = if case .kafka = sink.destination { true } else { false }
-        let share = min(
-            batchBytes, max(usualWindow.bytes / SinkLimits.creditBatches, SinkLimits.creditBytesMin)
-        )
         machine = SinkMachine(
-            sink, batchBytes: isKafka ? share : nil, loopGuard: loopGuard,
+            sink, batchBytes: batchBytes, loopGuard: loopGuard,
             seed: run.channel.runtime.randomNumber())
     }
 

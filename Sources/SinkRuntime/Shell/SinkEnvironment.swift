@@ -42,11 +42,13 @@ package final class SinkEnvironment: Sendable {
     /// Each running partition's share of `SinkLimits.nodeCreditBytes`.
     var creditShare: Int { SinkLimits.nodeCreditBytes / max(Int(running.load(0)), 1) }
 
+    var readShare: ReadShare {
+        ReadShare(memoryLimit: memoryLimit(), partitions: Int(running.load(0)))
+    }
+
     /// How far a partition reads ahead while its destination refuses nothing.
     func readAhead(batchBytes: Int) -> Int {
-        let share = SinkLimits.readAhead(
-            batchBytes: batchBytes, memoryLimit: memoryLimit(), partitions: Int(running.load(0)))
-        return min(share, creditShare)
+        min(readShare.window(batchBytes: batchBytes), creditShare)
     }
 
     func countRunning(_ change: Int) {

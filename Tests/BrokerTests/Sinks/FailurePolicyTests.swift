@@ -309,15 +309,6 @@ struct FailurePolicyTests {
         if time < .seconds(1) { #expect(sink.requests < 200 + 10 * 50) }
     }
 
-    @Test(
-        "the partitions of a small node read only one large batch ahead",
-        arguments: [(256, 6, 8), (512, 2, 16), (16_384, 6, 32), (0, 6, 32)])
-    func readAhead(memoryMiB: Int, partitions: Int, expectedMiB: Int) {
-        let bytes = SinkLimits.readAhead(
-            batchBytes: 8 << 20, memoryLimit: memoryMiB << 20, partitions: partitions)
-        #expect(bytes == expectedMiB << 20)
-    }
-
     @Test("a limit of size that answers 429 delays a backlog by less than 20 s")
     func limitOfSize() throws {
         var sink = try ModelSink(destination: Self.http)
