@@ -13,11 +13,13 @@ struct NodeRegistryTests {
             WorkerAddress(node: NodeID(1), worker: WorkerIndex(0))
         ])
         var index: UInt64 = 0
+        var version = VersionRange.supported.newest
 
         private var position: ApplyPosition {
             index += 1
             return ApplyPosition(
-                index: index, time: WallTime(milliseconds: index), term: 1, isLeader: true)
+                index: index, time: WallTime(milliseconds: index), version: version, term: 1,
+                isLeader: true)
         }
 
         func apply(_ command: NodeRegistryCommand) -> NodeRegistryResponse? {
@@ -91,6 +93,26 @@ struct NodeRegistryTests {
         #expect(rig.machine.nodeRegistry[NodeID(4)]?.address == Rig.address(44))
         #expect(rig.machine.nodeRegistry.isAlive(NodeID(4), LivenessEpoch(2)))
         #expect(rig.machine.nodeRegistry.nodes.count == 4)
+    }
+
+    @Test(
+        "from version 8, the end times of a node's last nine epochs survive a restart",
+        arguments: [ClusterVersion.fingerprints, .backlogs])
+    func endTimes(version: ClusterVersion) {
+        let rig = Rig.bootstrapped()
+        rig.version = version
+        var times: [UInt64] = []
+        for epoch: UInt64 in 1...11 {
+            times.append(rig.index + 1)
+            // An epoch ends with its fence, or else with the start of the next one.
+            if epoch.isMultiple(of: 2) { rig.end(2, epoch) }
+            rig.begin(2, epoch + 1)
+        }
+        rig.reload()
+        let node = rig.machine.nodeRegistry[NodeID(2)]
+        let known = (1...11).map { node?.endTime(of: LivenessEpoch($0)).milliseconds }
+        let oldest = version == .backlogs ? times[2] : times[10]
+        #expect(known == times.map { max($0, oldest) })
     }
 
     @Test("a node that has left is gone once its epoch is fenced, and is never readmitted")

@@ -205,4 +205,6 @@ extension ClusterVersion {
     @inlinable package var keepsReplaysOfLostNodes: Bool { self >= .backlogs }
     /// A queue is swept when it reaches a limit, and no longer at three quarters of it.
     @inlinable package var sweepsAtLimits: Bool { self >= .backlogs }
+    /// The node registry keeps the end times of several epochs of each node.
+    @inlinable package var keepsEarlierEnds: Bool { self >= .backlogs }
 }

@@ -48,6 +48,8 @@ package struct NodeRegistry: Equatable, Sendable {
         package var areVersionsCurrent = false
         /// When the epoch `ended` was last heard. Zero before `ClusterVersion.isolation`.
         package var endedAt = WallTime.zero
+        /// The former values of `endedAt`. Empty before `ClusterVersion.backlogs`.
+        var earlierEnds = EarlierEnds()
         /// Position of the last change in the log.
         package var changedAt: UInt64 = 0
 
@@ -62,6 +64,19 @@ package struct NodeRegistry: Equatable, Sendable {
         /// The last fenced epoch, or 0 if there is none.
         package var ended: LivenessEpoch {
             isOver || epoch.rawValue == 0 ? epoch : LivenessEpoch(epoch.rawValue - 1)
+        }
+
+        /// When a fenced epoch was last heard, or zero if that is unknown.
+        package func endTime(of epoch: LivenessEpoch) -> WallTime {
+            earlierEnds.time(of: epoch) ?? endedAt
+        }
+
+        /// Records when the live epoch was last heard.
+        fileprivate mutating func recordEnd(at time: WallTime, in version: ClusterVersion) {
+            if version.keepsEarlierEnds, endedAt != .zero {
+                earlierEnds.append(endedAt, through: ended)
+            }
+            endedAt = version.timesEpochChanges ? time : .zero
         }
     }
 
@@ -139,14 +154,14 @@ package struct NodeRegistry: Equatable, Sendable {
 
     /// Starts an epoch. Returns false if it has already started or the node is gone.
     mutating func begin(
-        _ node: NodeID, _ epoch: LivenessEpoch, at position: UInt64, time: WallTime = .zero
+        _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition
     ) -> Bool {
         if let known = nodes[node], known.epoch >= epoch || known.standing == .gone {
             return false
         }
         guard makeRoom(for: node) else { return false }
-        change(node, at: position) {
-            if !$0.isOver { $0.endedAt = time }
+        change(node, at: position.index) {
+            if !$0.isOver { $0.recordEnd(at: position.time, in: position.version) }
             $0.epoch = epoch
             $0.isOver = false
             $0.areVersionsCurrent = false
@@ -157,17 +172,17 @@ package struct NodeRegistry: Equatable, Sendable {
     /// Fences a node's epochs up to `epoch`. Returns false if there was nothing to fence. A node
     /// with status `left` becomes `gone`, and so does a front node.
     mutating func end(
-        _ node: NodeID, through epoch: LivenessEpoch, at position: UInt64, time: WallTime = .zero
+        _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition
     ) -> Bool {
-        if epoch == Self.allEpochs { return expel(node, at: position) }
+        if epoch == Self.allEpochs { return expel(node, at: position.index) }
         if let known = nodes[node], known.isJoining, known.nextEpoch == epoch {
-            cancelAdmission(of: node, at: position)
+            cancelAdmission(of: node, at: position.index)
             return true
         }
         guard let known = nodes[node], known.epoch <= epoch, !known.isOver else { return false }
-        change(node, at: position) {
+        change(node, at: position.index) {
+            $0.recordEnd(at: position.time, in: position.version)
             $0.isOver = true
-            $0.endedAt = time
             if $0.standing == .left { $0.standing = .gone }
             if $0.role == .front { $0.standing = .gone }
         }
@@ -357,9 +372,10 @@ package struct NodeRegistry: Equatable, Sendable {
 ///                  name, if flag 8 is set: length u16, text
 ///                  versions, if flag 16 is set: oldest u8, newest u8
 ///                  ended at, if flag 64 is set: u64
+///                  earlier ends, if flag 128 is set: see `EarlierEnds`
 ///   status:        standing + 16 * role + 64 if it is rejoining
 ///   flags:         1 is fenced, 2 is drained, 4 has a zone, 8 has a name, 16 has versions,
-///                  32 they were registered in this epoch, 64 has an end time
+///                  32 they were registered in this epoch, 64 has an end time, 128 has earlier ends
 /// ```
 extension NodeRegistry: WireRecord {
     package static let formatVersion: UInt8 = 1
@@ -397,6 +413,7 @@ extension NodeRegistry.Node: WireRecord {
         if wire.has(flags[8], if: !name.isEmpty) { wire.name(&name) }
         wire.field(&versions, flags[16])
         if wire.has(flags[64], if: endedAt != .zero) { wire.field(&endedAt) }
+        if wire.has(flags[128], if: !earlierEnds.isEmpty) { wire.field(&earlierEnds) }
     }
 
     private mutating func codeStatus(_ wire: inout Wire) {

@@ -32,18 +32,14 @@ package final class NodeRegistryMachine: RangeMachine {
     package func begin(
         _ node: NodeID, _ epoch: LivenessEpoch, at position: ApplyPosition, output: MachineOutput
     ) {
-        change(output) { $0.begin(node, epoch, at: position.index, time: endTime(position)) }
+        change(output) { $0.begin(node, epoch, at: position) }
     }
 
     package func fence(
         _ node: NodeID, through epoch: LivenessEpoch, at position: ApplyPosition,
         output: MachineOutput
     ) {
-        change(output) { $0.end(node, through: epoch, at: position.index, time: endTime(position)) }
-    }
-
-    private func endTime(_ position: ApplyPosition) -> WallTime {
-        position.version.timesEpochChanges ? position.time : .zero
+        change(output) { $0.end(node, through: epoch, at: position) }
     }
 
     package func apply(_ command: RawSpan, at position: ApplyPosition, output: MachineOutput) {

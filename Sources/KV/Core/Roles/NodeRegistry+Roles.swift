@@ -81,6 +81,7 @@ extension NodeRegistry {
             // The time keeps epochs unique even if a recovery has lost an admission.
             admitted.epoch = max(old.nextEpoch, LivenessEpoch(time.milliseconds / 1_000))
             admitted.endedAt = old.endedAt
+            admitted.earlierEnds = old.earlierEnds
         } else {
             guard nodes[node] == nil, fronts.count < RoleLimits.frontNodesMax, makeRoom(for: node)
             else { return .full }

@@ -37,7 +37,8 @@ struct WillDispatch {
         guard let epoch = cause.lostEpoch else { return cause.closedAt ?? now }
         // A will that was stored before `ClusterVersion.isolation` does not name its node.
         let lost = host.nodeRegistry.nodes.filter { $0 == node || node == nil && $1.ended == epoch }
-        guard host.isClustered, let endedAt = lost.values.map(\.endedAt).max(), endedAt != .zero
+        guard host.isClustered, let endedAt = lost.values.map({ $0.endTime(of: epoch) }).max(),
+            endedAt != .zero
         else { return startedAt }
         return endedAt
     }
