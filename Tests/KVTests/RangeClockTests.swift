@@ -34,6 +34,20 @@ struct RangeClockTests {
         #expect(clock.hostTime(at: time) == Self.wall(ahead + Self.minute))
     }
 
+    @Test(
+        "a delay with its margin does not end early while a new leader catches up",
+        arguments: [35, 249] as [UInt64], [1_000, 2_000, 60_000] as [UInt64])
+    func catchingUp(lag: UInt64, delay: UInt64) {
+        var clock = RangeClock()
+        clock.observeOwnEpoch(Self.wall(0), at: Self.instant(lag), Self.wall(lag))
+        clock.takeOver(from: Self.wall(0), ownLead: 0, at: Self.instant(lag), Self.wall(lag))
+        let times = stride(from: lag, to: 100_000, by: 100).map {
+            clock.time(at: Self.instant($0), Self.wall($0)).milliseconds
+        }
+        let longest = zip(times, times.dropFirst(Int(delay / 100))).map { $1 - $0 }.max() ?? 0
+        #expect(longest > delay && longest <= delay + RangeClock.gain(within: delay))
+    }
+
     @Test("range time that is ahead of the clock keeps advancing while the clock catches up")
     func ahead() {
         var clock = RangeClock()

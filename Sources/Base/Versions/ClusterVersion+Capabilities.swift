@@ -207,4 +207,6 @@ extension ClusterVersion {
     @inlinable package var sweepsAtLimits: Bool { self >= .backlogs }
     /// The node registry keeps the end times of several epochs of each node.
     @inlinable package var keepsEarlierEnds: Bool { self >= .backlogs }
+    /// A delay has a margin. Nodes that disagreed about it would reorder a publisher's messages.
+    @inlinable package var padsDelays: Bool { self >= .backlogs }
 }

@@ -40,6 +40,12 @@ package struct RangeClock: WireRecord {
 
     package init() {}
 
+    /// The milliseconds that the cluster time can gain within `span`, while it catches up with the
+    /// lag that a new leader keeps. A slew that is due may have begun two intervals earlier.
+    package static func gain(within span: UInt64) -> UInt64 {
+        min((span + 2 * slewInterval) / slewDivisor, UInt64(entryDelays.lowerBound))
+    }
+
     /// The current range time, for a replica that is the leader. `clusterLead` is nil for `system`,
     /// which sets the cluster time.
     package mutating func time(

@@ -32,7 +32,7 @@ struct DelayedTopic {
     /// `message` has the topic behind the prefix. `client` is nil for the API.
     func command(
         for message: inout Message, of client: ClientIdentity?, on node: NodeID,
-        version: ClusterVersion
+        version: ClusterVersion, isClustered: Bool
     ) -> DelayCommand {
         var envelope = Array(message.record().bytes)
         if let client { MessageEnvelope.wrap(&envelope, of: client, on: node) }
@@ -44,10 +44,13 @@ struct DelayedTopic {
             return DelayCommand(
                 tenant: Array(message.tenantName), topic: topic, date: date, envelope: envelope)
         }
+        var delay = isDate ? 0 : seconds * 1_000
+        // The message must not be early, even if an election has just set the cluster time back.
+        if delay > 0, isClustered, version.padsDelays { delay += RangeClock.gain(within: delay) }
         return DelayCommand(
             tenant: Array(message.tenantName), topic: topic,
-            dueAt: isDate ? rangeTime : message.publishedAt.advanced(bySeconds: seconds),
-            delayMilliseconds: isDate ? 0 : seconds * 1_000, envelope: envelope)
+            dueAt: isDate ? rangeTime : message.publishedAt.shifted(byMilliseconds: Int64(delay)),
+            delayMilliseconds: delay, envelope: envelope)
     }
 }
 

@@ -47,7 +47,7 @@ extension PublishRouter {
                     let command = delayed.command(
                         for: &$0, of: accessChecker.storedIdentity(session),
                         on: services.address.node,
-                        version: sendBuffer.versions.active)
+                        version: sendBuffer.versions.active, isClustered: host.isClustered)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored

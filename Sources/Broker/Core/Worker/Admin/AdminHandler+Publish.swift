@@ -65,7 +65,8 @@ extension AdminHandler {
         withMessage(source, tenant) {
             command = delayed.command(
                 for: &$0, of: nil, on: services.address.node,
-                version: services.sendBuffer.versions.active)
+                version: services.sendBuffer.versions.active, isClustered: services.host.isClustered
+            )
         }
         return command
     }
