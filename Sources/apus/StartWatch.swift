@@ -31,6 +31,9 @@ final class StartWatch: Sendable {
             switch ProcessSignal.next(within: Self.interval) {
             case nil: break
             case .reload: wantsReload = true
+            case .terminate where isOver.load(0) != 0:
+                // The node has begun to serve during this wait, so the next handler must drain it.
+                _ = kill(getpid(), SIGTERM)
             case .terminate:
                 log.write(.notice, "stopped during startup")
                 log.flush()
