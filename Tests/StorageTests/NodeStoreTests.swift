@@ -120,6 +120,36 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
+    @Test("a fast log on a full disk gets one checkpoint for each segment, without a timer")
+    func limitsFastLog() throws {
+        let directory = try TemporaryDirectory()
+        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
+        node.host.layerBytesMax = 1 << 32
+        while !node.host.isReady { node.turn() }
+        func fillSegment(isFull: Bool) {
+            // A segment has room for a dozen of these entries.
+            for number in 0..<12 {
+                node.append([UInt8(number)] + Array(repeating: 7, count: 10_000))
+                node.store.disk.record(freeBytes: 2 << 20, reserveBytes: 1 << 20, isFull: isFull)
+                node.store.limitFastLog()
+                for _ in 0..<10 { node.turn() }
+            }
+        }
+        for _ in 0..<2 { fillSegment(isFull: false) }
+        #expect(node.store.log.status.segmentCount > 1)
+        #expect(node.host.metrics.checkpoints == 0)
+        for round in 1...4 {
+            fillSegment(isFull: true)
+            let isWritten = Patience.waits {
+                node.turn()
+                return node.host.metrics.checkpoints >= round
+            }
+            #expect(isWritten)
+        }
+        #expect(node.host.metrics.checkpoints <= 5)
+        node.store.stop()
+    }
+
     @Test("a nearly full disk triggers a checkpoint only if it fits and something has changed")
     func makesRoom() throws {
         let directory = try TemporaryDirectory()

@@ -14,6 +14,9 @@ package enum FullDiskLimits {
     static let offerRoundTimeouts = 10
     /// Each this many bytes of an offer delay the next one by an election timeout.
     static let offerBytesPerTimeout: UInt64 = 8 << 20
+    /// A checkpoint is due when a new segment holds this fraction of the free space. By then, the
+    /// entries of the previous segment are usually applied, so that it can be removed.
+    static let checkpointDelayDivisor: UInt64 = 16
     /// What a checkpoint leaves for the log, and for the files of the state store.
     private static let checkpointMarginBytes = 4 << 20
 

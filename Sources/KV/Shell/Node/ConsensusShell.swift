@@ -177,6 +177,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     package func turnEnding() {
         logPort.deliver(to: machine)
+        store.limitFastLog()
         stage.deliver(to: machine)
         machine.endTurn(now: loop.now)
         loop.requestTurn(by: machine.nextDeadline)

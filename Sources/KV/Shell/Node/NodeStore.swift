@@ -349,8 +349,24 @@ package final class NodeStore: RangeSource, Sendable {
         let newest = log.syncedMark.segment
         // On a full disk, a checkpoint every second would need room for many compactions.
         let isDue = excessLog != nil && (!isDiskFull || newest != requests.load(2))
-        guard isDue || isOld && hasFullSegment else { return }
-        requests.publish(2, newest)
+        if isDue || isOld && hasFullSegment { requestCheckpoints(newestSegment: newest) }
+    }
+
+    /// Makes the request of `limitLog` early if the log grows fast on a full disk. Otherwise it
+    /// would fill several segments in a second, and their checkpoints would no longer fit. Call it
+    /// after writes to the log, from any thread.
+    package func limitFastLog() {
+        guard isDiskFull else { return }
+        let mark = log.syncedMark
+        let dueBytes = disk.freeBytes / FullDiskLimits.checkpointDelayDivisor
+        guard mark.segment != requests.load(2), mark.size >= dueBytes, excessLog != nil else {
+            return
+        }
+        requestCheckpoints(newestSegment: mark.segment)
+    }
+
+    private func requestCheckpoints(newestSegment: UInt64) {
+        requests.publish(2, newestSegment)
         disk.forgetClaims()
         for worker in 0..<workerCount {
             responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
