@@ -55,7 +55,8 @@ BACKGROUND = Lane("background", width=2, niceness=13)
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)
 
-FAILURE = re.compile(r"recorded an issue|error:|^(FAIL|ERROR|FAILED|AssertionError)\b|BROKEN|SURVIVED|^TIMEOUT ")
+FAILURE = re.compile(
+    r"recorded an issue|error:|^(FAIL|ERROR|FAILED|[\w.]*(Error|Expired|Closed))\b|BROKEN|SURVIVED|^TIMEOUT ")
 SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
 EXCERPT_LINES = 20
 

@@ -98,6 +98,11 @@ class ReportTests(unittest.TestCase):
         report = steps.report([self.result("test", summary), self.result("soak", "", "exit status 2")], 1)
         self.assertEqual(report[-2:], ["FAILED: soak. The lines below count only the Swift tests.", summary])
 
+    def test_the_report_names_the_exception_that_ended_a_test(self) -> None:
+        for exception in ["TimeoutError: timed out", "mqtt_client.Closed: the server closed the connection"]:
+            report = steps.report([self.result("soak", f"ERROR: test_a\n{exception}", "exit status 2")], 1)
+            self.assertIn(f"  {exception}", report)
+
     def test_the_summary_of_a_failed_part_of_the_swift_tests_comes_last(self) -> None:
         failed, passed = "Test run with 7 tests failed", "Test run with 2 tests passed"
         results = [self.result("test/deterministic", failed, "exit status 2"), self.result("test/timed", passed)]
