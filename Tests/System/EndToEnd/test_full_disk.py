@@ -130,6 +130,8 @@ class FullDiskTests(unittest.TestCase):
             # The client ID is in every row of its session.
             codes.append(self.node.login(os.urandom(500).hex(), clean=False))
         self.assertEqual(set(codes), {0, SERVER_BUSY})
+        # A session stores about 1,400 bytes, and the sessions may take a quarter of the space.
+        self.assertLess(len(codes), FREE_BYTES // 4 // 1_400)
         self.assertEqual(self.node.login("backend", clean=False), 0)
         self.expect_survival()
 

@@ -25,6 +25,8 @@ final class DiskReserve: Sendable {
 
     /// What a session's record or a subscription counts, with a name of the usual length.
     static var rowBytes: Int { 256 }
+    /// A session has two rows. A subscription has a row and a route. Each contains the name.
+    private static var nameCopies: Int { 2 }
     private static var sessionDivisor: Int { 4 }
     private static var messageDivisor: Int { 2 }
     private static var allowanceDivisor: Int { 16 }
@@ -62,7 +64,7 @@ final class DiskReserve: Sendable {
     // Each of these returns false, and takes nothing, if there is no room.
 
     func takeSessionSpace(nameBytes: Int, willBytes: Int) -> Bool {
-        let longBytes = max(nameBytes - Self.rowBytes, 0)
+        let longBytes = Self.nameCopies * max(nameBytes - Self.rowBytes, 0)
         guard take(Self.rowBytes + longBytes + willBytes, .growth, Self.sessionDivisor) else {
             return false
         }
