@@ -122,6 +122,12 @@ class FullDiskTests(unittest.TestCase):
                     self.assertEqual(device.code, 0)
         self.expect_survival()
 
+    def test_a_client_with_a_long_id_comes_and_goes(self) -> None:
+        self.fill_disk()
+        for _ in range(FREE_BYTES // 4 // 1_000):
+            wait_until(lambda: self.node.login("d" * 1_000, will=("status", "gone")) == 0)
+        self.expect_survival()
+
     def test_new_sessions_stop(self) -> None:
         self.subscribe_and_leave("backend", "readings")
         self.fill_disk()

@@ -14,13 +14,21 @@ import Base
 /// data need no share, because `NodeStore.limitLog` frees their log.
 ///
 /// Shared by the loops of a node. Loops that write at the same time may each exceed a bound once.
-final class DiskReserve: Sendable {
+package final class DiskReserve: Sendable {
     private enum Cell: Int, CaseIterable {
         /// The part of the reserve that the disk really has.
         case presentBytes
         /// The cluster's data, and its least size since the disks are full.
         case dataBytes, leastDataBytes
         case growth, willBytes, replacementBytes
+        /// The cluster's sessions and subscriptions, and the fewest since `nameBytes` was zero.
+        case rows, leastRows
+        /// The same for the memory of this node's replicas.
+        case memoryBytes, leastMemoryBytes
+        /// What long names have added to `dataBytes`, and the most that one of them has added.
+        case nameBytes, longestNameBytes
+        /// How many other nodes store a copy of a row.
+        case otherCopies
     }
 
     /// What a session's record or a subscription counts, with a name of the usual length.
@@ -37,12 +45,15 @@ final class DiskReserve: Sendable {
 
     private let cells = AtomicCells(count: Cell.allCases.count)
 
+    package init() {}
+
     private var space: Int { max(self[.presentBytes], Self.spaceMin) }
 
     /// Call it about once a second. `freeBytes` is nil unless this node's own disk is full.
-    func review(areDisksFull: Bool, freeBytes: UInt64?, _ limits: NodeLimits) {
+    package func review(areDisksFull: Bool, freeBytes: UInt64?, _ limits: NodeLimits) {
         // What another program has taken of the reserve is not there to be divided.
         self[.presentBytes] = min(limits.diskReserve, Int(clamping: freeBytes ?? .max))
+        releaseNames(areDisksFull: areDisksFull)
         let data = self[.dataBytes]
         let isUnused = !areDisksFull || self[.growth] == 0
         self[.leastDataBytes] = isUnused ? data : min(self[.leastDataBytes], data)
@@ -52,8 +63,37 @@ final class DiskReserve: Sendable {
         self[.replacementBytes] = 0
     }
 
+    /// No account of the disk has the length of a name. Long names therefore count at most as if
+    /// every additional row had the longest one. A clean session with a will is not among the rows,
+    /// but its name is in the memory.
+    private func releaseNames(areDisksFull: Bool) {
+        let counted = self[.nameBytes]
+        func growth(of cell: Cell, since least: Cell) -> Int {
+            let now = self[cell]
+            self[least] = counted == 0 || !areDisksFull ? now : min(self[least], now)
+            return now - self[least]
+        }
+        let bound = max(
+            growth(of: .rows, since: .leastRows) * self[.longestNameBytes],
+            growth(of: .memoryBytes, since: .leastMemoryBytes) * Self.nameCopies)
+        let released = max(counted - bound, 0)
+        add(-released, to: .nameBytes)
+        addData(-released)
+        if released == counted { self[.longestNameBytes] = 0 }
+    }
+
+    /// Records how many nodes store each row.
+    package func record(copies: Int) { self[.otherCopies] = max(copies - 1, 0) }
+
+    /// Records that the cluster has more sessions or subscriptions, and that this node's replicas
+    /// take more memory. Both numbers may be negative.
+    package func addRows(_ count: Int, memoryBytes: Int) {
+        if count != 0 { add(count, to: .rows) }
+        if memoryBytes != 0 { add(memoryBytes, to: .memoryBytes) }
+    }
+
     /// Records that the cluster's data has grown. `bytes` may be negative.
-    func addData(_ bytes: Int) { if bytes != 0 { add(bytes, to: .dataBytes) } }
+    package func addData(_ bytes: Int) { if bytes != 0 { add(bytes, to: .dataBytes) } }
 
     /// Whether the growth leaves no room for further messages.
     var isSpent: Bool { self[.growth] >= space / Self.messageDivisor }
@@ -63,13 +103,17 @@ final class DiskReserve: Sendable {
 
     // Each of these returns false, and takes nothing, if there is no room.
 
-    func takeSessionSpace(nameBytes: Int, willBytes: Int) -> Bool {
+    package func takeSessionSpace(nameBytes: Int, willBytes: Int) -> Bool {
         let longBytes = Self.nameCopies * max(nameBytes - Self.rowBytes, 0)
-        guard take(Self.rowBytes + longBytes + willBytes, .growth, Self.sessionDivisor) else {
-            return false
-        }
-        // No account has the length of a name, so a long one counts until the disks have room.
-        addData(longBytes)
+        let bytes = Self.rowBytes + longBytes + willBytes
+        guard take(bytes, .growth, Self.sessionDivisor) else { return false }
+        // This disk also stores the rows that other nodes admit. Assume that they admit as many;
+        // `review` corrects that.
+        let others = self[.otherCopies]
+        add(others * bytes, to: .growth)
+        self[.longestNameBytes] = max(self[.longestNameBytes], longBytes)
+        add((1 + others) * longBytes, to: .nameBytes)
+        addData((1 + others) * longBytes)
         return true
     }
 

@@ -252,6 +252,8 @@ struct TenantRegistry: ~Copyable {
             nodeLoad.reserve.addData(
                 changes.storedBytes + changes.retainedBytes + changes.otherDiskBytes
                     + changes.subscriptions * DiskReserve.rowBytes)
+            nodeLoad.reserve.addRows(
+                changes.storedSessions + changes.subscriptions, memoryBytes: changes.memoryBytes)
             account.adjust(.totalPersistentSessions, by: changes.storedSessions)
             account.adjust(.totalPersistentSessionSpaceBytes, by: changes.storedBytes)
             account.adjust(.totalPersistentSubscriptions, by: changes.subscriptions)

@@ -66,6 +66,7 @@ extension Worker {
         let ranges = client.map.all.filter(\.id.store.holdsMessages)
         services.options.peerDirectory.follow(voters: ranges.map(\.voters), on: address.node)
         services.options.peerDirectory.reportDisks(to: services.nodeLoad)
+        services.nodeLoad.reserve.record(copies: ranges.map(\.voters.count).max() ?? 1)
         services.nodeLoad.reviewReserve(limits)
         reviewUsageCorrections(of: ranges)
     }
