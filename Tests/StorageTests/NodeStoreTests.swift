@@ -150,6 +150,27 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
+    @Test("while compaction is behind on a full disk, the log has an allowance for each second")
+    func pacesLog() throws {
+        let directory = try TemporaryDirectory()
+        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
+        while !node.host.isReady { node.turn() }
+        func lastResponse(isFull: Bool, uncompacted: UInt64) -> ProposalStatus? {
+            node.store.disk.record(freeBytes: 8 << 20, reserveBytes: 1 << 20, isFull: isFull)
+            node.store.disk.record(uncompactedBytes: uncompacted)
+            node.append([1])
+            return node.responses.last
+        }
+        for _ in 0..<10 { node.append(Array(repeating: 7, count: 20_000)) }
+        #expect(lastResponse(isFull: false, uncompacted: 1 << 30) == .applied)
+        #expect(lastResponse(isFull: true, uncompacted: 1_000) == .applied)
+        #expect(lastResponse(isFull: true, uncompacted: 1 << 30) == .busy)
+        #expect(!node.host.isDiskExhausted)
+        node.store.limitLog()
+        #expect(!node.store.storePort(of: ManualNode.home.worker).isLogPaused)
+        node.store.stop()
+    }
+
     @Test("a nearly full disk triggers a checkpoint only if it fits and something has changed")
     func makesRoom() throws {
         let directory = try TemporaryDirectory()

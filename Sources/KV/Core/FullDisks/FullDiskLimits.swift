@@ -1,4 +1,4 @@
-/// The limits on replication to a node that is below its disk reserve.
+/// The limits on the log, checkpoints and replication of a node that is below its disk reserve.
 package enum FullDiskLimits {
     /// The entries that each leading node still sends to it. Deletions are small, so they usually
     /// arrive this way, and a short shortage under a light load needs no catching up.
@@ -17,6 +17,8 @@ package enum FullDiskLimits {
     /// A checkpoint is due when a new segment holds this fraction of the free space. By then, the
     /// entries of the previous segment are usually applied, so that it can be removed.
     static let checkpointDelayDivisor: UInt64 = 16
+    /// While compaction is behind, the log may grow by this fraction of the free space in a second.
+    static let logRateDivisor: UInt64 = 32
     /// What a checkpoint leaves for the log, and for the files of the state store.
     private static let checkpointMarginBytes = 4 << 20
 

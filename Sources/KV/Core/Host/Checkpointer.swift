@@ -167,6 +167,8 @@ struct Checkpointer: ~Copyable {
 
     var isDiskExhausted: Bool { storePort?.isDiskExhausted == true }
 
+    var isLogPaused: Bool { storePort?.isLogPaused == true }
+
     /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
     mutating func requestCheckpoint() -> UInt64 {
         isCheckpointWanted = true

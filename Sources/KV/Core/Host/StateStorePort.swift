@@ -26,8 +26,10 @@ package protocol StateStorePort: AnyObject {
     func discardState(damagedIn range: RangeID)
     /// Whether the disk is so full that no optional checkpoint should be written.
     var isDiskFull: Bool { get }
-    /// Whether the log has so little room that the ranges must take no command.
+    /// Whether the log has so little room that the node cannot serve.
     var isDiskExhausted: Bool { get }
+    /// Whether the ranges must take no command now. This always holds on an exhausted disk.
+    var isLogPaused: Bool { get }
     /// Whether the disk has room for a checkpoint of this size.
     func hasRoom(forCheckpoint bytes: Int) -> Bool
 }
@@ -35,6 +37,7 @@ package protocol StateStorePort: AnyObject {
 /// The behaviour of a disk whose free space is not measured.
 extension StateStorePort {
     package var isDiskExhausted: Bool { false }
+    package var isLogPaused: Bool { isDiskExhausted }
     package func hasRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 

@@ -85,7 +85,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             if sender.node == node { follow(kind, body) }
             // This is sent when a link opens, and does not show that the link works.
             if kind == .gossipAddress { return receiveGossipAddress(body) }
-            if kind == .raft, body.byteCount > Self.controlBytesMax, isWorkerBehind { return }
+            if kind == .raft, body.byteCount > Self.controlBytesMax, mustDrop(append: body) {
+                return
+            }
             machine.receive(kind, body, from: sender)
         }
         invariant(
@@ -97,7 +99,13 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// A Raft message without entries is smaller than this.
     private static let controlBytesMax = 256
 
-    private var isWorkerBehind: Bool { loop.largestMailBacklog > Self.mailBacklogMax }
+    /// Whether a worker or the disk has no room for an append. The node needs `system` to start.
+    private func mustDrop(append body: RawSpan) -> Bool {
+        if loop.largestMailBacklog > Self.mailBacklogMax { return true }
+        guard store.isLogPaused else { return false }
+        var reader = ByteReader(body)
+        return (try? reader.readRangeID(body))?.store != .system
+    }
 
     /// Updates the links when cluster membership or a node's address changes.
     private func follow(_ kind: MessageKind, _ body: RawSpan) {

@@ -13,6 +13,10 @@ package final class DiskGauge: Sendable {
         case isOnLastSegment
         /// The free space that the checkpoints of the current round have claimed.
         case claimedBytes
+        /// The bytes that the state store has yet to compact.
+        case uncompactedBytes
+        /// The bytes that the log had written when the current second began.
+        case loggedBeforeSecond
     }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
@@ -25,6 +29,22 @@ package final class DiskGauge: Sendable {
     var isExhausted: Bool {
         cells.load(Cell.isOnLastSegment.rawValue) != 0 && isFull
             && freeBytes < FullDiskLimits.lastBytes
+    }
+
+    /// Whether the log must wait for the next second, so that compaction keeps up on a full disk.
+    /// A deletion takes space until it is compacted, and so does the compaction itself.
+    package func isAheadOfCompaction(loggedBytes: UInt64) -> Bool {
+        let allowance = freeBytes / FullDiskLimits.logRateDivisor
+        return isFull && cells.load(Cell.uncompactedBytes.rawValue) > allowance
+            && loggedBytes > cells.load(Cell.loggedBeforeSecond.rawValue) + allowance
+    }
+
+    package func beginSecond(loggedBytes: UInt64) {
+        cells.publish(Cell.loggedBeforeSecond.rawValue, loggedBytes)
+    }
+
+    package func record(uncompactedBytes: UInt64) {
+        cells.publish(Cell.uncompactedBytes.rawValue, uncompactedBytes)
     }
 
     /// Records the worker's measurement.

@@ -247,7 +247,7 @@ package final class NodeStore: RangeSource, Sendable {
     }
 
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
-        let isTaken = checkpoints.run { [responses, repair] store in
+        let isTaken = checkpoints.run { [responses, repair, state, disk] store in
             do throws(StoreError) {
                 try store.ingest { writer in
                     checkpoint.forEachRow { key, value in
@@ -261,6 +261,7 @@ package final class NodeStore: RangeSource, Sendable {
             } catch {
                 repair.fail("a checkpoint cannot be written", error)
             }
+            if disk.isFull { disk.record(uncompactedBytes: state.metrics.pendingCompactionBytes) }
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
@@ -343,6 +344,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// from any thread.
     package func limitLog() {
         compactions.review()
+        disk.beginSecond(loggedBytes: log.metrics.bytes)
         let isOld = requests.add(1, 1) >= Self.fullSegmentCallsMax
         let hasFullSegment = log.status.segmentCount > 1
         if isOld || !hasFullSegment { requests.publish(1, 0) }
@@ -385,6 +387,12 @@ package final class NodeStore: RangeSource, Sendable {
     /// Whether the node considers its disk full. Any thread may read this.
     package var isDiskFull: Bool { disk.isFull }
 
+    /// Whether the ranges must add nothing to the log now, because the disk would fill up. Any
+    /// thread may read this.
+    var isLogPaused: Bool {
+        isDiskFull && (disk.isExhausted || disk.isAheadOfCompaction(loggedBytes: log.metrics.bytes))
+    }
+
     /// The log's status if it is larger than `logBytesMax`, or has a full segment on a full disk.
     /// Any thread may read this.
     package var excessLog: LogWriter.Status? {
@@ -409,9 +417,10 @@ package final class NodeStore: RangeSource, Sendable {
             metrics.replicationLag = lag
             metrics.links = links
         }
-        _ = reader.run { [state, sharedMetrics, repair, keepsDamagedFiles] _ in
+        _ = reader.run { [state, sharedMetrics, repair, keepsDamagedFiles, disk] _ in
             state.ageCache()
             var rocks = state.metrics
+            disk.record(uncompactedBytes: rocks.pendingCompactionBytes)
             rocks.keepsDamagedFiles = keepsDamagedFiles && repair.keepsDamagedFiles
             sharedMetrics.withLock { $0.rocks = rocks }
         }
