@@ -1,3 +1,5 @@
+import Base
+
 /// The limits on the log, checkpoints and replication of a node that is below its disk reserve.
 package enum FullDiskLimits {
     /// The entries that each leading node still sends to it. Deletions are small, so they usually
@@ -19,6 +21,9 @@ package enum FullDiskLimits {
     static let checkpointDelayDivisor: UInt64 = 16
     /// While compaction is behind, the log may grow by this fraction of the free space in a second.
     static let logRateDivisor: UInt64 = 32
+    /// How often a checkpoint that found no space is written again, and after what time.
+    static let checkpointRetriesMax = 10
+    static let checkpointRetryDelay = Duration.milliseconds(300)
     /// What a checkpoint leaves for the log, and for the files of the state store.
     private static let checkpointMarginBytes = 4 << 20
 

@@ -249,7 +249,7 @@ package final class NodeStore: RangeSource, Sendable {
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
         let isTaken = checkpoints.run { [responses, repair, state, disk] store in
             do throws(StoreError) {
-                try store.ingest { writer in
+                try store.ingestPatiently { writer in
                     checkpoint.forEachRow { key, value in
                         if let value {
                             writer.put(key, RawSpan(_unsafeBytes: value))
