@@ -19,6 +19,7 @@ extension NodeLimits {
         loopLag = limits.loopLag
         bytesBeforeConnect = limits.bytesBeforeConnect
         diskReserve = configuration.cluster.role.storesData ? limits.diskReserve : 0
+        if !configuration.cluster.role.storesData { remoteDiskReserve = limits.diskReserve }
         queuedBytesMax = limits.queuedBytes
         streamBytesMax = limits.streamBytes
         disconnectRate = configuration.shutdown.disconnectRate

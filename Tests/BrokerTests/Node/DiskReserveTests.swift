@@ -39,7 +39,7 @@ struct DiskReserveTests {
         #expect((3...4).contains(Self.freeBytes / (alone * 2 * Self.nameBytes)))
         for admitting in 1...3 {
             let count = admitted(copies: 3, admitting: admitting, burst: burst)
-            #expect(abs(count - alone) < alone / 10, "\(admitting) nodes admitted \(count)")
+            #expect(abs(count - alone) < alone / 8, "\(admitting) nodes admitted \(count)")
         }
     }
 
@@ -56,6 +56,24 @@ struct DiskReserveTests {
             total += count
         }
         #expect((2_000..<3_000).contains(total))
+    }
+
+    @Test("a burst of clients with wills gets a whole quarter through one node, also a front node")
+    func admitsBurst() {
+        var (store, front) = (NodeLimits(), NodeLimits())
+        store.diskReserve = 256 << 20
+        front.remoteDiskReserve = 256 << 20
+        for limits in [store, front] {
+            let reserve = DiskReserve()
+            reserve.record(copies: 3)
+            for _ in 0..<3 {
+                reserve.review(areDisksFull: true, freeBytes: nil, limits)
+                let count = (0..<15_000).count { _ in
+                    reserve.takeSessionSpace(nameBytes: 20, willBytes: 4_000)
+                }
+                #expect(count == 15_000)
+            }
+        }
     }
 
     @Test("clients with long IDs that come and go use nothing up", arguments: [1, 3])

@@ -29,6 +29,8 @@ package final class DiskReserve: Sendable {
         case nameBytes, longestNameBytes
         /// How many other nodes store a copy of a row.
         case otherCopies
+        /// What those nodes have presumably admitted since the last review.
+        case presumedGrowth
     }
 
     /// What a session's record or a subscription counts, with a name of the usual length.
@@ -52,12 +54,14 @@ package final class DiskReserve: Sendable {
     /// Call it about once a second. `freeBytes` is nil unless this node's own disk is full.
     package func review(areDisksFull: Bool, freeBytes: UInt64?, _ limits: NodeLimits) {
         // What another program has taken of the reserve is not there to be divided.
-        self[.presentBytes] = min(limits.diskReserve, Int(clamping: freeBytes ?? .max))
+        self[.presentBytes] =
+            limits.remoteDiskReserve ?? min(limits.diskReserve, Int(clamping: freeBytes ?? .max))
         releaseNames(areDisksFull: areDisksFull)
         let data = self[.dataBytes]
         let isUnused = !areDisksFull || self[.growth] == 0
         self[.leastDataBytes] = isUnused ? data : min(self[.leastDataBytes], data)
-        self[.growth] = min(self[.growth], data - self[.leastDataBytes])
+        self[.growth] = min(self[.growth] + self[.presumedGrowth], data - self[.leastDataBytes])
+        self[.presumedGrowth] = 0
         guard !areDisksFull else { return }
         self[.willBytes] = 0
         self[.replacementBytes] = 0
@@ -107,10 +111,11 @@ package final class DiskReserve: Sendable {
         let longBytes = Self.nameCopies * max(nameBytes - Self.rowBytes, 0)
         let bytes = Self.rowBytes + longBytes + willBytes
         guard take(bytes, .growth, Self.sessionDivisor) else { return false }
-        // This disk also stores the rows that other nodes admit. Assume that they admit as many;
-        // `review` corrects that.
+        // This disk also stores the rows that other nodes admit. Assume that they admit as many.
+        // That counts only if `review` finds the growth, except for a long name.
         let others = self[.otherCopies]
-        add(others * bytes, to: .growth)
+        add(others * (bytes - longBytes), to: .presumedGrowth)
+        add(others * longBytes, to: .growth)
         self[.longestNameBytes] = max(self[.longestNameBytes], longBytes)
         add((1 + others) * longBytes, to: .nameBytes)
         addData((1 + others) * longBytes)

@@ -24,6 +24,8 @@ package struct NodeLimits: Equatable, Sendable {
     package var bytesBeforeConnect = 131_072
     /// The disk space in bytes that stored messages must leave free.
     package var diskReserve = 0
+    /// On a front node, the reserve that it assumes for the disks of the other nodes.
+    package var remoteDiskReserve: Int?
     /// Budget in bytes for the messages queued for persistent sessions and shared groups; nil if
     /// the node derives it from its disk or memory.
     package var queuedBytesMax: Int?
