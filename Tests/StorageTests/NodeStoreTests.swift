@@ -155,19 +155,20 @@ struct NodeStoreTests {
         let directory = try TemporaryDirectory()
         let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
         while !node.host.isReady { node.turn() }
-        func lastResponse(isFull: Bool, uncompacted: UInt64) -> ProposalStatus? {
+        func lastResponse(isFull: Bool, uncompacted: UInt64, key: Int = 10_000) -> ProposalStatus? {
             node.store.disk.record(freeBytes: 8 << 20, reserveBytes: 1 << 20, isFull: isFull)
             node.store.disk.record(uncompactedBytes: uncompacted)
-            node.append([1])
+            node.append(Array(repeating: 1, count: key))
             return node.responses.last
         }
         for _ in 0..<10 { node.append(Array(repeating: 7, count: 20_000)) }
         #expect(lastResponse(isFull: false, uncompacted: 1 << 30) == .applied)
         #expect(lastResponse(isFull: true, uncompacted: 1_000) == .applied)
+        #expect(lastResponse(isFull: true, uncompacted: 1 << 30, key: 100) == .applied)
         #expect(lastResponse(isFull: true, uncompacted: 1 << 30) == .busy)
         #expect(!node.host.isDiskExhausted)
         node.store.limitLog()
-        #expect(!node.store.storePort(of: ManualNode.home.worker).isLogPaused)
+        #expect(!node.store.storePort(of: ManualNode.home.worker).isLogPaused(for: 20_000))
         node.store.stop()
     }
 

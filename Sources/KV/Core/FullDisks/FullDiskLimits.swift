@@ -20,7 +20,10 @@ package enum FullDiskLimits {
     /// entries of the previous segment are usually applied, so that it can be removed.
     static let checkpointDelayDivisor: UInt64 = 16
     /// While compaction is behind, the log may grow by this fraction of the free space in a second.
-    static let logRateDivisor: UInt64 = 32
+    private static let logRateDivisor: UInt64 = 32
+    /// Small batches go on for longer, so that one client's bulk work delays no login.
+    private static let smallBatchRateDivisor: UInt64 = 8
+    private static let smallBatchBytesMax = 16 << 10
     /// How often a checkpoint that found no space is written again, and after what time.
     static let checkpointRetriesMax = 10
     static let checkpointRetryDelay = Duration.milliseconds(300)
@@ -29,6 +32,11 @@ package enum FullDiskLimits {
 
     /// With less free space than this, a node that needs a new log segment takes no command.
     package static let lastBytes = UInt64(LogLimits.segmentBytesMin * LogLimits.segmentSpaceDivisor)
+
+    /// How much the log may have grown in this second for a batch to pass.
+    static func logBytesPerSecond(freeBytes: UInt64, batchBytes: Int) -> UInt64 {
+        freeBytes / (batchBytes > smallBatchBytesMax ? logRateDivisor : smallBatchRateDivisor)
+    }
 
     /// The free space that a worker needs to write this many bytes of changes.
     static func checkpointBytes(changes: Int) -> UInt64 {

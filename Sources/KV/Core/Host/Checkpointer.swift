@@ -167,7 +167,7 @@ struct Checkpointer: ~Copyable {
 
     var isDiskExhausted: Bool { storePort?.isDiskExhausted == true }
 
-    var isLogPaused: Bool { storePort?.isLogPaused == true }
+    func isLogPaused(for bytes: Int) -> Bool { storePort?.isLogPaused(for: bytes) == true }
 
     /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
     mutating func requestCheckpoint() -> UInt64 {

@@ -28,8 +28,8 @@ package protocol StateStorePort: AnyObject {
     var isDiskFull: Bool { get }
     /// Whether the log has so little room that the node cannot serve.
     var isDiskExhausted: Bool { get }
-    /// Whether the ranges must take no command now. This always holds on an exhausted disk.
-    var isLogPaused: Bool { get }
+    /// Whether the ranges must refuse a batch of this size now, as always on an exhausted disk.
+    func isLogPaused(for bytes: Int) -> Bool
     /// Whether the disk has room for a checkpoint of this size.
     func hasRoom(forCheckpoint bytes: Int) -> Bool
 }
@@ -37,7 +37,7 @@ package protocol StateStorePort: AnyObject {
 /// The behaviour of a disk whose free space is not measured.
 extension StateStorePort {
     package var isDiskExhausted: Bool { false }
-    package var isLogPaused: Bool { isDiskExhausted }
+    package func isLogPaused(for bytes: Int) -> Bool { isDiskExhausted }
     package func hasRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 

@@ -102,7 +102,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// Whether a worker or the disk has no room for an append. The node needs `system` to start.
     private func mustDrop(append body: RawSpan) -> Bool {
         if loop.largestMailBacklog > Self.mailBacklogMax { return true }
-        guard store.isLogPaused else { return false }
+        guard store.isLogPaused(for: body.byteCount) else { return false }
         var reader = ByteReader(body)
         return (try? reader.readRangeID(body))?.store != .system
     }

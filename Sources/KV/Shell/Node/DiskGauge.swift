@@ -33,8 +33,8 @@ package final class DiskGauge: Sendable {
 
     /// Whether the log must wait for the next second, so that compaction keeps up on a full disk.
     /// A deletion takes space until it is compacted, and so does the compaction itself.
-    package func isAheadOfCompaction(loggedBytes: UInt64) -> Bool {
-        let allowance = freeBytes / FullDiskLimits.logRateDivisor
+    func isAheadOfCompaction(loggedBytes: UInt64, adding bytes: Int) -> Bool {
+        let allowance = FullDiskLimits.logBytesPerSecond(freeBytes: freeBytes, batchBytes: bytes)
         return isFull && cells.load(Cell.uncompactedBytes.rawValue) > allowance
             && loggedBytes > cells.load(Cell.loggedBeforeSecond.rawValue) + allowance
     }

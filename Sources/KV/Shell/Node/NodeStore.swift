@@ -387,10 +387,12 @@ package final class NodeStore: RangeSource, Sendable {
     /// Whether the node considers its disk full. Any thread may read this.
     package var isDiskFull: Bool { disk.isFull }
 
-    /// Whether the ranges must add nothing to the log now, because the disk would fill up. Any
-    /// thread may read this.
-    var isLogPaused: Bool {
-        isDiskFull && (disk.isExhausted || disk.isAheadOfCompaction(loggedBytes: log.metrics.bytes))
+    /// Whether a batch of this size must not be logged now, because the disk would fill up. Any
+    /// thread may call this.
+    func isLogPaused(for bytes: Int) -> Bool {
+        guard isDiskFull else { return false }
+        return disk.isExhausted
+            || disk.isAheadOfCompaction(loggedBytes: log.metrics.bytes, adding: bytes)
     }
 
     /// The log's status if it is larger than `logBytesMax`, or has a full segment on a full disk.

@@ -50,7 +50,7 @@ package final class StateStoreClient: StateStorePort {
 
     package var isDiskExhausted: Bool { store.disk.isExhausted }
 
-    package var isLogPaused: Bool { store.isLogPaused }
+    package func isLogPaused(for bytes: Int) -> Bool { store.isLogPaused(for: bytes) }
 
     package func hasRoom(forCheckpoint bytes: Int) -> Bool {
         !isDiskFull || store.disk.freeBytes > UInt64(bytes) + FullDiskLimits.lastBytes
