@@ -72,15 +72,24 @@ struct LivenessTracker: ~Copyable {
     mutating func recordHeartbeat(
         from node: NodeID, epoch: LivenessEpoch, in nodeRegistry: NodeRegistry, at now: Instant
     ) -> EpochChange? {
-        heardAt[node] = now
-        silences[node] = .zero
         // A node outside the serving majority may close its clients before it is excluded here.
         if nodeRegistry.isAlive(node, epoch), view?.outside.contains(node) != true {
-            aliveAt[node] = now
+            aliveAt[node] = sendingTime(from: node, arrivedAt: now)
         }
+        heardAt[node] = now
+        silences[node] = .zero
         if let known = nodeRegistry[node], known.epoch >= epoch { return nil }
         if view?.outside.contains(node) == true { return nil }
         return change(.begin, node, epoch, at: now)
+    }
+
+    /// Estimates when a heartbeat was sent. A link can hold heartbeats until their node is dead, so
+    /// one that is out of step counts as sent one interval after the previous one.
+    private func sendingTime(from node: NodeID, arrivedAt now: Instant) -> Instant {
+        guard let heard = heardAt[node], let sent = aliveAt[node] else { return now }
+        let interval = RangeLimits.leaseRenewAfter
+        let deviation = abs((now - heard).nanoseconds - interval.nanoseconds)
+        return deviation <= interval.nanoseconds / 4 ? now : min(now, sent + interval)
     }
 
     /// Handles the cluster loop's report that a node is silent or excluded. Returns a `.fence` if
