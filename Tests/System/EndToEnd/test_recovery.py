@@ -21,6 +21,8 @@ class RecoveryTests(harness.ClusterTest):
         nodes = {one["id"]: node for node in self.nodes
                  for one in node.api("GET", "/cluster/nodes").json["nodes"] if one["isSelf"]}
         lost = self.node.api("GET", "/cluster/ranges?store=inbox").json["ranges"][0]["voters"]
+        # A survivor may lack the latest writes. A comparison of the replicas shows that it has them.
+        wait_until(lambda: self.node.ctl("cluster", "verify").returncode == 0, "all replicas are equal")
         for number in lost:
             nodes.pop(number).kill()
         survivor = next(iter(nodes.values()))
