@@ -27,21 +27,27 @@ struct HousekeepingTests {
         withExtendedLifetime(disk) {}
     }
 
+    /// The test needs a process of its own. All stores of a process share the compaction thread,
+    /// and a thread that it starts for another test's store inherits its name.
     @Test("compaction has a slightly lower priority than the thread that opens the store")
-    func priority() throws {
-        func status(_ thread: String) -> String {
-            String(decoding: (try? FileBytes.read(thread + "/stat")) ?? [], as: UTF8.self)
+    func priority() async {
+        await #expect(processExitsWith: .success) {
+            let own = try #require(niceness(in: status(of: "/proc/thread-self")))
+            let directory = try TemporaryDirectory()
+            _ = try RocksStateStore(directory.path + "/state")
+            let found = try Directory.names(in: "/proc/self/task")
+                .map { status(of: "/proc/self/task/" + $0) }.filter { $0.contains("(rocksdb:low") }
+            #expect(found.map(niceness) == [min(own + 5, 19)])
+            #expect(niceness(in: status(of: "/proc/thread-self")) == own)
+            withExtendedLifetime(directory) {}
         }
-        func niceness(_ status: String) -> Int? {
-            status.split(separator: ")").last.flatMap { Int($0.split(separator: " ")[16]) }
-        }
-        let own = try #require(niceness(status("/proc/thread-self")))
-        let directory = try TemporaryDirectory()
-        _ = try RocksStateStore(directory.path + "/state")
-        let found = try Directory.names(in: "/proc/self/task")
-            .map { status("/proc/self/task/" + $0) }.filter { $0.contains("(rocksdb:low") }
-        #expect(found.map(niceness) == [min(own + 5, 19)])
-        #expect(niceness(status("/proc/thread-self")) == own)
-        withExtendedLifetime(directory) {}
     }
+}
+
+private func status(of thread: String) -> String {
+    String(decoding: (try? FileBytes.read(thread + "/stat")) ?? [], as: UTF8.self)
+}
+
+private func niceness(in status: String) -> Int? {
+    status.split(separator: ")").last.flatMap { Int($0.split(separator: " ")[16]) }
 }
