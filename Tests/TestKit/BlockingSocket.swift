@@ -13,7 +13,7 @@ package final class BlockingSocket {
     private var descriptor: Int32
 
     package init(port: UInt16) {
-        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         set(Int32(IPPROTO_TCP), TCP_NODELAY, Int32(1))
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)

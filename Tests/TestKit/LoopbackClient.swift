@@ -12,12 +12,15 @@ package final class LoopbackClient {
     /// The errno with which the connection broke.
     package private(set) var failure: Int32?
 
+    /// Without `SOCK_CLOEXEC`, another test's child process would keep the connection open.
+    private static let socketType = Int32(
+        SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
+
     /// Connects to a loopback port. `receiveBuffer` limits how much the kernel buffers for a client
     /// that does not read.
     package init(port: UInt16, isIPv6: Bool = false, receiveBuffer: Int? = nil) {
         let family = isIPv6 ? AF_INET6 : AF_INET
-        descriptor = socket(
-            family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_NONBLOCK.rawValue), 0)
+        descriptor = socket(family, Self.socketType, 0)
         if let receiveBuffer { set(SOL_SOCKET, SO_RCVBUF, Int32(receiveBuffer)) }
         set(Int32(IPPROTO_TCP), TCP_NODELAY, 1)
         if isIPv6 {
@@ -36,8 +39,7 @@ package final class LoopbackClient {
     }
 
     package init(unixPath path: String) {
-        descriptor = socket(
-            AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_NONBLOCK.rawValue), 0)
+        descriptor = socket(AF_UNIX, Self.socketType, 0)
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
