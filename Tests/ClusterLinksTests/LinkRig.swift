@@ -91,7 +91,13 @@ final class LinkRig {
             let address = PeerAddress(.v4Loopback, port: wanted)
             var listener = ListenerOptions(address: .ip(address))
             listener.tls = tls?.accepting
-            var bound = try BoundListener(listener, copies: 2)
+            // Another test's child process has a copy of a closed listener until it calls `exec`.
+            var attempt: BoundListener?
+            _ = Patience.waits {
+                attempt = try? BoundListener(listener, copies: 2)
+                return attempt != nil
+            }
+            var bound = try attempt ?? BoundListener(listener, copies: 2)
             try bound.open()
             port = bound.port
             let fabric = try MailFabric(workers: 3, ringCapacity: loopOptions.mailRingCapacity)

@@ -49,9 +49,10 @@ extension LoopRig {
 
 @Suite("Outgoing connections")
 struct ConnectingTests {
-    /// Returns a listening socket that never accepts, and its port.
-    private func nonAcceptingListener(backlog: Int32) -> (descriptor: Int32, port: UInt16) {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+    /// Returns a listening socket that never accepts, and its port. Without a backlog, it only
+    /// reserves the port, which then refuses connections.
+    private func nonAcceptingListener(backlog: Int32?) -> (descriptor: Int32, port: UInt16) {
+        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
@@ -59,7 +60,7 @@ struct ConnectingTests {
         withUnsafeMutablePointer(to: &address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                 _ = bind(descriptor, $0, size)
-                _ = listen(descriptor, backlog)
+                if let backlog { _ = listen(descriptor, backlog) }
                 _ = getsockname(descriptor, $0, &size)
             }
         }
@@ -95,8 +96,8 @@ struct ConnectingTests {
     @Test("a refused connection is reported with its reason", arguments: PollerKind.backends)
     func refused(poller: PollerKind) throws {
         let rig = try LoopRig(poller)
-        let listener = nonAcceptingListener(backlog: 1)
-        Glibc.close(listener.descriptor)
+        let listener = nonAcceptingListener(backlog: nil)
+        defer { Glibc.close(listener.descriptor) }
         #expect(rig.failure(LoopRig.loopback(listener.port)) == .refused)
         let path = try TemporaryDirectory("connect").file("nobody.sock")
         #expect(rig.failure(.unix(path: path)) == .refused)

@@ -301,9 +301,13 @@ struct LoopTests {
             client.close()
         }
         group.join()
-        let late = LoopbackClient(port: address.port)
-        late.read()
-        #expect(late.failure != nil)
+        // Another test's child process has a copy of the listener until it calls `exec`.
+        let isRefused = Patience.waits {
+            let late = LoopbackClient(port: address.port)
+            late.read()
+            return late.failure != nil
+        }
+        #expect(isRefused)
     }
 
     @Test("a stopping group removes its Unix socket file, but not that of a successor")

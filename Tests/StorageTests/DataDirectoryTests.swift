@@ -33,7 +33,7 @@ struct DataDirectoryTests {
             #expect(data.identity.node == NodeID(5))
             #expect(data.identity.epoch == LivenessEpoch(epoch))
         }
-        let other = try DataDirectory(path, newNode: NodeID(6), process: 1)
+        let other = try DataDirectory(path, newNode: NodeID(6), process: 4_242)
         #expect(other.identity.node == NodeID(5))
     }
 

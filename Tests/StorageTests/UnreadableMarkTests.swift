@@ -25,14 +25,26 @@ struct UnreadableMarkTests {
         return store.recovery
     }
 
+    /// Another test's child process has a copy of a released lock until it calls `exec`.
+    private static func faults(_ path: String) throws -> [String] {
+        var faults: [String]?
+        _ = try Patience.waits {
+            do {
+                faults = try DirectoryCheck(path).faults
+            } catch let error as StoreError where error.kind == .inUse {}
+            return faults != nil
+        }
+        return try #require(faults, "the directory stays locked")
+    }
+
     @Test("a single node starts only after the file is deleted", arguments: contents)
     func single(content: [UInt8]) throws {
         let folder = try TemporaryDirectory()
         let path = folder.file("data")
         try Self.run(path, nodes: 1)
-        #expect(try DirectoryCheck(path).faults.isEmpty)
+        #expect(try Self.faults(path).isEmpty)
         try FileBytes.replace(path + "/synced", with: content)
-        #expect(try DirectoryCheck(path).faults.contains { $0.hasSuffix("`synced` is unreadable") })
+        #expect(try Self.faults(path).contains { $0.hasSuffix("`synced` is unreadable") })
         #expect(throws: StoreError.self) { try Self.run(path, nodes: 1) }
         try Directory.remove(file: path + "/synced")
         #expect(try Self.run(path, nodes: 1).damage.isEmpty)
