@@ -190,6 +190,7 @@ struct HostileTests {
             let connection = HTTPConnection(port: rig.httpPort)
             connection.send(bytes)
         }
-        #expect(rig.request("GET", "/healthz")?.status == 200)
+        // This request may itself hit the short timeout, so retry it.
+        #expect(Patience.waits { rig.request("GET", "/healthz")?.status == 200 })
     }
 }

@@ -182,8 +182,9 @@ struct WillTests {
         let (client, _) = try scene.connectPersistent {
             $0.will = will(scene.topic(), "later", delay: 1)
         }
+        let silenceEnd = ContinuousClock.now + .milliseconds(700)
         client.dropConnection()
-        #expect(watcher.isSilent(for: .milliseconds(700)))
+        #expect(watcher.isSilent(for: max(silenceEnd - .now, .zero)))
         #expect(try watcher.receive().text == "later")
     }
 
@@ -212,12 +213,12 @@ struct WillTests {
         let scene = try Scene(host)
         let watcher = try watcher(scene)
         let (first, _) = try scene.connectPersistent {
-            $0.will = will(scene.topic(), "cancelled", delay: 1)
+            $0.will = will(scene.topic(), "cancelled", delay: 3)
         }
         first.dropConnection()
         let (second, present) = try scene.connectPersistent()
         #expect(present)
-        #expect(watcher.isSilent(for: .milliseconds(1_700)))
+        #expect(watcher.isSilent(for: .milliseconds(3_700)))
         try second.disconnect()
         try watcher.expectNothing()
     }

@@ -48,7 +48,7 @@ struct LimitTests {
         // The other listener has its own count.
         #expect(WireClient(port: node.webSocketPort).isOpen)
         second.client.close()
-        node.checkThatDescriptorsReturn()
+        waitForFreeSlots(node)
         #expect(node.open().connack == .connack(0))
     }
 
@@ -60,23 +60,32 @@ struct LimitTests {
         for _ in 0..<5 { #expect(WireClient(port: node.port).readAll() == []) }
         node.checkThatOthersAreServed()
         for one in few { one.client.close() }
-        node.checkThatDescriptorsReturn()
+        waitForFreeSlots(node)
         #expect(node.open().connack == .connack(0))
     }
 
     @Test("[refusal C19] an address that connects too often is rejected")
     func addressRate() throws {
-        // The bystander uses one of the two.
-        let node = try ServingNode { $0.listeners[0].limits.connectRatePerAddress = 2 }
-        #expect(node.open().connack == .connack(0))
-        let newer = node.open(.v5, "newer")
-        #expect(newer.connack == .connack(0x9F))
-        newer.client.expectServerResponses(.closed)
-        let older = node.open(.v311, "older")
-        #expect(older.connack == .connack(0x03))
-        older.client.expectServerResponses(.closed, version: .v311)
-        node.checkThatOthersAreServed()
-        node.checkThatDescriptorsReturn()
+        let isChecked = try Patience.waits {
+            let start = ContinuousClock.now
+            // The bystander uses one of the two.
+            let node = try ServingNode { $0.listeners[0].limits.connectRatePerAddress = 2 }
+            let first = node.open()
+            let newer = node.open(.v5, "newer")
+            let older = node.open(.v311, "older")
+            // After half a second the address may connect again, so a slow attempt is repeated.
+            guard ContinuousClock.now - start < .milliseconds(500) else { return false }
+            #expect(first.connack == .connack(0))
+            #expect(newer.connack == .connack(0x9F))
+            newer.client.expectServerResponses(.closed)
+            #expect(older.connack == .connack(0x03))
+            older.client.expectServerResponses(.closed, version: .v311)
+            first.client.close()
+            node.checkThatOthersAreServed()
+            node.checkThatDescriptorsReturn()
+            return true
+        }
+        #expect(isChecked)
     }
 
     @Test("connections above the connect rate of a listener or node wait and are all accepted")
@@ -123,7 +132,7 @@ struct LimitTests {
         #expect(opens(node, "third"))
         for client in silent { client.close() }
         second.client.close()
-        node.checkThatDescriptorsReturn()
+        waitForFreeSlots(node)
         #expect(node.handle.load.clients == 1)
     }
 
@@ -140,8 +149,14 @@ struct LimitTests {
         #expect(WireClient(port: node.port).readAll() == [])
         node.checkThatOthersAreServed()
         second.client.close()
-        node.checkThatDescriptorsReturn()
+        waitForFreeSlots(node)
         #expect(node.open().connack == .connack(0))
+    }
+
+    /// A loop closes a descriptor before it lowers the counts, so its turn must also end.
+    private func waitForFreeSlots(_ node: ServingNode) {
+        node.checkThatDescriptorsReturn()
+        node.turn()
     }
 
     /// Retries until a CONNECT is accepted, because both loops must have seen the change.
