@@ -82,10 +82,11 @@ class FullDiskTests(unittest.TestCase):
         self.fill_disk()
         gateway = self.connect()
         self.assertEqual(gateway.publish("state", "refused", retain=True), QUOTA_EXCEEDED)
+        refusals = wait_until(lambda: self.metric("apus_messages_dropped_total", "diskFull"))
         for _ in range(2 * FREE_BYTES // (100 * WILL_BYTES)):
             gateway.publish_all([Message("state", b"u" * WILL_BYTES, 0, True, {})] * 100)
         gateway.ping()
-        wait_until(lambda: self.metric("apus_messages_dropped_total", "diskFull"))
+        wait_until(lambda: self.metric("apus_messages_dropped_total", "diskFull") > refusals)
         self.expect_survival()
         self.assertEqual(self.node.api("GET", "/retained/state").json["payload"], "u" * WILL_BYTES)
 
