@@ -126,9 +126,13 @@ class Node:
         listeners = {"listeners.tcp": "127.0.0.1:0", "listeners.http": "127.0.0.1:0"}
         return listeners | {"loops": 1, "pinLoops": False} | self.options
 
+    def forget_listeners(self):
+        """The node counts as not listening until it starts again."""
+        self._ready_file.unlink(missing_ok=True)
+
     def launch(self):
         """Starts the process without waiting for it."""
-        self._ready_file.unlink(missing_ok=True)
+        self.forget_listeners()
         command = [*self.program(), "serve", "--config", self.config, "--data", self.data]
         command += ["--ready-file", self._ready_file]
         for name, value in self.settings().items():

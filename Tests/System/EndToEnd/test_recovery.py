@@ -26,13 +26,13 @@ class RecoveryTests(harness.ClusterTest):
         for number in lost:
             nodes.pop(number).kill()
         survivor = next(iter(nodes.values()))
-        before = survivor.listeners["tcp"]
+        survivor.forget_listeners()
         command = ["cluster", "recover", "--lost", ",".join(map(str, lost)), "--accept-data-loss"]
         wait_until(lambda: survivor.ctl(*command).returncode == 0, "the recovery begins")
 
         def has_restarted():
             with contextlib.suppress(OSError):
-                return survivor.is_ready() and survivor.listeners["tcp"] != before
+                return survivor.is_ready()
         wait_until(has_restarted, "the survivor has restarted", 2 * harness.PATIENCE_SECONDS)
         return survivor
 
