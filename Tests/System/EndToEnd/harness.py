@@ -37,6 +37,8 @@ BINARY = os.path.abspath(os.environ.get("APUS_BINARY", ROOT / ".build/release/ap
 PATIENCE_SECONDS = 60
 # The variables of the build and of the caller's shell must not configure the nodes or `apus ctl`.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("APUS_", "APUSCTL_"))}
+# On a busy machine, a loop can wait so long for a core that it refuses clients.
+UNTIMED = {"limits.loopLag": "1m"}
 
 Certificate = collections.namedtuple("Certificate", "chain key")
 
@@ -326,7 +328,7 @@ class ClusterTest(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = Cluster()
         cls.addClassCleanup(cls.cluster.close)
-        cls.nodes = cls.cluster.start(cls.node_count, cls.options())
+        cls.nodes = cls.cluster.start(cls.node_count, UNTIMED | cls.options())
         cls.node = cls.nodes[0]
 
     def connect(self, node, client_id="", **options):

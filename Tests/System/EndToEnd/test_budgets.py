@@ -4,10 +4,7 @@ import unittest
 
 import harness
 import rollout
-from harness import wait_until
-
-# On a busy machine, a loop can wait so long for a core that it refuses clients. `make rollout` keeps the default.
-UNTIMED = {"limits.loopLag": "1m"}
+from harness import UNTIMED, wait_until
 
 
 class RolloutTests(unittest.TestCase):

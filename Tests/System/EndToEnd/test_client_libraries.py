@@ -68,11 +68,6 @@ class RestartedPublisherTests(harness.ClusterTest):
 
 
 class ManyFiltersTests(harness.ClusterTest):
-    @classmethod
-    def options(cls):
-        # A slow machine must not refuse the second connection because of the first one's work.
-        return {"limits.loopLag": "1m"}
-
     def test_one_packet_restores_and_removes_all_subscriptions(self):
         # The first filter is repeated in another command of the inbox, and the last exceeds the quota.
         filters = [f"devices/{number}" for number in range(10_000)] + ["devices/0", "surplus"]

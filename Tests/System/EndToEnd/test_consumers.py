@@ -56,7 +56,7 @@ class ListTests(ConsumerTest):
 
     @classmethod
     def options(cls):
-        return {"loops": 2, "limits.loopLag": "1m"}
+        return {"loops": 2}
 
     def publish(self, topic, count, size=1):
         with self.node.connect(timeout=60) as client:

@@ -21,7 +21,7 @@ class InspectionTests(harness.ClusterTest):
         cls.keys = {name: cls.cluster.add_key(name, "--tenant", name) for name in ("default", "refused")}
         certificate = cls.cluster.certificate()
         return {
-            "admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2, "limits.loopLag": "1m",
+            "admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2,
             "authentication.order": ["store", "password"], "sysTopicsInterval": "1s",
             "authentication.passwordFile": cls.cluster.write("passwords", "".join(
                 f"{tenant}/ann:{mosquitto_hash('pw')}\n" for tenant in ("online", "offline", "found1", "found2"))),

@@ -95,7 +95,8 @@ class SlowDeviceTests(harness.ClusterTest):
 
 class FullTenantTests(unittest.TestCase):
     def test_a_front_node_stops_the_tenant_that_fills_a_store_until_it_cleans_up(self):
-        store, front = self.enterContext(harness.Cluster()).start_with_front({"limits.memory": "160MiB"})
+        options = harness.UNTIMED | {"limits.memory": "160MiB"}
+        store, front = self.enterContext(harness.Cluster()).start_with_front(options)
         state = self.enterContext(contextlib.closing(tenant_state.State(front)))
         filters = [f"%/{number}/" + "/".join(["level" * 6] * 7) for number in range(10)]
         wait_until(lambda: state.connect(filters) == 0, "the tenant is refused", 3 * harness.PATIENCE_SECONDS)

@@ -19,7 +19,7 @@ class TraceTests(harness.ClusterTest):
         cls.viewer = cls.cluster.add_key("viewer", "--role", "viewer")
         cls.acme = cls.cluster.add_key("acme", "--role", "operator", "--tenant", "acme")
         users = "".join(f"{name}:{mosquitto_hash(SECRET)}\n" for name in ("ann", "acme/bob"))
-        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2, "limits.loopLag": "1m",
+        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2,
                 "authentication.order": ["password"],
                 "authentication.passwordFile": cls.cluster.write("passwords", users)}
 

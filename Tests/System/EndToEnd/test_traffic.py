@@ -104,7 +104,7 @@ class TenantTests(harness.ClusterTest):
     @classmethod
     def options(cls):
         users = "".join(f"{tenant}/ann:{mosquitto_hash('pw')}\n" for tenant in ("ranked", "other", "used", "busy"))
-        return {"loops": 2, "limits.loopLag": "1m", "authentication.order": ["password"],
+        return {"loops": 2, "authentication.order": ["password"],
                 "authentication.passwordFile": cls.cluster.write("passwords", users),
                 "tenants.used.TotalConnections": 5}
 

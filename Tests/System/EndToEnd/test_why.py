@@ -15,7 +15,7 @@ class WhyCases:
     @classmethod
     def options(cls):
         cls.cluster.add_key()
-        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2, "limits.loopLag": "1m",
+        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "loops": 2,
                 "authentication.order": ["password"], "authentication.passwordFile": cls.passwords(),
                 "authorisation.file": cls.cluster.write("rules", RULES)}
 

@@ -29,7 +29,7 @@ def limit_lag(node, duration):
 class OverloadCases:
     @classmethod
     def options(cls):
-        return {"loops": 2}
+        return {"loops": 2, "limits.loopLag": None}
 
     @classmethod
     def setUpClass(cls):
