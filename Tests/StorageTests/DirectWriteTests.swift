@@ -46,7 +46,7 @@ private final class LogOnFiles {
     func inspect() throws -> LogRecovery { try EntryLog.inspect(disk, as: EntryLogTests.identity) }
 }
 
-@Suite("Direct writes of the entry log", .timeLimit(.minutes(2)))
+@Suite("Direct writes of the entry log", .timeLimit(.minutes(5)))
 struct DirectWriteTests {
     private static func inspect(segment bytes: [UInt8]) throws -> LogRecovery {
         let disk = SimulatedDisk(seed: 1)

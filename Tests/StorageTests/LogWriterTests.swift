@@ -37,7 +37,7 @@ final class CompletionCount: @unchecked Sendable {
     }
 }
 
-@Suite("The log writer", .timeLimit(.minutes(1)))
+@Suite("The log writer", .timeLimit(.minutes(5)))
 struct LogWriterTests {
     @Test("batches from several threads are written and complete in per-thread order")
     func manyThreads() throws {

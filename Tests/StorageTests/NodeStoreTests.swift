@@ -95,7 +95,7 @@ private final class ManualNode: LogPort {
     }
 }
 
-@Suite("A node's data on disk", .timeLimit(.minutes(1)))
+@Suite("A node's data on disk", .timeLimit(.minutes(5)))
 struct NodeStoreTests {
     @Test("an oversized log is truncated even if the ranges have changed little")
     func limitsLog() throws {

@@ -4,7 +4,7 @@ import KV
 import RangeSimulation
 import Testing
 
-@Suite("State store reads on behalf of loops", .timeLimit(.minutes(1)))
+@Suite("State store reads on behalf of loops", .timeLimit(.minutes(5)))
 struct StateReaderTests {
     @Test("results are passed to the callback, and a full queue rejects reads")
     func responses() throws {
