@@ -1,6 +1,9 @@
 import Glibc
 
-/// A blocking TCP connection to a loopback port. Its calls time out after `Patience.span`.
+/// A blocking local socket. Its calls time out after `Patience.span`.
+///
+/// They continue after `EINTR`. Blocking all signals does not prevent that error: when an io_uring
+/// closes, the kernel interrupts each thread that used it, and tests share their threads.
 package final class BlockingSocket {
     /// The result of `receive`.
     package enum ReceiveResult {
@@ -12,6 +15,7 @@ package final class BlockingSocket {
 
     private var descriptor: Int32
 
+    /// Connects to a loopback port.
     package init(port: UInt16) {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         set(Int32(IPPROTO_TCP), TCP_NODELAY, Int32(1))
@@ -19,19 +23,45 @@ package final class BlockingSocket {
         address.sin_family = sa_family_t(AF_INET)
         address.sin_port = port.bigEndian
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
+        attach(to: address) { connect($0, $1, $2) }
+    }
+
+    /// Connects to a Unix socket.
+    package init(unixPath path: String) {
+        descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        attach(to: Self.unixAddress(path)) { connect($0, $1, $2) }
+    }
+
+    /// Binds a Unix datagram socket. Each `receive` returns one datagram.
+    package init(datagramsAt path: String) {
+        descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        attach(to: Self.unixAddress(path)) { bind($0, $1, $2) }
+    }
+
+    deinit { close() }
+
+    /// Connected or bound, as far as this side knows.
+    package var isOpen: Bool { descriptor >= 0 }
+
+    private static func unixAddress(_ path: String) -> sockaddr_un {
+        var address = sockaddr_un()
+        address.sun_family = sa_family_t(AF_UNIX)
+        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8) }
+        return address
+    }
+
+    /// Connects or binds, and closes the socket if that fails.
+    private func attach<Address>(
+        to address: Address, with call: (Int32, UnsafePointer<sockaddr>, socklen_t) -> Int32
+    ) {
         let result = withUnsafePointer(to: address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+                call(descriptor, $0, socklen_t(MemoryLayout<Address>.size))
             }
         }
         set(SOL_SOCKET, SO_SNDTIMEO, timeval(tv_sec: Patience.seconds, tv_usec: 0))
         if result != 0 { close() }
     }
-
-    deinit { close() }
-
-    /// Connected, as far as this side knows.
-    package var isOpen: Bool { descriptor >= 0 }
 
     private func set<Value: BitwiseCopyable>(_ level: Int32, _ name: Int32, _ value: Value) {
         var value = value

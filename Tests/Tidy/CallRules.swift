@@ -59,7 +59,7 @@ enum CallRules {
 
     static let bans: [Ban] =
         printing + forcing + concurrency + locks + clocks + randomness + waiting + services
-        + versions
+        + versions + [receiveTimeout]
 
     private static let versions = [
         "rollingUpgrades", "isolation", "budgets", "definitions", "retention", "fingerprints",
@@ -133,6 +133,10 @@ enum CallRules {
                 token: $0, allowed: realTimeTests, inTests: true,
                 remedy: "use a timer of the loop; in tests wait for the event itself, with a bound")
         }
+
+    /// A receive with this timeout fails with `EINTR` when its thread's io_uring closes.
+    private static let receiveTimeout = Ban(
+        token: "SO_RCVTIMEO", within: ["Tests/"], inTests: true, remedy: "use BlockingSocket")
 
     /// `ReplyRouter` makes topics that nobody may guess, which a seed must never decide.
     private static let services = [

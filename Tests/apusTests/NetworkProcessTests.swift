@@ -92,26 +92,10 @@ struct NetworkProcessTests {
     /// Sends a request on a Unix socket and returns the first bytes of the response. The result is
     /// empty if the connection is refused.
     private func exchange(_ name: String, _ request: [UInt8]) -> [UInt8] {
-        let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        defer { close(descriptor) }
-        var limit = timeval(tv_sec: Patience.seconds, tv_usec: 0)
-        setsockopt(
-            descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
-        var address = sockaddr_un()
-        address.sun_family = sa_family_t(AF_UNIX)
-        let path = Array(directory.file(name).utf8)
-        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path) }
-        let result = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
-            }
-        }
-        guard result == 0, send(descriptor, request, request.count, Int32(MSG_NOSIGNAL)) > 0 else {
-            return []
-        }
-        var bytes = [UInt8](repeating: 0, count: 1_024)
-        let count = recv(descriptor, &bytes, bytes.count, 0)
-        return Array(bytes.prefix(max(count, 0)))
+        let socket = BlockingSocket(unixPath: directory.file(name))
+        socket.send(request)
+        guard case .bytes(let bytes) = socket.receive() else { return [] }
+        return bytes
     }
 
     @Test("nodes with different keys log a message that names cluster.keyFile")

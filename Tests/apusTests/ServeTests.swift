@@ -213,33 +213,19 @@ struct ServeTests {
 }
 
 /// The socket on which systemd listens.
-private final class NotifySocket {
+private struct NotifySocket {
     let path: String
-    private let descriptor: Int32
+    private let socket: BlockingSocket
 
     init(_ path: String) throws {
         self.path = path
-        descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        var address = sockaddr_un()
-        address.sun_family = sa_family_t(AF_UNIX)
-        withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: Array(path.utf8)) }
-        let result = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
-            }
-        }
-        try #require(result == 0, "cannot bind \(path)")
-        var limit = timeval(tv_sec: Patience.seconds, tv_usec: 0)
-        setsockopt(
-            descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
+        socket = BlockingSocket(datagramsAt: path)
+        try #require(socket.isOpen, "cannot bind \(path)")
     }
-
-    deinit { close(descriptor) }
 
     /// Returns the next message, or an empty string on timeout.
     func receive() -> String {
-        var bytes = [UInt8](repeating: 0, count: 256)
-        let count = recv(descriptor, &bytes, bytes.count, 0)
-        return String(decoding: bytes[..<max(count, 0)], as: UTF8.self)
+        guard case .bytes(let bytes) = socket.receive() else { return "" }
+        return String(decoding: bytes, as: UTF8.self)
     }
 }
