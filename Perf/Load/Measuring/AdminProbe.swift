@@ -76,7 +76,7 @@ package struct AdminProbe: Sendable {
         guard let descriptor = begin(method, path, bodyBytes: bytes.count) else { return nil }
         defer { close(descriptor) }
         // The broker may refuse a request before it has read the body.
-        if !bytes.isEmpty { _ = send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) }
+        _ = sendsAll(bytes, to: descriptor)
         return respond(descriptor)
     }
 
@@ -94,9 +94,7 @@ package struct AdminProbe: Sendable {
             head += "Content-Type: application/json\r\nContent-Length: \(bodyBytes)\r\n"
         }
         let bytes = Array((head + "\r\n").utf8)
-        guard isConnected(descriptor),
-            send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count
-        else {
+        guard isConnected(descriptor), sendsAll(bytes, to: descriptor) else {
             close(descriptor)
             return nil
         }
@@ -110,9 +108,34 @@ package struct AdminProbe: Sendable {
         target.sin_addr.s_addr = address.v4.bigEndian
         let size = socklen_t(MemoryLayout<sockaddr_in>.size)
         return withUnsafePointer(to: &target) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, size) == 0
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
+                Self.uninterrupted { Int(connect(descriptor, address, size)) } == 0
             }
+        }
+    }
+
+    /// Gives up once the timeout has passed, however slowly the broker reads.
+    private func sendsAll(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
+        let deadline = ContinuousClock.now + .seconds(Self.timeoutSeconds)
+        var rest = bytes[...]
+        while !rest.isEmpty, ContinuousClock.now < deadline {
+            let count = rest.withUnsafeBytes { part in
+                Self.uninterrupted {
+                    send(descriptor, part.baseAddress, part.count, Int32(MSG_NOSIGNAL))
+                }
+            }
+            guard count > 0 else { return false }
+            rest = rest.dropFirst(count)
+        }
+        return rest.isEmpty
+    }
+
+    /// Repeats a call after `EINTR`. The kernel never restarts a socket call that has a timeout,
+    /// and it interrupts a thread whose io_uring has closed.
+    private static func uninterrupted(_ call: () -> Int) -> Int {
+        while true {
+            let result = call()
+            if result >= 0 || errno != EINTR { return result }
         }
     }
 
@@ -120,7 +143,7 @@ package struct AdminProbe: Sendable {
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 64 << 10)
         while bytes.count < Self.pageBytesMax {
-            let count = recv(descriptor, &buffer, buffer.count, 0)
+            let count = Self.uninterrupted { recv(descriptor, &buffer, buffer.count, 0) }
             if count == 0 { break }
             guard count > 0 else { return nil }
             bytes += buffer[..<count]
