@@ -65,6 +65,24 @@ struct LogFoldingTests {
         #expect(folder.takeAll().isEmpty)
     }
 
+    @Test("each part of a reload has its own line, however quickly reloads follow each other")
+    func reloadsAreNotFolded() {
+        var folder = LogFolder()
+        let now = Instant(nanoseconds: 5_000_000_000)
+        for number in 0..<3 * LogFolder.linesPerSecond {
+            let part = "part \(number)"
+            let events: [NodeEvent] = [
+                .reloaded(subject: part), .reloadFailed(subject: part, reason: "invalid"),
+            ]
+            for event in events {
+                let record = EventRecord(
+                    milliseconds: 0, tenant: "", subject: nil, event: .node(event))
+                #expect(folder.receive(record, now: now)?.text.contains("'\(part)'") == true)
+            }
+        }
+        #expect(folder.takeAll().isEmpty)
+    }
+
     @Test("a flood of one client does not hide the first event of another")
     func othersAreNamed() {
         var folder = LogFolder()

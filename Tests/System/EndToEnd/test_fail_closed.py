@@ -56,7 +56,6 @@ class FailClosedTests(harness.ClusterTest):
     def configure(self, order, tenancy=None, **authentication):
         self.node.config.write_text(
             json.dumps({"authentication": {"order": order} | authentication, "tenancy": tenancy or {}}))
-        # The log folds the lines of reloads that follow each other quickly.
         self.assertIn("users, rules and tenants", self.node.api("POST", "/reload").json["reloaded"])
 
     def certified(self, subject, listener="tls"):

@@ -78,6 +78,10 @@ package struct LogFolder: Sendable {
         if case .node(.cluster) = record.event { return Self.line(record) }
         // A summary would lose the range and the node.
         if case .node(.verification) = record.event { return Self.line(record) }
+        // Only the operator causes a reload, and a summary would lose which parts it applied.
+        if record.event.kind == .reloaded || record.event.kind == .reloadFailed {
+            return Self.line(record)
+        }
         // A summary would lose who changed what.
         if case .node(.audit(let audit)) = record.event, !audit.isFoldable {
             return Self.line(record)
