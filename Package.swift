@@ -361,7 +361,7 @@ if !coreOnly {
             "PerfTests",
             [
                 "Base", "MQTT", "WebSocket", "EventLoops", "NodeRuntime", "PerfLoad", "PerfReport",
-                "TestKit",
+                "TestKit", "CLinux",
             ]),
         .executableTarget(
             name: "apus-perf",

@@ -1,7 +1,7 @@
+import CLinux
 import Foundation
 import Glibc
 import PerfLoad
-import TestKit
 import Testing
 
 @Suite("Interrupted requests to the admin port")
@@ -10,18 +10,15 @@ struct AdminProbeInterruptionTests {
         "HTTP/1.1 200 OK\r\n\r\n# TYPE apus_memory_bytes gauge\n"
         + "apus_memory_bytes{owner=\"timers\"} 72\n"
 
-    @Test("a request gets its response although its thread is interrupted")
+    @Test(
+        "a request gets its response although a closed io_uring interrupts its thread",
+        .enabled(if: apus_uring_probe() == 0, "io_uring is not available"))
     func interrupted() throws {
         let (listener, port) = try Self.listenOnLoopback()
         let probe = try #require(AdminProbe("127.0.0.1:\(port)"))
-        // Nothing else uses this signal, and without a handler it would interrupt no call.
-        signal(SIGURG) { _ in }
-        var (urgent, mask) = (sigset_t(), sigset_t())
-        sigaddset(&urgent, SIGURG)
-        pthread_sigmask(SIG_UNBLOCK, &urgent, &mask)
-        defer { pthread_sigmask(SIG_SETMASK, &mask, nil) }
-        let client = pthread_self()
-        Thread.detachNewThread { Self.respond(on: listener, afterInterrupting: client) }
+        Thread.detachNewThread { Self.respondLate(on: listener) }
+        // This opens and closes a ring. The interruption follows some milliseconds later.
+        try #require(apus_uring_probe() == 0)
         #expect(probe.memory() == ["timers": 72])
     }
 
@@ -41,18 +38,13 @@ struct AdminProbeInterruptionTests {
         return (descriptor, UInt16(bigEndian: address.sin_port))
     }
 
-    private static func respond(on listener: Int32, afterInterrupting client: pthread_t) {
+    private static func respondLate(on listener: Int32) {
         defer { close(listener) }
         let connection = accept(listener, nil, nil)
         defer { close(connection) }
         var request = [UInt8](repeating: 0, count: 1_024)
         guard recv(connection, &request, request.count, 0) > 0 else { return }
-        var interruptions = 0
-        _ = Patience.waits {
-            pthread_kill(client, SIGURG)
-            interruptions += 1
-            return interruptions == 20
-        }
+        poll(nil, 0, 200)
         send(connection, response, response.utf8.count, Int32(MSG_NOSIGNAL))
         // Closing would not end the connection while a child process has a copy of it.
         shutdown(connection, Int32(SHUT_WR))

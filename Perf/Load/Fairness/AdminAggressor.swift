@@ -2,7 +2,7 @@ import Base
 import Glibc
 
 /// The HTTP requests of the noisy tenant in a fairness run. Confined to the main thread, which they
-/// block for at most the probe's timeout. The broker may refuse them; that is no error.
+/// block until they end or time out. The broker may refuse them; that is no error.
 final class AdminAggressor {
     private static let interval = Duration.milliseconds(250)
     /// The rules are halved from this number until the broker accepts them.

@@ -7,7 +7,8 @@ import PerfReport
 package struct AdminProbe: Sendable {
     /// The maximum size of the metrics page that is read.
     private static let pageBytesMax = 4 << 20
-    private static let timeoutSeconds = 5
+    /// A request fails if it makes no progress for this long.
+    private static let timeoutMilliseconds: Int32 = 5_000
 
     package let address: IPAddress
     package let port: UInt16
@@ -82,68 +83,60 @@ package struct AdminProbe: Sendable {
 
     /// Connects and sends the head of a request. The caller must close the returned descriptor.
     func begin(_ method: String, _ path: String, bodyBytes: Int) -> Int32? {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue), 0)
         guard descriptor >= 0 else { return nil }
-        var timeout = timeval(tv_sec: Self.timeoutSeconds, tv_usec: 0)
-        let size = socklen_t(MemoryLayout<timeval>.size)
-        setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, size)
-        setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout, size)
         // A broker without API keys requires its loopback address in the Host header.
         var head = "\(method) \(path) HTTP/1.1\r\nHost: \(address):\(port)\r\nConnection: close\r\n"
         if bodyBytes > 0 {
             head += "Content-Type: application/json\r\nContent-Length: \(bodyBytes)\r\n"
         }
         let bytes = Array((head + "\r\n").utf8)
-        guard isConnected(descriptor), sendsAll(bytes, to: descriptor) else {
+        guard startsConnecting(descriptor), sendsAll(bytes, to: descriptor) else {
             close(descriptor)
             return nil
         }
         return descriptor
     }
 
-    private func isConnected(_ descriptor: Int32) -> Bool {
+    private func startsConnecting(_ descriptor: Int32) -> Bool {
         var target = sockaddr_in()
         target.sin_family = sa_family_t(AF_INET)
         target.sin_port = port.bigEndian
         target.sin_addr.s_addr = address.v4.bigEndian
         let size = socklen_t(MemoryLayout<sockaddr_in>.size)
         return withUnsafePointer(to: &target) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
-                Self.uninterrupted { Int(connect(descriptor, address, size)) } == 0
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                connect(descriptor, $0, size) == 0 || errno == EINPROGRESS
             }
         }
     }
 
-    /// Gives up once the timeout has passed, however slowly the broker reads.
     private func sendsAll(_ bytes: [UInt8], to descriptor: Int32) -> Bool {
-        let deadline = ContinuousClock.now + .seconds(Self.timeoutSeconds)
         var rest = bytes[...]
-        while !rest.isEmpty, ContinuousClock.now < deadline {
-            let count = rest.withUnsafeBytes { part in
-                Self.uninterrupted {
-                    send(descriptor, part.baseAddress, part.count, Int32(MSG_NOSIGNAL))
-                }
+        while !rest.isEmpty {
+            guard becomesReady(descriptor, for: POLLOUT) else { return false }
+            let count = rest.withUnsafeBytes {
+                send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
             guard count > 0 else { return false }
             rest = rest.dropFirst(count)
         }
-        return rest.isEmpty
+        return true
     }
 
-    /// Repeats a call after `EINTR`. The kernel never restarts a socket call that has a timeout,
-    /// and it interrupts a thread whose io_uring has closed.
-    private static func uninterrupted(_ call: () -> Int) -> Int {
-        while true {
-            let result = call()
-            if result >= 0 || errno != EINTR { return result }
-        }
+    /// Returns false after the timeout or Ctrl-C. A socket's own timeouts would also end the wait
+    /// when the process is suspended, or when an io_uring of this thread closes.
+    private func becomesReady(_ descriptor: Int32, for event: Int32) -> Bool {
+        var entry = pollfd(fd: descriptor, events: Int16(event), revents: 0)
+        return poll(&entry, 1, Self.timeoutMilliseconds) > 0
     }
 
     private func respond(_ descriptor: Int32) -> String? {
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 64 << 10)
         while bytes.count < Self.pageBytesMax {
-            let count = Self.uninterrupted { recv(descriptor, &buffer, buffer.count, 0) }
+            guard becomesReady(descriptor, for: POLLIN) else { return nil }
+            let count = recv(descriptor, &buffer, buffer.count, 0)
             if count == 0 { break }
             guard count > 0 else { return nil }
             bytes += buffer[..<count]
