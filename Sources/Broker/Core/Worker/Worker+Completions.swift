@@ -21,6 +21,7 @@ extension Worker {
     private func complete(_ operation: Operation, _ completion: Completion, _ result: RawSpan) {
         let isDone = completion.status == .done
         switch operation {
+        case .rare(let handle): handle(completion, result)
         case .match(let batch): router.handleMatchResponse(batch, completion, result)
         case .insert(let task): router.handleInsertResponse(task, completion.status, result)
         case .acknowledge(let ref, let received, let finished):
@@ -124,7 +125,7 @@ extension Worker {
             .queueProgress, .groupProgress, .ownQueueProgress, .isolation, .sourceSurvey,
             .leaderCommand, .resumedRelease, .slice, .retain, .retainedCheck, .departure,
             .groupLeave, .handOverLeave, .groupTake, .groupAcknowledge, .outboxDone, .delay,
-            .detach, .limits, .responseIgnored:
+            .detach, .limits, .responseIgnored, .rare:
             break
         }
     }
@@ -132,6 +133,7 @@ extension Worker {
     func retryAll() {
         for work in services.operations.takeRetries(&services.timers, now: now) {
             switch work {
+            case .rare(let retry): retry()
             case .returns(let queue):
                 if queue.retry(isUrgent: router.hasTooManyReturns) {
                     router.sendReturns(queue)

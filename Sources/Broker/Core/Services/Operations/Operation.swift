@@ -6,6 +6,11 @@ import MQTT
 import NodeAPI
 import Policy
 
+/// Handles a range's response to a rare request. A query to several ranges calls it for each.
+///
+/// It runs in a later turn, so it must not capture a `SessionHandle` or a pointer into an arena.
+typealias ResponseHandler = (Completion, RawSpan) -> Void
+
 /// A command or query that this worker has sent to a range, with the context needed to handle the
 /// response.
 ///
@@ -13,6 +18,8 @@ import Policy
 /// held only on the control path. A connection is identified by a `SessionRef`, which no longer
 /// resolves once the connection has closed.
 enum Operation {
+    /// Any request that is too rare to need a case of its own.
+    case rare(ResponseHandler)
     case claim(SessionRef, SessionName, WindowCharge)
     case attach(SessionRef, WindowCharge)
     case detach

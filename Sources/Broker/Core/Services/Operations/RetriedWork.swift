@@ -3,6 +3,7 @@ import Inbox
 
 /// Work that a range rejected or was not ready for, and that is retried after a short delay.
 enum RetriedWork {
+    case rare(() -> Void)
     // Shared groups.
     case returns(GroupReturnQueue)
     case leave(GroupMembership)

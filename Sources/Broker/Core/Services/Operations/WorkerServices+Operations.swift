@@ -29,6 +29,23 @@ extension WorkerServices {
         }
     }
 
+    /// Proposes a rare command. Returns false if it was rejected; `handle` is then not called.
+    @discardableResult
+    func propose(
+        _ store: StoreKind, _ key: [UInt8], _ write: (inout ByteWriter) -> Void,
+        then handle: @escaping ResponseHandler
+    ) -> Bool {
+        propose(store, key, .rare(handle), write)
+    }
+
+    /// Sends a rare query. Returns false if it was rejected; `handle` is then not called.
+    @discardableResult
+    func sendQuery(
+        _ store: StoreKind, _ key: [UInt8], _ query: [UInt8], then handle: @escaping ResponseHandler
+    ) -> Bool {
+        sendQuery(store, key, .rare(handle), query)
+    }
+
     /// Opens `operation` and passes its token to `send`. Returns false if either step is refused.
     @inline(__always)
     func submit(_ operation: Operation, _ send: (_ token: UInt64) -> ProposalRefusal?) -> Bool {

@@ -8,6 +8,8 @@ extension WorkerServices {
     /// retries, so they may exceed `retriesMax`.
     func retryLater(_ work: RetriedWork) { operations.retryLater(work, &timers, now: now) }
 
+    func retryLater(_ retry: @escaping () -> Void) { retryLater(.rare(retry)) }
+
     /// Schedules a retry of work that can fail instead. Returns false if the queue is full.
     func isRetried(_ work: RetriedWork) -> Bool {
         guard hasRoomForRetry else { return false }
