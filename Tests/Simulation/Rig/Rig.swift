@@ -480,9 +480,7 @@ package final class Rig {
         var digest = runningDigest
         for disk in disks { digest.add(.log, step: steps, source: disk.writeChecksum) }
         for (index, rigWorker) in rigWorkers.enumerated() {
-            withUnsafeBytes(of: rigWorker.worker.metrics) {
-                digest.add(.metrics, step: steps, source: UInt64(index), $0)
-            }
+            digest.add(rigWorker.worker.metrics, step: steps, source: UInt64(index))
         }
         return digest
     }
@@ -712,8 +710,8 @@ package final class Rig {
             runningDigest.add(adminResponse: response, step: steps, ticket: ticket)
         }
         rigWorker.observedResponseCount = rigWorker.port.adminResponses.count
-        rigWorker.port.passResponses {
-            runningDigest.add(.adminResponse, step: steps, source: $0, $1)
+        for (ticket, response) in rigWorker.port.takeServiceResponses() {
+            runningDigest.add(serviceResponse: response, step: steps, ticket: ticket)
         }
         guard options.keepsEvents else { return }
         for record in rigWorker.worker.takeEvents() {

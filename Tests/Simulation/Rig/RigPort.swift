@@ -101,12 +101,8 @@ package final class RigPort: WorkerPort {
         authoriser = StoredRulesAuthoriser(within: OpenAuthoriser(), store: gateway.configuration)
     }
 
-    func passResponses(observe: (UInt64, [UInt8]) -> Void) {
-        guard !serviceResponses.isEmpty else { return }
-        for (ticket, response) in exchange(&serviceResponses, with: []) {
-            observe(ticket, response)
-            gateway?.complete(ticket, response)
-        }
+    func takeServiceResponses() -> [(ticket: UInt64, response: [UInt8])] {
+        exchange(&serviceResponses, with: [])
     }
 
     package func open(_ key: ConnectionKey) {
@@ -321,7 +317,8 @@ package final class RigPort: WorkerPort {
     package func listenerName(_ listener: UInt16) -> String { "rig" }
 
     package func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
-        if gateway != nil, ConnectorTicket.matches(ticket) {
+        if let gateway, ConnectorTicket.matches(ticket) {
+            gateway.complete(ticket, response)
             return serviceResponses.append((ticket, response))
         }
         adminResponses.append((ticket, response))

@@ -1,4 +1,6 @@
 import Base
+import Broker
+import KV
 import NodeAPI
 import Policy
 
@@ -30,16 +32,54 @@ package struct SimulationDigest: Sendable {
         bytes.withUnsafeBytes { add(kind, step: step, source: source, $0) }
     }
 
-    /// Leaves out the memory gauges. They count the capacities of arrays, which depend on the state
-    /// of the allocator.
     mutating func add(adminResponse bytes: [UInt8], step: Int, ticket: UInt64) {
-        guard case .snapshot(var snapshot) = AdminResponse.decode(bytes) else {
+        guard let response = AdminResponse.decode(bytes) else {
             return add(.adminResponse, step: step, source: ticket, bytes)
         }
-        for row in MetricTable.memoryRows { snapshot[row.metric] = 0 }
-        snapshot[.retainedBytes] = 0
-        snapshot.replicas = []
-        add(.adminResponse, step: step, source: ticket, AdminResponse.snapshot(snapshot).encoded)
+        add(outcome: response, step: step, ticket: ticket)
+    }
+
+    /// Hashes the values in the payload of an enum. Their names and their nesting do not count.
+    mutating func add(outcome: Any, step: Int, ticket: UInt64) {
+        let fields = Mirror(reflecting: outcome).children.flatMap { Self.fields(of: $0.value) }
+        add(.adminResponse, step: step, source: ticket, fields)
+    }
+
+    /// Leaves out what a service may also learn from a call, which passes no port. The digest has
+    /// everything that the service does next.
+    mutating func add(serviceResponse bytes: [UInt8], step: Int, ticket: UInt64) {
+        switch AdminResponse.decode(bytes) {
+        case .refused, .versions, .nodes, .ranges, .retainedPage, .message: break
+        default: add(.adminResponse, step: step, source: ticket, bytes)
+        }
+    }
+
+    /// Hashes the counters that are not 0, in ascending order, so that their layout does not count.
+    mutating func add(_ metrics: WorkerMetrics, step: Int, source: UInt64) {
+        let counters = withUnsafeBytes(of: metrics) { Array($0.bindMemory(to: UInt64.self)) }
+        counters.filter { $0 != 0 }.sorted().withUnsafeBytes {
+            add(.metrics, step: step, source: source, $0)
+        }
+    }
+
+    private static func fields(of value: Any) -> [UInt8] {
+        if let bytes = value as? [UInt8] { return bytes + [0] }
+        if let view = value as? ClusterView { return view.encoded }
+        if var snapshot = value as? MetricsSnapshot {
+            // The memory gauges count the capacities of arrays, which depend on the allocator.
+            for row in MetricTable.memoryRows { snapshot[row.metric] = 0 }
+            snapshot[.retainedBytes] = 0
+            snapshot.replicas = []
+            return snapshot.encoded
+        }
+        let mirror = Mirror(reflecting: value)
+        if mirror.children.isEmpty { return value is Void ? [] : Array("\(value) ".utf8) }
+        var parts = mirror.children.map { fields(of: $0.value) }
+        if mirror.displayStyle == .set || mirror.displayStyle == .dictionary {
+            parts.sort { $0.lexicographicallyPrecedes($1) }
+        }
+        let name = mirror.displayStyle == .enum ? mirror.children.first?.label : nil
+        return Array((name ?? "").utf8) + parts.joined()
     }
 
     /// Leaves out the explanatory text of the event, so that rewording it keeps the digest.

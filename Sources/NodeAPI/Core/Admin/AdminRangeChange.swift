@@ -15,7 +15,8 @@ package enum AdminRangeChange: Equatable, Sendable, WireMessage {
     case transfer(to: NodeID)
 
     private enum Kind: UInt8, WireValue {
-        case split = 1, transfer
+        case split = 1
+        case transfer = 2
     }
 
     package func write(to wire: inout Wire) {

@@ -96,7 +96,11 @@ package enum AdminPublishOutcome: Equatable, Sendable, WireValue {
     case noMatchingSubscribers
     case refused(ReasonCode)
 
-    private enum Kind: UInt8, WireValue { case delivered, noMatchingSubscribers, refused }
+    private enum Kind: UInt8, WireValue {
+        case delivered = 0
+        case noMatchingSubscribers = 1
+        case refused = 2
+    }
 
     package func write(to wire: inout Wire) {
         switch self {
@@ -265,14 +269,30 @@ extension AdminResponse: WireMessage {
     package static let formatVersion: UInt8 = 1
 
     private enum Kind: UInt8, WireValue {
+        case refused = 1
+        case done = 2
+        case published = 3
+        case retainedPage = 4
+        case message = 5
+        case sessionPage = 6
+        case session = 7
+        case connection = 8
+        case subscriptionPage = 9
+        case subscribed = 10
+        case snapshot = 11
+        case health = 12
+        case nodes = 13
+        case ranges = 14
+        case recovery = 15
+        case rangeChange = 16
+        case balancer = 17
+        case replicaCounts = 18
+        case zones = 19
         case data = 64
         case diagnostic = 80
         case backup = 88
         case versions = 90
         case verification = 94
-        case refused = 1, done, published, retainedPage, message, sessionPage, session, connection
-        case subscriptionPage, subscribed, snapshot, health, nodes, ranges, recovery
-        case rangeChange, balancer, replicaCounts, zones
         case configurationChanged = 100
         case bytes = 110
     }

@@ -38,8 +38,16 @@ package enum DataRequest: Equatable, Sendable, WireMessage {
     case inboxQuery(key: [UInt8], query: [UInt8])
 
     private enum Kind: UInt8, WireValue {
-        case groups = 1, storedQueue, groupQueue, connectionQueue, disconnectMatching, disconnect
-        case expireSessions, expireRetained, publishOnce, publishState
+        case groups = 1
+        case storedQueue = 2
+        case groupQueue = 3
+        case connectionQueue = 4
+        case disconnectMatching = 5
+        case disconnect = 6
+        case expireSessions = 7
+        case expireRetained = 8
+        case publishOnce = 9
+        case publishState = 10
         case retained = 32
         case prepare = 40
         case inboxQuery = 48

@@ -15,7 +15,13 @@ package enum DataResponse: Equatable, Sendable, WireMessage {
     case keyed(AdminKeyedOutcome)
     case retained([RetainedPreview], cursor: [UInt8])
 
-    private enum Kind: UInt8, WireValue { case groups = 1, queue, removed, keyed, retained = 32 }
+    private enum Kind: UInt8, WireValue {
+        case groups = 1
+        case queue = 2
+        case removed = 3
+        case keyed = 4
+        case retained = 32
+    }
 
     package func write(to wire: inout Wire) {
         switch self {

@@ -238,17 +238,43 @@ extension NodeRequest {
     package static let formatVersion: UInt8 = 1
 
     private enum Kind: UInt8, WireValue {
+        case publish = 1
+        case retainedList = 2
+        case retainedShow = 3
+        case retainedClear = 4
+        case storedSessions = 5
+        case connectedSessions = 6
+        case session = 7
+        case connection = 8
+        case subscriptions = 9
+        case connectionSubscriptions = 10
+        case disconnect = 11
+        case terminate = 12
+        case subscribe = 13
+        case unsubscribe = 14
+        case subscribeConnection = 15
+        case unsubscribeConnection = 16
+        case snapshot = 17
+        case health = 18
+        case nodes = 19
+        case nodeLeave = 20
+        case nodeRemove = 21
+        case ranges = 22
+        case nodeDrain = 23
+        case clusterInit = 24
+        case recover = 25
+        case changeRange = 26
+        case balancer = 27
+        case pauseBalancer = 28
+        case replicaCounts = 29
+        case setVoters = 30
+        case zones = 31
         case data = 64
         case diagnostic = 80
         case backup = 88
-        case versions = 90, finalize
+        case versions = 90
+        case finalize = 91
         case verifyRange = 94
-        case publish = 1, retainedList, retainedShow, retainedClear, storedSessions
-        case connectedSessions, session, connection, subscriptions, connectionSubscriptions
-        case disconnect, terminate, subscribe, unsubscribe, subscribeConnection
-        case unsubscribeConnection, snapshot, health, nodes, nodeLeave, nodeRemove
-        case ranges, nodeDrain, clusterInit, recover
-        case changeRange, balancer, pauseBalancer, replicaCounts, setVoters, zones
         case changeConfiguration = 100
         case connector = 110
         case rebalance = 120

@@ -10,8 +10,17 @@ import KV
 /// ```
 extension RangeChangeOutcome: WireMessage {
     private enum Kind: UInt8, WireValue {
-        case split = 1, transferred, notLeader, staleVersion, invalidKey, singleKey, busy
-        case tooManyRanges, notVoter, nodeUnavailable, unknown
+        case split = 1
+        case transferred = 2
+        case notLeader = 3
+        case staleVersion = 4
+        case invalidKey = 5
+        case singleKey = 6
+        case busy = 7
+        case tooManyRanges = 8
+        case notVoter = 9
+        case nodeUnavailable = 10
+        case unknown = 11
     }
 
     package func write(to wire: inout Wire) {

@@ -66,10 +66,12 @@ extension AdminHandler {
 
     func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
         guard services.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+        recoveryCount += 1
+        recoveries[recoveryCount] = ticket
         services.sendBuffer.send(
             .recovery, to: WorkerAddress(node: services.address.node, worker: .consensus)
         ) {
-            RecoveryMessage.request(ticket, request).encode(into: &$0)
+            RecoveryMessage.request(recoveryCount, request).encode(into: &$0)
         }
     }
 

@@ -18,6 +18,9 @@ final class AdminHandler {
     @OwningWorker var worker: Worker
     var remoteRequests = RemoteRequestTable()
     var forwarded = ForwardedRequestTable()
+    /// The requests that wait for the node's cluster loop, which responds to each, by number.
+    var recoveries: [UInt64: UInt64] = [:]
+    var recoveryCount: UInt64 = 0
 
     init(_ services: WorkerServices) { self.services = services }
 

@@ -18,7 +18,9 @@ extension Worker {
 
     func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
         switch sender.node == address.node ? try? RecoveryMessage(body) : nil {
-        case .response(let ticket, let response): admin.respond(ticket, .recovery(response))
+        case .response(let number, let response):
+            guard let ticket = admin.recoveries.removeValue(forKey: number) else { return }
+            admin.respond(ticket, .recovery(response))
         case .expel, .create: host.receive(.recovery, body, from: sender, now: now)
         case .inquiry:
             services.cluster.recordRecoveryInquiry(at: now)
