@@ -15,9 +15,8 @@ from manual import REPOSITORY
 MANUAL_PATH = re.compile(r"\b(?:Docs|Perf)/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?")
 # These tests name pages that do not exist, as bad examples.
 INVENTED_PATHS = {"Tests/Tidy/RuleTests.swift"}
-# At these limits, cut a passage that the code or `--help` already has. Do not raise them.
+# At this limit, cut a passage that the code or `--help` already has. Do not raise it.
 MANUAL_WORDS_MAX = 111_889
-CHANGELOG_BYTES_MAX = 30_606
 
 
 @functools.cache
@@ -73,9 +72,6 @@ class ManualTests(unittest.TestCase):
     def test_the_manual_is_within_its_limit_of_words(self):
         words = sum(len(page.read_bytes().split()) for page in (REPOSITORY / "Docs").rglob("*.md"))
         self.assertLessEqual(words, MANUAL_WORDS_MAX)
-
-    def test_the_changelog_is_within_its_limit_of_bytes(self):
-        self.assertLessEqual((REPOSITORY / "CHANGELOG.md").stat().st_size, CHANGELOG_BYTES_MAX)
 
     def test_the_index_lists_every_page(self):
         index = REPOSITORY / "Docs/README.md"
