@@ -80,8 +80,6 @@ NIGHTLY = [
     Check("crashes", limit=30, planned=3, night=7),
     Check("power-cuts", limit=30, planned=3, night=7),
 
-    *(Check(f"released-tests SLOW=1 ARGS='--share {night}/{len(NIGHTS)}'",
-            limit=30, planned=5, night=night, part=str(night)) for night in NIGHTS),
     *(Check(f"mutants APUS_MUTANTS_DIR=$PWD/.build-mutants ARGS='--share {night}/{len(NIGHTS)}'",
             limit=60, planned=30, night=night, part=str(night)) for night in NIGHTS),
 ]
@@ -94,7 +92,6 @@ RELEASE = [
     Check("simulate-groups SEED={seed} COUNT=1000", limit=60),
     Check("simulate-gossip SEED={seed} COUNT=100", limit=60),
     Check("fuzz-all SEED={seed}", limit=60),
-    Check("released-tests SLOW=1", limit=90),
     Check("upgrade-test", limit=90, part="released"),
     Check("upgrade-test PATCHED=1", limit=90, part="patched"),
     Check("rehearsal ARGS='--short --sabotage'", limit=30),

@@ -44,7 +44,7 @@ RECOVERING = ".ci/recovering.sh"
 NARROWING_VARIABLES = [
     "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
     "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS", "TESTS", "SEED", "SEEDS", "NODES", "EACH",
-    "MINUTES", "PARTS", "PATCHED", "CHECKS", "SKIP", "RELEASE_COMMIT",
+    "MINUTES", "PARTS", "PATCHED", "CHECKS", "SKIP",
 ]
 
 # The release build, which is the longest chain of steps. It yields to the system tests, which have timeouts.

@@ -116,13 +116,6 @@ class BenchTargetsTests(unittest.TestCase):
         changed = [line for line in self.commands() if "compact=" in line]
         self.assertEqual([line.split(":")[0] for line in changed], ["idle-not-compact"])
         self.assertIn("compact=false", changed[0])
-        self.assertEqual([line.split(":")[0] for line in self.commands("--only", "idle-compact")], ["idle-tls"])
-
-    def test_older_results_keep_their_rows_with_compact_true(self) -> None:
-        page = self.render({"idle-compact": {"Apus": [{"bytes": 2010}]},
-                            "saturated-core": {"Apus": [{"rate": 2}], "Apus, `compact: true`": [{"rate": 3}]}})
-        self.assertIn("| The same, with `compact: true` | 2,010 |", page)
-        self.assertIn("| Apus, `compact: true` | 3 |", page)
 
     def test_a_connection_rate_that_the_generator_limited_is_marked(self) -> None:
         page = self.render({"idle-tls": {"Apus": [{"bytes": 2000, "connects": 306, "generator_bound": 1}]}})

@@ -21,7 +21,7 @@ NOT_IN_A_SUITE = {
     # They build, install or record.
     "deps", "build-checker", "uninstall", "dist", "data", "interface", "bench-baselines",
     # Another target covers them.
-    "core", "fuzz", "fuzz-files", "simulate", "manual-check",
+    "core", "fuzz", "fuzz-files", "manual-check",
     # They measure, and are run by hand.
     "measure-streams", "measure-delayed", "backup-scaling", "callback-latency", "login-cost", "paging",
     "bench-targets", "cluster-costs", "failover", "elections", "digests", "simulate-coverage", "postgres-logins",

@@ -65,7 +65,7 @@ def parse_arguments() -> argparse.Namespace:
     options.out = options.out or ROOT / (".build/bench-quick" if options.quick else ".build/bench")
     try:
         options.rows = [timed(row, options) for row in rows.ROWS
-                        if any(re.search(options.only, x) for x in (row.name, row.table, row.former_name) if x)]
+                        if any(re.search(options.only, x) for x in (row.name, row.table))]
     except re.error as error:
         parser.error(f"--only {options.only}: {error}")
     if not options.rows:

@@ -59,8 +59,6 @@ class Row:
     # Instead of a scenario: a script in Tests/System/EndToEnd that prints its results, and its argument.
     script: str = ""
     messages: int = 0
-    # The row that measured this workload in earlier releases. --only still accepts its name.
-    former_name: str = ""
 
     @property
     def has_default_loops(self) -> bool:
@@ -158,7 +156,7 @@ ROWS = [
     burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
     Row("idle", "memory", "Idle connection, clean session", f"idle -c 15000 {SOURCES}", rounds=1, seconds=0.5),
     Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", (MOSQUITTO,),
-        (Target("bytes", 2500),), rounds=1, seconds=5, uses_tls=True, former_name="idle-compact"),
+        (Target("bytes", 2500),), rounds=1, seconds=5, uses_tls=True),
     Row("idle-not-compact", "memory", "The same, with `compact: false`", "idle -c 5000",
         options=",listeners.tls.compact=false", rounds=1, seconds=5, uses_tls=True),
     Row("subscriptions", "memory", "Connection with 1,000 subscriptions", "idle -c 100 --subscriptions 1000", PEERS,
@@ -199,6 +197,3 @@ ROWS = [
     bifromq("false_900_900_q1_p32_50mps", 3, 1),
     bifromq("false_300_300_q1_p32_50mps", 3, 3),
 ]
-
-# Rows that only older results contain. A table shows each below the row that has it as its `former_name`.
-FORMER_ROWS = {"idle-compact": Row("idle-compact", "memory", "The same, with `compact: true`", "")}

@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import DEFAULT_LOOPS, Results
-from .rows import APUS, CAPACITY, FORMER_ROWS, LASTING, PEERS, ROWS, Row, Target
+from .rows import APUS, CAPACITY, LASTING, PEERS, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -117,8 +117,7 @@ def headline(results: Results) -> str:
 
 def details(results: Results, table: str) -> str:
     """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
-    known = [row for current in ROWS for row in (current, FORMER_ROWS.get(current.former_name)) if row]
-    rows = [row for row in known if row.table == table and row.name in results.runs]
+    rows = [row for row in ROWS if row.table == table and row.name in results.runs]
     has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
     text = markdown(
         ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
