@@ -4,7 +4,7 @@
 	install-test core conformance compatibility end-to-end repair-test backup-scaling console-test \
 	monitoring callback-latency paging fuzz-api embedding differential clients soak sanitize mutants \
 	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
-	elections digests debug-seeds simulate-marks simulate-sessions simulate-cluster simulate simulate-ranges \
+	elections digests debug-seeds simulate-marks simulate-sessions simulate-cluster simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
 	fleet turns partitions presence \
 	elastic upgrade-test endurance any-node bad-input crashes power-cuts examples login-cost
@@ -77,22 +77,11 @@ conformance: deps ## run the conformance tests on both pollers, with faults, on 
 	$(BUILD_TESTS)
 	APUS_CONFORMANCE_HOSTS=epoll,uring,faulty,disk,carried,cluster $(RUN_TESTS) --filter Conformance
 
-compatibility: deps ## check the data directories, backups, interfaces and sinks of all releases
+compatibility: deps ## check the data, backups and sinks of all releases, and the interface of the last one
 	@Packaging/install-deps.sh --connectors
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus
 	APUS_BINARY=$(PROGRAMS)/apus python3 -B -m unittest discover --start-directory Tests/System/Compatibility
-
-.PHONY: released-tests
-released-tests: .build-python/installed ## as root: run a release's tests and examples [RELEASE_COMMIT=hash] [FILTER="test_name.py PAGE.md"] [SLOW=1]
-	@for group in connectors haproxy tls-clients shells $(if $(SLOW),slow-examples,examples); do \
-		Packaging/install-deps.sh --$$group || exit 1; \
-	done
-	$(call build,apus)
-	$(call build,apus-perf)
-	$(call build,apus-bench)
-	.build-python/bin/python -B .ci/released_tests.py $(PROGRAMS)/apus --commit '$(RELEASE_COMMIT)' \
-		--filter '$(FILTER)' $(if $(SLOW),--slow) $(ARGS)
 
 .PHONY: migration-test
 migration-test: ## compare generated installations of mosquitto with their migrations [SEED=1]
@@ -236,7 +225,7 @@ data: ## store data directories and golden bytes for the tests of later releases
 	$(call build,apus)
 	Tests/System/Compatibility/archive.py $(PROGRAMS)/apus
 
-interface: deps ## list the interface of a release for the tests of later releases (VERSION=x.y.z)
+interface: deps ## replace the lists of the last release's interface (VERSION=x.y.z)
 	$(call build,apus)
 	Tests/System/Compatibility/released.py $(PROGRAMS)/apus --record-interface "$(VERSION)"
 	python3 -B Tests/System/Compatibility/declarations.py Sources "$(VERSION)"
@@ -352,12 +341,6 @@ simulate-cluster: deps ## simulate clusters of 3, 5 and 7 nodes under faults [SE
 	$(call build,simulate)
 	$(call seeds,$(PROGRAMS)/simulate cluster,$(or $(SEED),1) $(or $(SEEDS),20))
 
-# `simulate-ranges` on 3 and on 5 nodes. It is not listed, because it does not run the program `simulate`.
-simulate: deps
-	$(call build,simulate-ranges)
-	@run() { $(PROGRAMS)/simulate-ranges $(or $(SEED),1) $(or $(SEEDS),100) $$1; }; \
-	run 3 & three=$$!; run 5; five=$$?; wait $$three && exit $$five
-
 simulate-ranges: deps ## simulate replicated ranges under faults [SEED=n] [COUNT=n or MINUTES=n] [NODES=n]
 	$(call build,simulate-ranges)
 	$(call seeds,$(PROGRAMS)/simulate-ranges,$(SEED) $(COUNT),$(NODES))
@@ -411,7 +394,8 @@ upgrade-test: deps ## upgrade three nodes from the last release under load, with
 	$(if $(PATCHED),$(UPGRADE_TO_PATCHED),$(UPGRADE_FROM_RELEASE))
 
 UPGRADE_FROM_RELEASE = old="$(or $(OLD_APUS),$$(Tests/System/Compatibility/build-release.sh))" && \
-	Tests/Checker/upgrade.py --from-release "$$old" $(PROGRAMS)/apus
+	Tests/Checker/upgrade.py --from-release "$$old" $(PROGRAMS)/apus && \
+	OLD_APUS="$$old" APUS_BINARY=$(PROGRAMS)/apus python3 -B Tests/System/Compatibility/mixed_starts.py --verbose
 UPGRADE_TO_PATCHED = Tests/System/Compatibility/build-next.sh $(SWIFT) build $(RELEASE) --product apus && \
 	Tests/Checker/upgrade.py $(PROGRAMS)/apus .build-next/.build/release/apus
 

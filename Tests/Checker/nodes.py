@@ -88,7 +88,7 @@ class Node(harness.Node):
         return json.loads(self.body)["nodes"] if self.status("GET", "/api/v1/cluster/nodes") == 200 else []
 
     def itself(self):
-        return next(one for one in wait_until(self.nodes, f"node {self.name} answers") if one["isAnswering"])
+        return next(one for one in wait_until(self.nodes, f"node {self.name} answers") if one["isSelf"])
 
     def metrics(self):
         lines = self.body.decode().splitlines() if self.status("GET", "/metrics") == 200 else []

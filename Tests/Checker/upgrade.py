@@ -7,6 +7,8 @@ same cluster version, finalizing must change nothing, and a rollback must still 
 Otherwise they are this checkout without and with Tests/System/Compatibility/next-version.patch, which adds a cluster
 version with one more link field and one more command. `make upgrade-test PATCHED=1` builds those.
 
+Before and after the nodes are upgraded, a front node with an empty directory joins them with the other program.
+
 The load goes through persistent sessions, a stream, declared groups and delayed messages. The run fails if an
 acknowledged message is lost or reordered, or if a client of a running node is disconnected.
 """
@@ -118,9 +120,27 @@ def expect_no_damaged_frames(cluster: Cluster) -> None:
         expect(node.metrics()["apus_frames_damaged_total"] == 0, f"node {node.name} could not parse a frame")
 
 
+def visit_as_front(cluster, program):
+    """Joins a front node with an empty directory, passes messages through it in both directions, and stops it."""
+    seed, front = cluster.nodes[0], cluster.node()
+    front.options |= {"cluster.join": seed.links, "cluster.role": "front"}
+    start(front, program)
+    front.wait_ready()
+    pairs = [Pair(f"front/{front.name}/{source.name}", source, sink, 2, window=5)
+             for source, sink in [(front, seed), (seed, front)]]
+    with Traffic(pairs, interval=0.1):
+        wait_until(lambda: all(sum(one.acknowledged for one in pair.streams) >= 20 for pair in pairs),
+                   "messages pass through the front node")
+    expect(front.metrics()["apus_frames_damaged_total"] == 0, "the front node could not parse a frame")
+    front.stop(signal.SIGTERM)
+    cluster.await_whole()
+    print(f"a new front node of the {program.parent.name} release has served")
+
+
 def upgrade(cluster, current, following, is_patched):
     first, second, third = cluster.nodes
     old = status(first)["activeVersion"]
+    visit_as_front(cluster, following)
     install(cluster, first, following)
     new = max(row["newestVersion"] for row in status(first)["nodes"])
     adds_version = new > old
@@ -132,6 +152,7 @@ def upgrade(cluster, current, following, is_patched):
     install(cluster, third, following)
     expect(status(first)["canFinalize"] == adds_version, f"canFinalize is wrong for versions {old} and {new}")
     expect(not loop_counts(first), "the new command was used before the upgrade was finalized")
+    visit_as_front(cluster, current)
     expect_format(cluster, old)
     install(cluster, second, current)
     if adds_version:

@@ -94,6 +94,13 @@ def without_owner(member):
     return None if Path(member.name).name.startswith("LOG") else member
 
 
+def pack(folders, file):
+    # Mode "x" refuses to replace the data of a release.
+    with tarfile.open(file, "x:xz") as archive:
+        for folder in folders:
+            archive.add(folder, folder.name, filter=without_owner)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path, help="the apus program of the release")
@@ -107,10 +114,7 @@ def main():
             fill(stack.enter_context(Cluster(binary, directory)))
             release = HERE / f"format-{(folders[0] / 'format').read_text().split()[-1]}"
             release.mkdir(exist_ok=True)
-            # Mode "x" refuses to replace the data of a release.
-            with tarfile.open(release / f"{name}.tar.xz", "x:xz") as archive:
-                for folder in folders:
-                    archive.add(folder, folder.name, filter=without_owner)
+            pack(folders, release / f"{name}.tar.xz")
     subprocess.run([sys.executable, HERE / "released.py", binary, "--record", release], check=True)
 
 

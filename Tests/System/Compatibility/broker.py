@@ -19,7 +19,16 @@ class Failure(AssertionError):
 
 
 class Node(harness.Node):
-    """Adds requests that must succeed."""
+    """Adds requests that must succeed. Each start runs `binary`."""
+
+    binary: Path
+
+    @property
+    def format(self) -> int:
+        return int((self.data / "format").read_text().removeprefix("apus data "))
+
+    def program(self) -> list[Path]:
+        return [self.binary]
 
     def checked(self, method: str, path: str, body: object = None) -> harness.Response:
         response = self.request(method, path, body, timeout=harness.PATIENCE_SECONDS)
@@ -50,6 +59,7 @@ class Cluster:
     def __init__(self, binary: Path, directory: Path) -> None:
         harness.BINARY = str(binary)
         self.nodes = [Node(directory, data.name[-1], dict(OPTIONS)) for data in sorted(directory.glob("data-?"))]
+        self.install(binary)
         if len(self.nodes) > 1:
             for node in self.nodes:
                 node.options |= {"listeners.links": node.links, "cluster.nodes": [one.links for one in self.nodes]}
@@ -62,6 +72,11 @@ class Cluster:
         for node in self.nodes:
             if error and node.process:
                 print(f"End of the log of node {node.name}:", *node.log.splitlines()[-15:], sep="\n")
+
+    def install(self, binary: Path) -> None:
+        """Chooses the program of every node's next start."""
+        for node in self.nodes:
+            node.binary = binary
 
     def start(self) -> None:
         for node in self.nodes:

@@ -1,6 +1,6 @@
 """Lists the public Swift declarations, on which programs that embed a node rely.
 
-    declarations.py SOURCES VERSION     writes Declarations/VERSION.txt
+    declarations.py SOURCES VERSION     replaces the list in Declarations with VERSION.txt
 
 It reads formatted source text, so that it needs no build of a release. A line is `Module.Type | declaration`.
 """
@@ -9,6 +9,8 @@ import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+
+import changelog
 
 RECORDS = Path(__file__).resolve().parent / "Declarations"
 TYPE = re.compile(r"(?:@\w+ |public |package |final |indirect )*(struct|class|enum|protocol|actor|extension) ([\w.]+)")
@@ -79,16 +81,24 @@ def of_sources(sources: Path) -> set[str]:
     return {line for file in files for line in of_file(file.relative_to(sources).parts[0], file.read_text())}
 
 
-def breaking_additions(released: set[str], current: set[str]) -> list[str]:
-    """A new case breaks an exhaustive `switch`, and a new requirement breaks a conformer."""
-    types = {line.partition(" | ")[0] for line in released}
-    added = (line.partition(" | ") for line in sorted(current - released))
-    return ["".join(one) for one in added if one[0] in types and one[2].startswith(("case ", "indirect ", "requires "))]
+def name(line: str) -> str:
+    """The name of a declaration. An initializer or a conformance has that of its type."""
+    path, _, text = line.partition(" | ")
+    named = re.search(r"\b(?:struct|class|enum|protocol|actor|typealias|import|case|func|var|get|set) `?(\w+)", text)
+    return named[1] if named else path.rpartition(".")[2]
+
+
+def unannounced(released: set[str], current: set[str], news: str) -> list[str]:
+    """The removed declarations that `news` does not mention. The name of a removed type covers its members."""
+    removed = released - current
+    announced = {line for line in removed if changelog.mentions(news, name(line))}
+    types = {f"{line.partition(' | ')[0]}.{name(line)}" for line in announced if TYPE.match(line.partition(" | ")[2])}
+    return sorted(line for line in removed - announced if line.partition(" | ")[0] not in types)
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 3 or not sys.argv[2]:
         sys.exit(__doc__)
-    # Mode "x" refuses to replace the list of a release.
-    with open(RECORDS / f"{sys.argv[2]}.txt", "x") as record:
-        record.writelines(f"{line}\n" for line in sorted(of_sources(Path(sys.argv[1]))))
+    text = "".join(f"{line}\n" for line in sorted(of_sources(Path(sys.argv[1]))))
+    [record] = RECORDS.iterdir()
+    record.rename(RECORDS / f"{sys.argv[2]}.txt").write_text(text)

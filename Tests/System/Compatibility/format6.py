@@ -1,7 +1,7 @@
 """Writes and reads the content that cluster version 6 introduced.
 
 That is two tenant settings, an offline queue of expiring messages without an index, and a sink that was moved onto a
-stream while it had a backlog.
+stream while it had a backlog. The data of formats 6 to 8 also stores a setting that no longer exists.
 """
 
 from pathlib import Path
@@ -13,7 +13,7 @@ from client import Client
 TENANT = "depot"
 USER = f"{TENANT}/backend"
 QUERY = f"tenant={TENANT}"
-SETTINGS = {"ExtendedTopics": True, "RefuseWhenQueuesFull": False, "CompatibleWithRelease6": True}
+SETTINGS = {"ExtendedTopics": True, "RefuseWhenQueuesFull": False}
 # The messages outlive any archive.
 EXPIRY_SECONDS = 100 * 365 * 86_400
 COPY = {"tenant": TENANT, "republish": {"topic": "copies"}}

@@ -1,7 +1,7 @@
-"""Checks that the interface of a release still exists, and lists the interface of a new one.
+"""Checks that the interface of the last release still exists, and lists the interface of a new one.
 
-Each file in Interfaces lists one release: its commands, flags, options, routes, statuses, JSON fields and metrics, and
-the targets and variables of its Makefile that build, run or install it. Those files never change.
+The file in Interfaces lists the release's commands, flags, options, routes, statuses, JSON fields and metrics, and the
+targets and variables of its Makefile that build, run or install it. An entry may go if the changelog mentions it.
 """
 
 import functools
@@ -10,6 +10,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import changelog
 from broker import PATIENCE_SECONDS, harness
 
 REPOSITORY = Path(__file__).resolve().parents[3]
@@ -59,6 +60,17 @@ def field_paths(value):
         yield from (f"{key} {path}" for path in field_paths(inner))
 
 
+def flag_text(name):
+    return f"-{name}" if len(name) == 1 else f"--{name}"
+
+
+def is_announced(entry, news):
+    """Whether `news` mentions the name of an entry. A status needs both its route and its code."""
+    kind, *words = entry.split()
+    names = {"flag": [flag_text(words[-1])], "status": words[-2:]}.get(kind, words[-1:])
+    return all(changelog.mentions(news, name) for name in names)
+
+
 class Interface:
     """What one binary offers. `node` runs that binary on the released data."""
 
@@ -84,7 +96,7 @@ class Interface:
         leaves = {name for name in self.options if not any(other.startswith(name + ".") for other in self.options)}
         helped = re.findall(r"\b([A-Z_]+)=", " ".join(product_targets().values()))
         return sorted({
-            *earlier,
+            *(set(earlier) - set(self.missing(earlier))),
             *self.commands("apus"),
             *(f"option {name.removeprefix('listeners.tcp.')}" for name in leaves | settings.keys()),
             *(f"route {method} {path}" for path, item in self.openapi["paths"].items() for method in METHODS & {*item}),
@@ -121,8 +133,7 @@ class Interface:
 
     def has_flag(self, *words):
         *command, name = words
-        flag = f"-{name}" if len(name) == 1 else f"--{name}"
-        return self.has_command(*command) and flag in self.flags(*command)
+        return self.has_command(*command) and flag_text(name) in self.flags(*command)
 
     def has_option(self, name):
         if name[0].isupper():

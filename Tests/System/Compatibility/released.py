@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that a binary opens the data and the backups of every release, and still offers its interface.
+"""Checks that a binary opens the data and the backups of every release, and still offers the last one's interface.
 
 In each folder of a release, single.tar.xz and cluster.tar.xz hold the data directories of one node and of three. Half
 of the content is in a checkpoint and half only in the log. Each of the tenants `default` and `acme` has:
@@ -16,7 +16,7 @@ The folders differ as follows:
 - a44ef866 is from 0.5.0. It also has the paused sink `copy`, which republishes 50 messages to `copied/0` to `copied/4`.
 - d822905c is from 0.6.0. It also has 50 messages on `log/0` to `log/4`, both in the stream `log` and queued for the
   declared group `keyed`. The session `historian` has replayed half of them. A delayed message waits for `later/x`.
-- 4f4ba2b2 is from 0.7.0, with the same content as d822905c.
+- 4f4ba2b2 (0.7.0), 4e72cfc3 (0.8.0), e8bafa23 (0.9.0) and e1294937 (0.10.0) have the same content as d822905c.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
@@ -26,10 +26,11 @@ The folders differ as follows:
 - From format-7 (0.9.0) on, it also has what format7.py describes.
 - From format-8 (0.10.0) on, it also has what format8.py describes.
 
-Unless those files say so, no message is in flight. expected.json is what the release itself reads from its data.
+Unless those files say so, no message is in flight. expected.json is what the release itself reads from its data,
+or what 0.10.0 reads from that of 4e72cfc3 and e8bafa23.
 
 The test opens a copy, or restores the backup. It reads the content, publishes to every subscription, kills and restarts
-the nodes, reads it again and drains every queue. It then checks the lists in Interfaces. It exits with 1 at the first
+the nodes, reads it again and drains every queue. It then checks the list in Interfaces. It exits with 1 at the first
 step that differs.
 """
 
@@ -48,6 +49,7 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import changelog  # noqa: E402
 import content  # noqa: E402
 import format3  # noqa: E402
 import format4  # noqa: E402
@@ -57,18 +59,20 @@ import format7  # noqa: E402
 import format8  # noqa: E402
 import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
-from interface import Interface  # noqa: E402
+from interface import Interface, is_announced  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
 SINK_RELEASE = HERE / "a44ef866"
-STREAM_RELEASES = [HERE / "d822905c", HERE / "4f4ba2b2"]
+STREAM_RELEASES = [HERE / commit for commit in ["d822905c", "4f4ba2b2", "4e72cfc3", "e8bafa23", "e1294937"]]
 PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE, *STREAM_RELEASES]
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
-# Data from 0.4.0 on keeps its format until the upgrade is finalized. Older data and a restored backup get this.
-NEWEST_FORMAT = "apus data 8\n"
+# A start raises data from 0.4.0 on to this format, unless it has a later one.
+OLDEST_FORMAT = 8
+# Older data and a restored backup get this format.
+NEWEST_FORMAT = 8
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 
@@ -163,33 +167,33 @@ def compare(results, name, expected):
             raise Failure("\n  ".join([f"{name}: the content differs in step '{step}'", *differences]))
 
 
-def check_interface(nodes, name, lists):
-    interface = Interface(*nodes)
-    for file in lists:
-        entries = json.loads(file.read_text())
-        if missing := interface.missing(entries):
-            raise Failure("\n  ".join([f"{name}: entries of Interfaces/{file.name} are missing", *missing]))
-        print(f"{name}: all {len(entries)} entries of Interfaces/{file.name} exist")
+def check_interface(nodes, name):
+    wait_until(lambda: any("apus_sink_messages_total{" in node.get("/metrics") for node in nodes),
+               "the owner of the sink reports it")
+    [file] = INTERFACES.iterdir()
+    entries, news = json.loads(file.read_text()), changelog.since(file.stem)
+    missing = Interface(*nodes).missing(entries)
+    if unannounced := [entry for entry in missing if not is_announced(entry, news)]:
+        problem = f"{name}: entries of Interfaces/{file.name} are missing, and CHANGELOG.md does not name them"
+        raise Failure("\n  ".join([problem, *unannounced]))
+    print(f"{name}: {len(entries) - len(missing)} entries of {file.name} exist, and the changelog names {len(missing)}")
 
 
 def check(cluster, release, name, expected):
     is_new_cluster = release == FIRST_RELEASE or name.endswith("/backup")
-    wanted = NEWEST_FORMAT if is_new_cluster else (cluster.nodes[0].data / "format").read_text()
+    wanted = NEWEST_FORMAT if is_new_cluster else max(OLDEST_FORMAT, cluster.nodes[0].format)
     compare(steps(cluster, release), name, expected)
     print(f"{name}: the content is complete, survives a restart and drains in order")
-    # The later lists have fields of the tenant `plant` and of a sink, which not every release's data has.
-    lists = sorted(INTERFACES.glob("*.json")) if release == SINK_RELEASE else [INTERFACES / "5f030c5.json"]
+    # The list has fields of the tenant `plant` and of a sink, which not every release's data has.
     if release == SINK_RELEASE:
-        wait_until(lambda: any("apus_sink_messages_total{" in node.get("/metrics") for node in cluster.nodes),
-                   "the owner of the sink reports it")
-    check_interface(cluster.nodes, name, lists)
+        check_interface(cluster.nodes, name)
     if has_logins(release):
         compare(access_steps(cluster, release), name, expected)
         print(f"{name}: clients have the same access")
     for node in cluster.nodes:
-        if (actual := (node.data / "format").read_text()) != wanted:
-            raise Failure(f"{name}: {node.data.name}/format says {actual!r}, expected {wanted!r}")
-    print(f"{name}: the format is '{wanted.strip()}'")
+        if node.format != wanted:
+            raise Failure(f"{name}: {node.data.name} has format {node.format}, expected {wanted}")
+    print(f"{name}: the format is {wanted}")
 
 
 def restore(binary, directory):
@@ -233,23 +237,23 @@ def check_release(release, binary, is_isolated, is_recording):
 
 
 def record_interface(version, binary, is_isolated):
-    earlier = {entry for file in INTERFACES.glob("*.json") for entry in json.loads(file.read_text())}
+    [file] = INTERFACES.iterdir()
+    earlier = json.loads(file.read_text())
     with unpacked(SINK_RELEASE / "single.tar.xz", binary, is_isolated) as cluster:
         if not cluster:
             raise Failure(PORT_IN_USE)
         # The list describes the responses in the state in which `check` reads them.
         dict(steps(cluster, SINK_RELEASE))
         entries = Interface(cluster.nodes[0]).entries(earlier)
-    # Mode "x" refuses to replace the list of a release.
-    with open(INTERFACES / f"{version}.json", "x") as file:
-        file.write(json.dumps(entries, indent=0) + "\n")
+    file.rename(INTERFACES / f"{version}.json").write_text(json.dumps(entries, indent=0) + "\n")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path, help="the apus program to test")
+    parser.add_argument("folders", type=Path, nargs="*", help="the releases to check; by default all")
     parser.add_argument("--record", type=Path, metavar="FOLDER", help="write expected.json; needs that release")
-    parser.add_argument("--record-interface", metavar="VERSION", help="write Interfaces/VERSION.json")
+    parser.add_argument("--record-interface", metavar="VERSION", help="replace the list in Interfaces")
     arguments = parser.parse_args()
     binary = arguments.binary.resolve()
     # SIGTERM must kill the nodes too.
@@ -262,8 +266,8 @@ def main():
     elif arguments.record:
         check_release(arguments.record.resolve(), binary, is_isolated, is_recording=True)
     else:
-        for release in [*PLANT_RELEASES, *sorted(HERE.glob("format-*"))]:
-            check_release(release, binary, is_isolated, is_recording=False)
+        for release in arguments.folders or [*PLANT_RELEASES, *sorted(HERE.glob("format-*"))]:
+            check_release(release.resolve(), binary, is_isolated, is_recording=False)
 
 
 if __name__ == "__main__":

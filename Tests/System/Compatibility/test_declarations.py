@@ -1,8 +1,9 @@
-"""A program that embeds a released version of Apus must still compile."""
+"""A public declaration of the last release may go only if the changelog mentions it."""
 
 import unittest
 from pathlib import Path
 
+import changelog
 import declarations
 
 SAMPLE = """
@@ -34,13 +35,14 @@ def read(text):
 class DeclarationTests(unittest.TestCase):
     maxDiff = None
 
-    def test_released_declarations_are_unchanged(self):
+    def test_released_declarations_exist_or_are_in_the_changelog(self):
         current = declarations.of_sources(Path(__file__).resolve().parents[3] / "Sources")
-        released = {line for file in declarations.RECORDS.iterdir() for line in file.read_text().splitlines()}
+        [record] = declarations.RECORDS.iterdir()
+        released = set(record.read_text().splitlines())
         self.assertIn("Policy.EventKind | case audit", released)
-        self.assertEqual(sorted(released - current), [], "keep these, and add the new form beside them")
         self.assertEqual(
-            declarations.breaking_additions(released, current), [], "see 'Add an event' in CHANGING.md")
+            declarations.unannounced(released, current, changelog.since(record.stem)), [],
+            "keep these, or name them in CHANGELOG.md")
 
     def test_only_public_declarations_are_listed(self):
         self.assertEqual(read(SAMPLE), {
@@ -48,9 +50,13 @@ class DeclarationTests(unittest.TestCase):
             "M.Colour | case mixed(first: Int, second: Int)", "M | protocol Pen",
             "M.Pen | requires func draw() -> Int"})
 
-    def test_new_cases_and_requirements_of_released_types_break(self):
-        changed = SAMPLE.replace("case red\n", "case red\n    case blue\n").replace("Pen {", "Pen {\n    func fill()")
-        changed = changed.replace("func hidden", "public func hidden").replace("enum Private", "public enum Private")
-        self.assertEqual(
-            declarations.breaking_additions(read(SAMPLE), read(changed)),
-            ["M.Colour | case blue", "M.Pen | requires func fill()"])
+    def test_a_removed_member_needs_its_own_name(self):
+        current = read(SAMPLE.replace("case red\n", "case blue\n"))
+        for news in ["", "red is gone", "`Colour` has changed", "`redder` and `--red` are gone"]:
+            self.assertEqual(declarations.unannounced(read(SAMPLE), current, news), ["M.Colour | case red"], news)
+        self.assertEqual(declarations.unannounced(read(SAMPLE), current, "`Colour.red` is gone"), [])
+
+    def test_the_name_of_a_removed_type_covers_its_members(self):
+        current = read(SAMPLE.replace("public protocol", "protocol"))
+        self.assertEqual(len(declarations.unannounced(read(SAMPLE), current, "")), 2)
+        self.assertEqual(declarations.unannounced(read(SAMPLE), current, "`Pen` is gone"), [])

@@ -1,6 +1,7 @@
-"""The exit codes and HTTP statuses of the releases, on which scripts rely. Add rows to Outcomes; never change one.
+"""The exit codes and HTTP statuses of the releases, on which scripts rely.
 
-Each file there is a script that runs from top to bottom. Check new rows with APUS_BINARY naming the release.
+Each file in Outcomes is a script that runs from top to bottom. Check new rows with APUS_BINARY naming the release.
+Change a row only if the changelog says what has changed.
 """
 
 import shlex

@@ -13,10 +13,7 @@ PASSWORD = "secret"
 
 class LostConnectionTests(unittest.TestCase):
     def start(self, count, options):
-        nodes = self.enterContext(harness.Cluster()).start(count, options)
-        for node in nodes:
-            harness.wait_until(lambda node=node: node.api("GET", "/cluster/version").json["activeVersion"] >= 3)
-        return nodes
+        return self.enterContext(harness.Cluster()).start(count, options)
 
     def connect(self, node, name, **options):
         client = self.enterContext(node.connect(name, timeout=30, **options))

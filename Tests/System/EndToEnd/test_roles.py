@@ -103,7 +103,6 @@ class RoleTest(unittest.TestCase):
 
     def test_role_changes_in_every_direction_by_a_restart(self):
         nodes = self.cluster.start(3, {"cluster.role": "full"})
-        wait_until(lambda: (nodes[2].data / "format").read_text() != "apus data 2\n", "the cluster has its version")
         for role in ["front", "store", "front", "full", "store", "full"]:
             self.store_message(nodes[0], role)
             nodes[2].options["cluster.role"] = role

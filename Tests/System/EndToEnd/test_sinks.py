@@ -239,11 +239,7 @@ class UpgradedNodeTests(SinkTest):
             archive.extractall(cls.cluster.directory)
         (cls.node,) = cls.cluster.start()
 
-    def test_a_sink_needs_a_finalized_upgrade_and_then_takes_bursts(self):
-        problem = self.call(409, "PUT", "/sinks/early", {"topics": ["a"], "republish": {"topic": "b"}})
-        self.assertEqual(problem["code"], "notFinalized")
-        self.assertIn("apus ctl cluster finalize", problem["detail"])
-        self.ctl("cluster", "finalize")
+    def test_a_sink_takes_bursts_on_the_data_of_a_release_without_sinks(self):
         for name, fields in {"one": {}, "two": {"partitions": 2}, "small": {"queueBytes": "2KiB"}}.items():
             server, client = self.sink(name, **fields), self.connect(self.node, name, version=4)
             bodies = [prefixed(f"{name}/{number % 4}") + bytes([1, number]) + b"m%d" % number for number in range(100)]

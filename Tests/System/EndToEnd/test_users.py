@@ -4,7 +4,6 @@ import csv
 import hashlib
 import json
 import subprocess
-import unittest
 
 import harness
 
@@ -140,17 +139,3 @@ class UserTests(harness.ClusterTest):
             ("users", "import", self.cluster.write("headless", "ann,hunter2:x\n")),
         ]:
             self.assertNotIn("hunter2", self.ctl(*arguments, code=64).stderr)
-
-
-class UpgradeTests(unittest.TestCase):
-    def test_new_hashes_are_stored_only_after_the_upgrade_is_finalized(self):
-        with harness.Cluster() as cluster:
-            archive = harness.ROOT / "Tests/System/Compatibility/format-2/single.tar.xz"
-            subprocess.run(["tar", "-xf", archive, "-C", cluster.directory], check=True)
-            [node] = cluster.start(1, {"loops": 2})
-            for body in {"generate": True}, {"passwordHash": BCRYPT}:
-                self.assertEqual(node.api("PUT", "/users/new", body).json["code"], "upgradeIncomplete")
-                self.assertEqual(node.api("POST", "/import/users", {"users": [{"name": "new"} | body]}).status, 409)
-            self.assertEqual(node.api("PUT", "/users/new", {"password": "x", "algorithm": "scram"}).status, 201)
-            harness.wait_until(lambda: node.ctl("cluster", "finalize").returncode == 0)
-            harness.wait_until(lambda: node.api("PUT", "/users/new", {"generate": True}).status == 200)

@@ -95,7 +95,7 @@ class ClusterTests(harness.ClusterTest):
         node = self.nodes[2]
         node.restart()
         self.wait_repaired()
-        own, = [one["id"] for one in node.api("GET", "/cluster/nodes").json["nodes"] if one["isAnswering"]]
+        own, = [one["id"] for one in node.api("GET", "/cluster/nodes").json["nodes"] if one["isSelf"]]
         damage_state(node)
         code, ranges = self.verify()
         faulty = [(item["range"], item["state"], one["node"]) for item in ranges for one in item["replicas"]
