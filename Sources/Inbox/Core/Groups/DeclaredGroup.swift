@@ -1,7 +1,7 @@
 import Base
 
 /// The replicated state of a declared group, besides its queue. Owned by the group's record.
-final class DeclaredGroup {
+package final class DeclaredGroup {
     /// Bounds the group's row, however often its strategy changes. The oldest barrier is dropped.
     private static var barriersMax: Int { 64 }
 
@@ -34,14 +34,14 @@ final class DeclaredGroup {
     /// Lets any revision of the definition apply.
     func forgetRevision() { declaration.revision = 0 }
 
-    func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter) {
         declaration.encode(into: &writer)
         writer.append(bigEndian: removalTime)
         writer.append(list16: barriers) { $0.append(bigEndian: $1) }
         declaration.encodeEnd(into: &writer)
     }
 
-    init(_ row: inout FieldReader) {
+    package init(_ row: inout FieldReader) {
         declaration = GroupDeclaration(&row)
         removalTime = row.u64()
         barriers = row.list16 { $0.u64() }

@@ -42,14 +42,16 @@ package struct ErasedTopic: Equatable, Sendable, WireRecord {
     }
 
     /// Writes what takes the place of the record in its row.
-    func encodeRow(erasedAt time: WallTime, into writer: inout ByteWriter) {
+    package func encodeRow(erasedAt time: WallTime, into writer: inout ByteWriter) {
         writer.append(Self.marker)
         writer.append(bigEndian: time.milliseconds)
         encode(into: &writer)
     }
 
     /// Returns nil for the bytes of a message record.
-    static func decodeRow(_ bytes: UnsafeRawBufferPointer) -> (topic: Self, erasedAt: WallTime)? {
+    package static func decodeRow(_ bytes: UnsafeRawBufferPointer) -> (
+        topic: Self, erasedAt: WallTime
+    )? {
         var fields = FieldReader(bytes)
         guard fields.u8() == marker else { return nil }
         let time = fields.time()

@@ -1,7 +1,7 @@
 import Base
 
 /// The summary of consecutive messages of a partition, which are indexed and trimmed together.
-struct StreamSegment {
+package struct StreamSegment {
     var first: UInt64
     var count: UInt32 = 0
     var bytes: UInt64 = 0
@@ -53,7 +53,7 @@ struct StreamSegment {
             ?? 0
     }
 
-    func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: count)
         for field in [bytes, firstTime, lastTime, wallMin, wallMax] {
             writer.append(bigEndian: field)
@@ -61,7 +61,7 @@ struct StreamSegment {
         for word in erased { writer.append(bigEndian: word) }
     }
 
-    init(first: UInt64, _ row: inout FieldReader) {
+    package init(first: UInt64, _ row: inout FieldReader) {
         self.first = first
         count = row.u32()
         bytes = row.u64()
