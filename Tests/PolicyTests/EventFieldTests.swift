@@ -30,4 +30,14 @@ struct EventFieldTests {
         #expect(lines.count == recorded.count)
         for (line, expected) in zip(lines, recorded) { #expect(line == expected) }
     }
+
+    @Test("the texts that are read without reflection equal the fields")
+    func texts() {
+        for event in Self.events {
+            var texts: [(name: String, text: String)] = []
+            for case (let name, .text(let text)) in event.fields { texts.append((name, text)) }
+            #expect(event.topic == texts.first { $0.name == "topic" }?.text, "\(event)")
+            #expect(event.firstText == texts.first?.text, "\(event)")
+        }
+    }
 }

@@ -5,24 +5,12 @@ public enum AccessEvent: Equatable, Sendable {
     case unsubActionDisallow(filter: String)
     case accessControlError(cause: String)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .pubActionDisallow(let topic, let qos, let isWill, let isRetain):
-            (
-                .pubActionDisallow,
-                [
-                    ("topic", .text(topic)),
-                    ("qos", .number(qos)),
-                    ("isWill", .flag(isWill)),
-                    ("isRetain", .flag(isRetain)),
-                ]
-            )
-        case .subActionDisallow(let filter, let qos):
-            (.subActionDisallow, [("filter", .text(filter)), ("qos", .number(qos))])
-        case .unsubActionDisallow(let filter):
-            (.unsubActionDisallow, [("filter", .text(filter))])
-        case .accessControlError(let cause):
-            (.accessControlError, [("cause", .text(cause))])
+        case .pubActionDisallow: .pubActionDisallow
+        case .subActionDisallow: .subActionDisallow
+        case .unsubActionDisallow: .unsubActionDisallow
+        case .accessControlError: .accessControlError
         }
     }
 }

@@ -27,14 +27,14 @@ public struct AuditEvent: Equatable, Sendable {
         self.status = status
     }
 
-    var described: EventDescription {
+    var fields: [EventField] {
         let texts = [
             ("code", code), ("key", key), ("keySource", keySource), ("keyTenant", keyTenant),
             ("role", role), ("peer", peer), ("detail", detail),
         ]
-        let request: [(String, EventValue)] = [
+        let request: [EventField] = [
             ("method", .text(method)), ("target", .text(target)), ("status", .number(status)),
         ]
-        return (.audit, request + texts.filter { !$0.1.isEmpty }.map { ($0.0, .text($0.1)) })
+        return request + texts.filter { !$0.1.isEmpty }.map { ($0.0, .text($0.1)) }
     }
 }

@@ -1,4 +1,5 @@
-/// A decision of the balancer, with the numbers behind it.
+/// A decision of the balancer, with the numbers behind it. Its stored properties are the fields of
+/// the event.
 public struct BalancerEvent: Equatable, Sendable {
     /// "split", "postponeSplit", "transferLeader" or "moveHome".
     public var action: String
@@ -34,17 +35,5 @@ public struct BalancerEvent: Equatable, Sendable {
         self.keys = keys
         self.sourceAmount = sourceAmount
         self.targetAmount = targetAmount
-    }
-
-    var described: EventDescription {
-        (
-            .balancerDecision,
-            [
-                ("action", .text(action)), ("range", .text(range)), ("reason", .text(reason)),
-                ("outcome", .text(outcome)), ("source", .text(source)), ("target", .text(target)),
-                ("load", .number(load)), ("bytes", .number(bytes)), ("keys", .number(keys)),
-                ("sourceAmount", .number(sourceAmount)), ("targetAmount", .number(targetAmount)),
-            ]
-        )
     }
 }

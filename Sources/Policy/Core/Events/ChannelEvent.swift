@@ -13,23 +13,20 @@ public enum ChannelEvent: Equatable, Sendable {
     case malformedWillTopic
     case unacceptedProtocolVer
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .authError(let reason):
-            (.authError, [("reason", .text(reason))])
-        case .enhancedAuthAbortByClient: (.enhancedAuthAbortByClient, [])
-        case .unauthenticatedClient: (.unauthenticatedClient, [])
-        case .notAuthorizedClient: (.notAuthorizedClient, [])
-        case .channelError(let cause):
-            (.channelError, [("cause", .text(cause))])
-        case .connectTimeout: (.connectTimeout, [])
-        case .identifierRejected: (.identifierRejected, [])
-        case .malformedClientIdentifier: (.malformedClientIdentifier, [])
-        case .protocolError(let statement):
-            (.protocolError, [("statement", .text(statement))])
-        case .malformedUsername: (.malformedUsername, [])
-        case .malformedWillTopic: (.malformedWillTopic, [])
-        case .unacceptedProtocolVer: (.unacceptedProtocolVer, [])
+        case .authError: .authError
+        case .enhancedAuthAbortByClient: .enhancedAuthAbortByClient
+        case .unauthenticatedClient: .unauthenticatedClient
+        case .notAuthorizedClient: .notAuthorizedClient
+        case .channelError: .channelError
+        case .connectTimeout: .connectTimeout
+        case .identifierRejected: .identifierRejected
+        case .malformedClientIdentifier: .malformedClientIdentifier
+        case .protocolError: .protocolError
+        case .malformedUsername: .malformedUsername
+        case .malformedWillTopic: .malformedWillTopic
+        case .unacceptedProtocolVer: .unacceptedProtocolVer
         }
     }
 }

@@ -17,12 +17,11 @@ public enum ClusterEvent: Equatable, Sendable {
         /// The name and the address, for a list of nodes.
         var summary: String { "\(name.isEmpty ? String(id) : name) (\(address))" }
 
-        fileprivate func described(_ kind: EventKind, _ detail: String = "") -> EventDescription {
-            let fields: [(name: String, value: EventValue)] = [
+        fileprivate var fields: [EventField] {
+            [
                 ("name", .text(name)), ("address", .text(address)),
                 ("node", .number(Int(clamping: id))),
             ]
-            return (kind, detail.isEmpty ? fields : fields + [("detail", .text(detail))])
         }
     }
 
@@ -63,45 +62,40 @@ public enum ClusterEvent: Equatable, Sendable {
     /// A rebalance has started or ended. `atRisk` clients may have missed messages.
     case rebalance(state: String, disconnected: Int, atRisk: Int, detail: String)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .joined(let node): node.described(.nodeJoined)
-        case .stopping(let node): node.described(.nodeStopping, "announced an orderly shutdown")
-        case .down(let node, let failure): node.described(.nodeDown, failure.text)
-        case .back(let node): node.described(.nodeBack)
-        case .drained(let node): node.described(.nodeDrained)
-        case .undrained(let node): node.described(.nodeUndrained)
-        case .leaving(let node): node.described(.nodeLeaving)
-        case .left(let node): node.described(.nodeLeft)
-        case .evicted(let node): node.described(.nodeEvicted)
+        case .joined: .nodeJoined
+        case .stopping: .nodeStopping
+        case .down: .nodeDown
+        case .back: .nodeBack
+        case .drained: .nodeDrained
+        case .undrained: .nodeUndrained
+        case .leaving: .nodeLeaving
+        case .left: .nodeLeft
+        case .evicted: .nodeEvicted
+        case .quorumLost: .quorumLost
+        case .quorumRegained: .quorumRegained
+        case .linkBroken: .linkBroken
+        case .linkRestored: .linkRestored
+        case .rebalance: .rebalance
+        }
+    }
+
+    var fields: [EventField] {
+        switch self {
+        case .joined(let node), .back(let node), .drained(let node), .undrained(let node),
+            .leaving(let node), .left(let node), .evicted(let node):
+            node.fields
+        case .stopping(let node): node.fields + [("detail", .text("announced an orderly shutdown"))]
+        case .down(let node, let failure): node.fields + [("detail", .text(failure.text))]
         case .quorumLost(let ranges, let total, let unreachable):
-            (
-                .quorumLost,
-                [
-                    ("ranges", .number(ranges)), ("totalRanges", .number(total)),
-                    ("unreachable", .list(unreachable.map(\.summary))),
-                    ("detail", .text(unreachable.isEmpty ? Self.stalled : Self.outnumbered)),
-                ]
-            )
-        case .quorumRegained(let seconds): (.quorumRegained, [("seconds", .number(seconds))])
-        case .linkBroken(let from, let to, let excluded):
-            (
-                .linkBroken,
-                [
-                    ("from", .text(from.summary)), ("to", .text(to.summary)),
-                    ("excluded", .list(excluded.map(\.summary))),
-                ]
-            )
-        case .rebalance(let state, let disconnected, let atRisk, let detail):
-            (
-                .rebalance,
-                [
-                    ("state", .text(state)), ("disconnected", .number(disconnected)),
-                    ("atRisk", .number(atRisk)), ("detail", .text(detail)),
-                ]
-            )
-        case .linkRestored(let from, let to):
-            (.linkRestored, [("from", .text(from.summary)), ("to", .text(to.summary))])
+            [
+                ("ranges", .number(ranges)), ("totalRanges", .number(total)),
+                ("unreachable", .list(unreachable.map(\.summary))),
+                ("detail", .text(unreachable.isEmpty ? Self.stalled : Self.outnumbered)),
+            ]
+        case .quorumRegained, .linkBroken, .linkRestored, .rebalance:
+            EventValue.fields(ofCase: self)
         }
     }
 

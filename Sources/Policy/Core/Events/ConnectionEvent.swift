@@ -3,20 +3,9 @@ public enum ConnectionEvent: Equatable, Sendable {
     case clientConnected(
         sessionID: String, keepAlive: Int, cleanStart: Bool, sessionPresent: Bool, hasWill: Bool)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .clientConnected(
-            let sessionID, let keepAlive, let cleanStart, let sessionPresent, let hasWill):
-            (
-                .clientConnected,
-                [
-                    ("sessionID", .text(sessionID)),
-                    ("keepAlive", .number(keepAlive)),
-                    ("cleanStart", .flag(cleanStart)),
-                    ("sessionPresent", .flag(sessionPresent)),
-                    ("hasWill", .flag(hasWill)),
-                ]
-            )
+        case .clientConnected: .clientConnected
         }
     }
 }

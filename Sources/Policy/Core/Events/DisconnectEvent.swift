@@ -23,57 +23,30 @@ public enum DisconnectEvent: Equatable, Sendable {
     case tooLargeUnsubscription(max: Int, actual: Int)
     case writeTimeout(unsentBytes: Int)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .badPacket(let cause):
-            (.badPacket, [("cause", .text(cause))])
-        case .byClient(let withoutDisconnect):
-            (.byClient, [("withoutDisconnect", .flag(withoutDisconnect))])
-        case .byServer: (.byServer, [])
-        case .serverBusy(let reason):
-            (.serverBusy, [("reason", .text(reason))])
-        case .resourceThrottled(let reason):
-            (.resourceThrottled, [("reason", .text(reason))])
-        case .clientChannelError(let cause):
-            (.clientChannelError, [("cause", .text(cause))])
-        case .idle(let keepAlive):
-            (.idle, [("keepAlive", .number(keepAlive))])
-        case .inboxTransientError(let reason):
-            (.inboxTransientError, [("reason", .text(reason))])
-        case .invalidTopic(let topic):
-            (.invalidTopic, [("topic", .text(topic))])
-        case .malformedTopic(let topic):
-            (.malformedTopic, [("topic", .text(topic))])
-        case .invalidTopicFilter(let filter):
-            (.invalidTopicFilter, [("filter", .text(filter))])
-        case .malformedTopicFilter(let filter):
-            (.malformedTopicFilter, [("filter", .text(filter))])
-        case .kicked(let kicker):
-            (.kicked, [("kicker", .text(kicker))])
-        case .serverRedirected(let isPermanent, let serverReference):
-            (
-                .serverRedirected,
-                [("isPermanent", .flag(isPermanent)), ("serverReference", .text(serverReference))]
-            )
-        case .reAuthFailed(let reason):
-            (.reAuthFailed, [("reason", .text(reason))])
-        case .noPubPermission(let topic, let qos, let retain):
-            (
-                .noPubPermission,
-                [("topic", .text(topic)), ("qos", .number(qos)), ("retain", .flag(retain))]
-            )
-        case .protocolViolation(let statement):
-            (.protocolViolation, [("statement", .text(statement))])
-        case .exceedReceivingLimit(let limit):
-            (.exceedReceivingLimit, [("limit", .number(limit))])
-        case .exceedPubRate(let limit):
-            (.exceedPubRate, [("limit", .number(limit))])
-        case .tooLargeSubscription(let max, let actual):
-            (.tooLargeSubscription, [("max", .number(max)), ("actual", .number(actual))])
-        case .tooLargeUnsubscription(let max, let actual):
-            (.tooLargeUnsubscription, [("max", .number(max)), ("actual", .number(actual))])
-        case .writeTimeout(let unsentBytes):
-            (.writeTimeout, [("unsentBytes", .number(unsentBytes))])
+        case .badPacket: .badPacket
+        case .byClient: .byClient
+        case .byServer: .byServer
+        case .serverBusy: .serverBusy
+        case .resourceThrottled: .resourceThrottled
+        case .clientChannelError: .clientChannelError
+        case .idle: .idle
+        case .inboxTransientError: .inboxTransientError
+        case .invalidTopic: .invalidTopic
+        case .malformedTopic: .malformedTopic
+        case .invalidTopicFilter: .invalidTopicFilter
+        case .malformedTopicFilter: .malformedTopicFilter
+        case .kicked: .kicked
+        case .serverRedirected: .serverRedirected
+        case .reAuthFailed: .reAuthFailed
+        case .noPubPermission: .noPubPermission
+        case .protocolViolation: .protocolViolation
+        case .exceedReceivingLimit: .exceedReceivingLimit
+        case .exceedPubRate: .exceedPubRate
+        case .tooLargeSubscription: .tooLargeSubscription
+        case .tooLargeUnsubscription: .tooLargeUnsubscription
+        case .writeTimeout: .writeTimeout
         }
     }
 }

@@ -13,7 +13,7 @@ package struct DroppedMessages: Equatable, Sendable {
     package init(_ event: Event, reason: DropReason, count: Int, isClientMessage: Bool) {
         self.reason = reason
         self.count = count
-        for case ("topic", .text(let text)) in event.fields where !text.isEmpty { topic = text }
+        if let text = event.topic, !text.isEmpty { topic = text }
         isOfSubscriber =
             event.kind.row.group == .push
             || [.storedDropped, .overflowed, .sessionExpired, .matchRetainError]

@@ -15,29 +15,41 @@ public enum Event: Equatable, Sendable {
     case session(SessionEvent)
     case node(NodeEvent)
 
-    public var kind: EventKind { described.kind }
-    /// The payload as named values, for sinks that handle events generically.
-    public var fields: [(name: String, value: EventValue)] { described.fields }
-
-    var described: EventDescription {
+    public var kind: EventKind {
         switch self {
-        case .channel(let event): event.described
-        case .connection(let event): event.described
-        case .disconnect(let event): event.described
-        case .packet(let event): event.described
-        case .publish(let event): event.described
-        case .retain(let event): event.described
-        case .push(let event): event.described
-        case .access(let event): event.described
-        case .dist(let event): event.described
-        case .session(let event): event.described
-        case .node(let event): event.described
+        case .channel(let event): event.kind
+        case .connection(let event): event.kind
+        case .disconnect(let event): event.kind
+        case .packet(let event): event.kind
+        case .publish(let event): event.kind
+        case .retain(let event): event.kind
+        case .push(let event): event.kind
+        case .access(let event): event.kind
+        case .dist(let event): event.kind
+        case .session(let event): event.kind
+        case .node(let event): event.kind
+        }
+    }
+
+    /// The payload as named values, for sinks that handle events generically.
+    public var fields: [(name: String, value: EventValue)] {
+        switch self {
+        case .channel(let event): EventValue.fields(ofCase: event)
+        case .connection(let event): EventValue.fields(ofCase: event)
+        case .disconnect(let event): EventValue.fields(ofCase: event)
+        case .packet(let event): EventValue.fields(ofCase: event)
+        case .publish(let event): EventValue.fields(ofCase: event)
+        case .retain(let event): EventValue.fields(ofCase: event)
+        case .push(let event): EventValue.fields(ofCase: event)
+        case .access(let event): EventValue.fields(ofCase: event)
+        case .dist(let event): EventValue.fields(ofCase: event)
+        case .session(let event): EventValue.fields(ofCase: event)
+        case .node(let event): event.fields
         }
     }
 }
 
-/// The kind of an event and its payload as named values.
-typealias EventDescription = (kind: EventKind, fields: [(name: String, value: EventValue)])
+typealias EventField = (name: String, value: EventValue)
 
 /// The value of one payload field.
 public enum EventValue: Equatable, Sendable {

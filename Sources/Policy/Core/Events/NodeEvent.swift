@@ -20,41 +20,36 @@ public enum NodeEvent: Equatable, Sendable {
     /// This node's configuration has numbers of voters or replicas that the cluster does not use.
     case clusterConfigurationDiffers(differences: [String])
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .staleServed(let topic):
-            (.staleServed, [("topic", .text(topic))])
-        case .settingsChanged(let settings):
-            (.settingsChanged, [("settings", .list(settings))])
-        case .audit(let audit): audit.described
-        case .reloaded(let subject):
-            (.reloaded, [("subject", .text(subject))])
-        case .reloadFailed(let subject, let reason):
-            (.reloadFailed, [("subject", .text(subject)), ("reason", .text(reason))])
-        case .certificateExpiring(let path, let days):
-            (.certificateExpiring, [("path", .text(path)), ("days", .number(days))])
-        case .acceptPaused(let listener, let reason):
-            (.acceptPaused, [("listener", .text(listener)), ("reason", .text(reason))])
-        case .acceptResumed(let listener):
-            (.acceptResumed, [("listener", .text(listener))])
-        case .overloadStarted(let resource, let value, let limit):
-            (
-                .overloadStarted,
-                [
-                    ("resource", .text(resource)),
-                    ("value", .number(value)),
-                    ("limit", .number(limit)),
-                ]
-            )
-        case .balancerDecision(let decision): decision.described
-        case .cluster(let event): event.described
-        case .verification(let event): event.described
-        case .overloadEnded(let resource):
-            (.overloadEnded, [("resource", .text(resource))])
-        case .rangeRecovered(let range, let lastIndex):
-            (.rangeRecovered, [("range", .text(range)), ("lastIndex", .number(lastIndex))])
-        case .clusterConfigurationDiffers(let differences):
-            (.clusterConfigurationDiffers, [("differences", .list(differences))])
+        case .staleServed: .staleServed
+        case .settingsChanged: .settingsChanged
+        case .audit: .audit
+        case .reloaded: .reloaded
+        case .reloadFailed: .reloadFailed
+        case .certificateExpiring: .certificateExpiring
+        case .acceptPaused: .acceptPaused
+        case .acceptResumed: .acceptResumed
+        case .overloadStarted: .overloadStarted
+        case .overloadEnded: .overloadEnded
+        case .balancerDecision: .balancerDecision
+        case .cluster(let event): event.kind
+        case .verification(let event): event.kind
+        case .rangeRecovered: .rangeRecovered
+        case .clusterConfigurationDiffers: .clusterConfigurationDiffers
+        }
+    }
+
+    var fields: [EventField] {
+        switch self {
+        case .audit(let audit): audit.fields
+        case .balancerDecision(let decision): EventValue.fields(of: decision)
+        case .cluster(let event): event.fields
+        case .verification(let event): event.fields
+        case .staleServed, .settingsChanged, .reloaded, .reloadFailed, .certificateExpiring,
+            .acceptPaused, .acceptResumed, .overloadStarted, .overloadEnded, .rangeRecovered,
+            .clusterConfigurationDiffers:
+            EventValue.fields(ofCase: self)
         }
     }
 }

@@ -9,40 +9,14 @@ public enum PacketEvent: Equatable, Sendable {
     /// rules.
     case subscribeRefused(packetType: String, filter: String, code: String)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .oversizePacketDropped(let packetType, let size):
-            (.oversizePacketDropped, [("packetType", .text(packetType)), ("size", .number(size))])
-        case .subscribeRefused(let packetType, let filter, let code):
-            (
-                .subscribeRefused,
-                [
-                    ("packetType", .text(packetType)),
-                    ("filter", .text(filter)),
-                    ("code", .text(code)),
-                ]
-            )
-        case .pingReq(let answered):
-            (.pingReq, [("answered", .flag(answered))])
-        case .subAcked(let packetID, let filters, let granted):
-            (
-                .subAcked,
-                [
-                    ("packetID", .number(packetID)),
-                    ("filters", .list(filters)),
-                    ("granted", .list(granted)),
-                ]
-            )
-        case .unsubAcked(let packetID, let filters):
-            (.unsubAcked, [("packetID", .number(packetID)), ("filters", .list(filters))])
-        case .subStalled(let queuedBytes, let unconfirmedCount):
-            (
-                .subStalled,
-                [
-                    ("queuedBytes", .number(queuedBytes)),
-                    ("unconfirmedCount", .number(unconfirmedCount)),
-                ]
-            )
+        case .oversizePacketDropped: .oversizePacketDropped
+        case .pingReq: .pingReq
+        case .subAcked: .subAcked
+        case .unsubAcked: .unsubAcked
+        case .subStalled: .subStalled
+        case .subscribeRefused: .subscribeRefused
         }
     }
 }

@@ -184,13 +184,10 @@ package struct PlatformEvent: Equatable, Sendable {
 extension PlatformEvent.Detail {
     /// Describes the end of an established connection, given the event that the log gets.
     package init(closedBy event: Event, cause: EventCause?) {
-        let fields = event.fields.lazy.compactMap { field -> String? in
-            if case .text(let text) = field.value { text } else { nil }
-        }
         let isLost = event == .disconnect(.byClient(withoutDisconnect: true))
         self = .disconnected(
             reason: isLost ? "CONNECTION_LOST" : event.kind.name,
-            detail: (cause ?? event.standardCause)?.text ?? fields.first)
+            detail: (cause ?? event.standardCause)?.text ?? event.firstText)
     }
 }
 

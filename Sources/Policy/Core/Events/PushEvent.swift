@@ -12,42 +12,19 @@ public enum PushEvent: Equatable, Sendable {
     case qos2PushError(packetID: Int, reason: String)
     case qos2Confirmed(packetID: Int, delivered: Bool)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .qos0Pushed(let topic, let filter, let size):
-            (.qos0Pushed, Self.message(topic, filter, size))
-        case .qos0Dropped(let topic, let filter, let size, let reason):
-            (.qos0Dropped, Self.message(topic, filter, size) + [("reason", .text(reason.name))])
-        case .qos1Pushed(let packetID, let isDup, let topic, let filter, let size):
-            (.qos1Pushed, Self.sent(packetID, isDup) + Self.message(topic, filter, size))
-        case .qos1Dropped(let topic, let filter, let size, let reason):
-            (.qos1Dropped, Self.message(topic, filter, size) + [("reason", .text(reason.name))])
-        case .qos1PushError(let packetID, let reason):
-            (.qos1PushError, [("packetID", .number(packetID)), ("reason", .text(reason))])
-        case .qos1Confirmed(let packetID, let delivered):
-            (.qos1Confirmed, [("packetID", .number(packetID)), ("delivered", .flag(delivered))])
-        case .qos2Pushed(let packetID, let isDup, let topic, let filter, let size):
-            (.qos2Pushed, Self.sent(packetID, isDup) + Self.message(topic, filter, size))
-        case .qos2Received(let packetID):
-            (.qos2Received, [("packetID", .number(packetID))])
-        case .qos2Dropped(let topic, let filter, let size, let reason):
-            (.qos2Dropped, Self.message(topic, filter, size) + [("reason", .text(reason.name))])
-        case .qos2PushError(let packetID, let reason):
-            (.qos2PushError, [("packetID", .number(packetID)), ("reason", .text(reason))])
-        case .qos2Confirmed(let packetID, let delivered):
-            (.qos2Confirmed, [("packetID", .number(packetID)), ("delivered", .flag(delivered))])
+        case .qos0Pushed: .qos0Pushed
+        case .qos0Dropped: .qos0Dropped
+        case .qos1Pushed: .qos1Pushed
+        case .qos1Dropped: .qos1Dropped
+        case .qos1PushError: .qos1PushError
+        case .qos1Confirmed: .qos1Confirmed
+        case .qos2Pushed: .qos2Pushed
+        case .qos2Received: .qos2Received
+        case .qos2Dropped: .qos2Dropped
+        case .qos2PushError: .qos2PushError
+        case .qos2Confirmed: .qos2Confirmed
         }
-    }
-
-    private static func message(
-        _ topic: String, _ filter: String, _ size: Int
-    ) -> [(name: String, value: EventValue)] {
-        [("topic", .text(topic)), ("filter", .text(filter)), ("size", .number(size))]
-    }
-
-    private static func sent(
-        _ packetID: Int, _ isDup: Bool
-    ) -> [(name: String, value: EventValue)] {
-        [("packetID", .number(packetID)), ("isDup", .flag(isDup))]
     }
 }

@@ -21,42 +21,22 @@ public enum SessionEvent: Equatable, Sendable {
     /// The client has disconnected too often, and is banned for this long.
     case flappingBanned(seconds: Int)
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .flappingBanned(let seconds): (.flappingBanned, [("seconds", .number(seconds))])
-        case .overflowed(let isOldest, let dropCount):
-            (.overflowed, [("isOldest", .flag(isOldest)), ("dropCount", .number(dropCount))])
-        case .outOfTenantResource(let resource):
-            (.outOfTenantResource, [("resource", .text(resource.name))])
-        case .sessionStart(let sessionID, let isStored):
-            (.mqttSessionStart, [("sessionID", .text(sessionID)), ("isStored", .flag(isStored))])
-        case .sessionStop(let sessionID, let isStored):
-            (.mqttSessionStop, [("sessionID", .text(sessionID)), ("isStored", .flag(isStored))])
-        case .takenOver(let sessionID):
-            (.sessionTakenOver, [("sessionID", .text(sessionID))])
-        case .expired(let sessionID):
-            (.sessionExpired, [("sessionID", .text(sessionID))])
-        case .slowConsumer(let queuedMessages, let queuedBytes):
-            (
-                .slowConsumer,
-                [
-                    ("queuedMessages", .number(queuedMessages)),
-                    ("queuedBytes", .number(queuedBytes)),
-                ]
-            )
-        case .messageDropped(let topic, let qos, let reason):
-            (
-                .messageDropped,
-                [("topic", .text(topic)), ("qos", .number(qos)), ("reason", .text(reason.name))]
-            )
-        case .storedDropped(let reason): (.storedDropped, [("reason", .text(reason.name))])
-        case .tenantDerived(let username): (.tenantDerived, [("username", .text(username))])
-        case .queueNearlyFull(let queuedMessages):
-            (.queueNearlyFull, [("queuedMessages", .number(queuedMessages))])
-        case .subscriberIsolated(let seconds):
-            (.subscriberIsolated, [("seconds", .number(seconds))])
-        case .retainedDropped(let topic, let reason):
-            (.retainedDropped, [("topic", .text(topic)), ("reason", .text(reason.name))])
+        case .overflowed: .overflowed
+        case .outOfTenantResource: .outOfTenantResource
+        case .sessionStart: .mqttSessionStart
+        case .sessionStop: .mqttSessionStop
+        case .takenOver: .sessionTakenOver
+        case .expired: .sessionExpired
+        case .slowConsumer: .slowConsumer
+        case .messageDropped: .messageDropped
+        case .retainedDropped: .retainedDropped
+        case .storedDropped: .storedDropped
+        case .tenantDerived: .tenantDerived
+        case .queueNearlyFull: .queueNearlyFull
+        case .subscriberIsolated: .subscriberIsolated
+        case .flappingBanned: .flappingBanned
         }
     }
 }

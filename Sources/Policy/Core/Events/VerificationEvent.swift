@@ -7,37 +7,23 @@ public enum VerificationEvent: Equatable, Sendable {
     /// The replicas on `nodes` differ or are damaged, and cannot be rebuilt safely.
     case unresolved(range: String, nodes: [UInt64])
 
-    var described: EventDescription {
+    var kind: EventKind {
         switch self {
-        case .diverged(let range, let node, let logIndex):
-            (
-                .replicaDiverged,
-                [
-                    ("range", .text(range)), ("node", .number(Int(clamping: node))),
-                    ("logIndex", .number(logIndex)),
-                    ("detail", .text("differs from the majority, and is being rebuilt")),
-                ]
-            )
-        case .damaged(let range, let node):
-            (
-                .replicaDamaged,
-                [
-                    ("range", .text(range)), ("node", .number(Int(clamping: node))),
-                    ("detail", .text("the node's files are damaged; check its disk")),
-                ]
-            )
-        case .unresolved(let range, let nodes):
-            (
-                .rangeUnresolved,
-                [
-                    ("range", .text(range)), ("nodes", .list(nodes.map { String($0) })),
-                    ("detail", .text(Self.unresolvedDetail)),
-                ]
-            )
+        case .diverged: .replicaDiverged
+        case .damaged: .replicaDamaged
+        case .unresolved: .rangeUnresolved
         }
     }
 
-    private static let unresolvedDetail =
-        "no sound majority can rebuild these replicas, so nothing was changed; "
-        + "run 'apus ctl cluster verify'"
+    var fields: [EventField] { EventValue.fields(ofCase: self) + [("detail", .text(detail))] }
+
+    private var detail: String {
+        switch self {
+        case .diverged: "differs from the majority, and is being rebuilt"
+        case .damaged: "the node's files are damaged; check its disk"
+        case .unresolved:
+            "no sound majority can rebuild these replicas, so nothing was changed; "
+                + "run 'apus ctl cluster verify'"
+        }
+    }
 }

@@ -49,7 +49,7 @@ package struct RefusalHistory {
     package mutating func add(
         _ attempt: Attempt, _ event: Event, because given: EventCause?, at time: WallTime
     ) {
-        var cause = given ?? event.standardCause ?? Self.cause(inFieldsOf: event)
+        var cause = given ?? event.standardCause ?? EventCause(event.firstText ?? event.kind.name)
         cause.text = String(shortening: cause.text.utf8, to: DiagnosticLimits.reasonBytes)
         let key = Key(
             tenant: attempt.tenant, isTenantEvident: attempt.isTenantEvident,
@@ -99,11 +99,6 @@ package struct RefusalHistory {
     static func abandoned(in phase: SessionPhase) -> EventCause {
         let step = phase == .authenticating ? "its login was checked" : "its session was opened"
         return EventCause("the client closed the connection while \(step)")
-    }
-
-    private static func cause(inFieldsOf event: Event) -> EventCause {
-        for case (_, .text(let text)) in event.fields { return EventCause(text) }
-        return EventCause(event.kind.name)
     }
 
     /// Newest first.
