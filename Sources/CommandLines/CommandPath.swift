@@ -38,13 +38,15 @@ struct CommandPath {
 
     var helpNames: [String] { program.helpNames.names(for: "help") }
 
+    var declaredParameters: [Parameter] { command.parsedType.init().parameters }
+
     /// The parameters that help lists: the declared ones, then `--version` and `--help`.
     var parameters: [Parameter] {
         let version = Parameter(
             kind: .flag, names: ["--version"], property: "version", help: "Show the version.")
         let help = Parameter(
             kind: .flag, names: helpNames, property: "help", help: "Show help information.")
-        return command.init().parameters + (program.version == nil ? [] : [version]) + [help]
+        return declaredParameters + (program.version == nil ? [] : [version]) + [help]
     }
 
     /// The parameters of all commands below this one. Any of their options may precede the

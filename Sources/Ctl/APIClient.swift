@@ -5,24 +5,25 @@ import JSONCoding
 
 /// A blocking client of the HTTP API that uses one connection per request.
 ///
-/// A request is bounded by `bodyBytesMax`, and by `timeout`, which starts again while a body moves.
+/// A request is bounded by `bodyBytesMax`, and by `--timeout`, which restarts while a body moves.
 /// The client never retries, because not every request is idempotent.
 struct APIClient {
     private static let bodyBytesMax = 64 << 20
 
     let address: APIAddress
+    /// The common options of the command line that made this client.
+    let options: CtlOptions
     private let key: String?
-    private let timeout: Seconds
     private var extraTime = Duration.zero
     /// The start of every URL. Its host is the name that the node's certificate must have.
     private let base: String
     private let transport: HTTPTransport
 
     /// `tls` is set if the address is an `https` URL.
-    init(address: APIAddress, key: String?, timeout: Seconds, tls: ClientTLS?) {
+    init(address: APIAddress, key: String?, options: CtlOptions, tls: ClientTLS?) {
         self.address = address
         self.key = key
-        self.timeout = timeout
+        self.options = options
         var settings = HTTPTransport.Settings()
         settings.route = address.route
         settings.trust = tls?.trust ?? .system
@@ -81,7 +82,7 @@ struct APIClient {
         if let key { headers.append(("Authorization", "Bearer \(key)")) }
         var exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
-            timeout: timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
+            timeout: options.timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
         exchange.allowsSlowTransfer = true
         let isQuery = method == .get || path.hasPrefix("export/")
         return try transport.sendAndWait(exchange).mapError { failure($0, isQuery: isQuery) }.get()
@@ -118,14 +119,14 @@ struct APIClient {
         }
         return switch cause {
         case .nameNotFound, .unreachable, .handshakeFailed: notSent(cause.explained)
-        case .connectTimedOut: notSent("timed out after \(timeout.text)")
+        case .connectTimedOut: notSent("timed out after \(options.timeout.text)")
         case .untrustedCertificate(let reason):
             notSent("the node's certificate is expired or not trusted (\(reason)); see --ca-file")
         case .certificateForOtherName:
             notSent("the node's certificate is for another name; see --server-name")
         case .notTLS: notSent("the listener does not use TLS; use http://")
         case .invalid(let reason): CtlError(.usage, reason)
-        case .timedOut: unanswered("timed out after \(timeout.text)")
+        case .timedOut: unanswered("timed out after \(options.timeout.text)")
         case .bodyTooLong: unanswered("the response body is too large")
         case .broken(let reason): unanswered(reason)
         }

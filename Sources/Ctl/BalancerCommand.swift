@@ -23,8 +23,6 @@ struct BalancerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the load of every loop, and the balancer's recent decisions.")
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.get, "cluster/balancer").view(BalancerBody.self)
             let isPaused = response.isPaused == true
@@ -65,8 +63,6 @@ struct BalancerCommand: ParsableCommand {
                 nodes that leave or die are still replaced, and 'apus ctl range' still works.
                 """)
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try BalancerCommand.setPaused(true, client)
         }
@@ -75,8 +71,6 @@ struct BalancerCommand: ParsableCommand {
     /// `apus ctl balancer resume`.
     struct Resume: CtlSubcommand {
         static let configuration = CommandConfiguration(abstract: "Resume a paused balancer.")
-
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try BalancerCommand.setPaused(false, client)

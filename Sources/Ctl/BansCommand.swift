@@ -21,7 +21,6 @@ struct BansCommand: ParsableCommand {
 
         @OptionGroup var scope: ScopeOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let report = try page.fetch(client, scope.add(to: APIPath("bans")))
@@ -50,7 +49,6 @@ struct BansCommand: ParsableCommand {
         var duration: Seconds?
         @Option(help: "A note for other operators.") var reason: String?
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             guard duration?.count != 0 else {
@@ -78,7 +76,6 @@ struct BansCommand: ParsableCommand {
         @Argument var kind: Kind
         @Argument(help: "The client ID, user name, address or network.") var name: String
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             do throws(CtlError) {
@@ -98,7 +95,6 @@ struct BansCommand: ParsableCommand {
         @Argument(help: "The ban file, or - for standard input.", completion: .file()) var file:
             String
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let text = try readText(file)

@@ -36,7 +36,6 @@ struct ClientsCommand: ParsableCommand {
         var topic: String?
         @OptionGroup var tenant: TenantsOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("sessions").with([
@@ -45,7 +44,7 @@ struct ClientsCommand: ParsableCommand {
                 "online": presence.map { "\($0 == .online)" },
             ])
             var report = try fetch(tenant.add(to: path), client)
-            guard !options.json else { return report }
+            guard !client.options.json else { return report }
             let names = NodeNames.ifAllowed(client)
             let rows = try names.apply(to: report.json).items(of: SessionBody.self).map { session in
                 let connection = session.connection ?? JSONView(json: .null)
@@ -105,7 +104,6 @@ struct ClientsCommand: ParsableCommand {
 
         @OptionGroup var ranking: RankingOptions
         @OptionGroup var tenant: TenantsOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("traffic").with([
@@ -129,7 +127,6 @@ struct ClientsCommand: ParsableCommand {
             abstract: "Show a session with its connection and subscriptions.")
 
         @OptionGroup var session: SessionArgument
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try find(client).view(SessionDetailBody.self)
@@ -156,7 +153,9 @@ struct ClientsCommand: ParsableCommand {
                 return try client.send(.get, session.path())
             } catch {
                 let tenants = session.otherTenants(after: error, client)
-                guard tenants.count == 1, !options.json else { throw error.suggesting(tenants) }
+                guard tenants.count == 1, !client.options.json else {
+                    throw error.suggesting(tenants)
+                }
                 Terminal.printError("The client is in tenant \(tenants[0]).")
                 return try client.send(
                     .get, APIPath("sessions", session.clientID).with(["tenant": tenants[0]]))
@@ -178,7 +177,6 @@ struct ClientsCommand: ParsableCommand {
 
         @OptionGroup var session: SessionArgument
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(QueuedMessageBody.self, client, session.path("queue"), Self.columns)
@@ -196,7 +194,6 @@ struct ClientsCommand: ParsableCommand {
         @Flag(help: "Disconnect all clients of the tenant.") var all = false
         @Option(help: "Tell MQTT 5 clients to use this server instead.") var redirect: String?
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             guard [!clientIDs.isEmpty, !selection.isEmpty, all].count(where: { $0 }) == 1 else {
@@ -242,7 +239,6 @@ struct ClientsCommand: ParsableCommand {
 
         @OptionGroup var session: SessionArgument
         @Flag(help: "Do not publish the client's will.") var noWill = false
-        @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(
@@ -259,7 +255,6 @@ struct ClientsCommand: ParsableCommand {
         @Option(help: "The least time that they have been offline, such as 7d or 0s.")
         var idle: Seconds
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.repeatUntilComplete(

@@ -46,7 +46,6 @@ extension ClusterCommand {
         var stop = false
 
         @OptionGroup var waiting: WaitOptions
-        @OptionGroup var options: CtlOptions
 
         func validate() throws {
             let starts = rate != nil || tolerance != nil || delay != nil || lossless

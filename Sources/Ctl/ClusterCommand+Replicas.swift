@@ -15,7 +15,6 @@ extension ClusterCommand {
         var voters: Int?
 
         @OptionGroup var waiting: WaitOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)

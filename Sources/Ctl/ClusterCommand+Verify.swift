@@ -23,17 +23,8 @@ extension ClusterCommand {
         @Option(help: "Verify only this range, such as inbox-3.")
         var range: String?
 
-        @OptionGroup var options: CtlOptions
-
-        func run() throws {
-            let report: CtlReport
-            do throws(CtlError) {
-                report = try perform(try options.client())
-                try report.write(asJSON: options.json)
-            } catch {
-                Terminal.printError("error: \(error.text.printable)")
-                throw ExitCode(error.kind.rawValue)
-            }
+        func finish(_ report: CtlReport, asJSON: Bool) throws {
+            try report.write(asJSON: asJSON)
             let states = (report.json["ranges"]?.list ?? []).map {
                 $0.view(VerificationBody.self).cell(\.state)
             }

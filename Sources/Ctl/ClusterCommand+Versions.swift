@@ -7,8 +7,6 @@ extension ClusterCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the active cluster version and the versions that each node works with.")
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.get, "cluster/version").view(ClusterVersionBody.self)
             let head = ["ID", "RELEASE", "OLDEST", "NEWEST", "CURRENT", "NAME"]
@@ -35,8 +33,6 @@ extension ClusterCommand {
                 Every node must be up and upgraded. Afterwards no node can be rolled back to a \
                 release that lacks the new version.
                 """)
-
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.post, "cluster/finalize").view(

@@ -17,8 +17,6 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the nodes and how many failures the cluster tolerates.")
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.get, "cluster/nodes").view(NodeListBody.self)
             let nodes = try response.list(\.nodes)
@@ -105,8 +103,6 @@ struct ClusterCommand: ParsableCommand {
         @Option(help: "List only the ranges of inbox, retain, dist or system.", completion: .stores)
         var store: String?
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try StoreOption.check(store)
             let query = store.map { "?store=" + $0 } ?? ""
@@ -115,7 +111,7 @@ struct ClusterCommand: ParsableCommand {
                 "RANGE", "START", "END", "BYTES", "KEYS", "LOAD", "MAJORITY", "LEADER", "LOOP",
                 "VOTERS", "LEARNERS",
             ]
-            let named = options.json ? response : NodeNames(client).apply(to: response)
+            let named = client.options.json ? response : NodeNames(client).apply(to: response)
             let rows: [[String]] = try named.list(\.ranges).map { range in
                 let keys = range.cells(\.startKey, \.endKey).map(Self.shortened)
                 return [range.cell(\.id)] + keys
@@ -141,8 +137,6 @@ struct ClusterCommand: ParsableCommand {
                 a seed that does.
                 """)
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.post, "cluster/init")
             return CtlReport(
@@ -163,8 +157,6 @@ struct ClusterCommand: ParsableCommand {
 
         @Flag(help: "Recover, and accept losing data that only the lost nodes had.")
         var acceptDataLoss = false
-
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             var ids: [JSONValue] = []

@@ -45,7 +45,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @Option(help: "The name, if the file has none. (default: that of the file)") var name:
             String?
         @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let parsed = try DefinitionFile(read(file), path: file, Group.role, name: name)
@@ -59,7 +58,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         }
 
         @Option(help: "Only those of this tenant.") var tenant: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let items = try api.send(.get, APIPath(collection).with(["tenant": tenant])).items(
@@ -79,7 +77,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         }
 
         @Option(help: "Only those of this tenant.") var tenant: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let response = try api.send(.get, APIPath(collection).with(["tenant": tenant]))
@@ -102,7 +99,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         }
 
         @Argument var name: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let status = try api.send(.get, APIPath(collection, name)).view(
@@ -126,7 +122,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         }
 
         @Argument var name: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try setPaused(true, name, api)
@@ -137,7 +132,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         static var configuration: CommandConfiguration { .init(abstract: "End a pause.") }
 
         @Argument var name: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try setPaused(false, name, api)
@@ -151,7 +145,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
         @Argument var name: String
         @Flag(help: "Also if that discards queued messages or dead letters.") var purge = false
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.delete, APIPath(collection, name).with(["purge": "\(purge)"]))
@@ -166,7 +159,6 @@ enum ConnectorCommands<Group: ConnectorGroup> {
 
         @Argument var name: String
         @OptionGroup var letters: DeadLetterOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try letters.perform(api) { APIPath(segments: [collection, name] + $0) }

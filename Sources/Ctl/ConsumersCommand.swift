@@ -32,7 +32,6 @@ struct ConsumersCommand: CtlSubcommand {
     var limit = 20
 
     @OptionGroup var tenant: TenantsOption
-    @OptionGroup var options: CtlOptions
 
     func validate() throws {
         guard !Self.limits.contains(limit) else { return }

@@ -28,19 +28,34 @@ package struct CtlCommand: ParsableCommand {
     package init() {}
 }
 
-/// A subcommand of `apus ctl`. It sends its requests and returns the output to print.
+/// A subcommand of `apus ctl`. It sends its requests and returns the output to print. It takes the
+/// `CtlOptions` after its own parameters, and does not declare them.
 protocol CtlSubcommand: ParsableCommand {
-    var options: CtlOptions { get }
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport
+    /// Prints the report. Throws a `CtlError` or an `ExitCode` if the subcommand has failed.
+    func finish(_ report: CtlReport, asJSON: Bool) throws
 }
 
 extension CtlSubcommand {
+    static var parsedType: any ParsableCommand.Type { CtlInvocation<Self>.self }
+
+    func finish(_ report: CtlReport, asJSON: Bool) throws {
+        try report.write(asJSON: asJSON)
+        if let failure = report.failure { throw failure }
+    }
+}
+
+/// A subcommand together with the common options.
+private struct CtlInvocation<Command: CtlSubcommand>: ParsableCommand {
+    static var configuration: CommandConfiguration { Command.configuration }
+
+    @OptionGroup var command: Command
+    @OptionGroup var options: CtlOptions
+
     func run() throws {
-        do throws(CtlError) {
-            let report = try perform(try options.client())
-            try report.write(asJSON: options.json)
-            if let failure = report.failure { throw failure }
-        } catch {
+        do {
+            try command.finish(try command.perform(try options.client()), asJSON: options.json)
+        } catch let error as CtlError {
             Terminal.printError("error: \(error.text.printable)")
             throw ExitCode(error.kind.rawValue)
         }
@@ -114,7 +129,7 @@ struct CtlOptions: ParsableArguments {
         }
         guard timeout.isValidTimeout else { throw CtlError(.usage, Seconds.timeoutProblem) }
         return APIClient(
-            address: address, key: try key(), timeout: timeout,
+            address: address, key: try key(), options: self,
             tls: try tls.load(for: address))
     }
 

@@ -16,7 +16,6 @@ struct DelayedCommand: ParsableCommand {
         @Option(help: "Only those of this user.") var user: String?
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -39,7 +38,6 @@ struct DelayedCommand: ParsableCommand {
         @Option(help: "Cancel those of this user.") var user: String?
         @Flag(help: "Cancel all of the tenant.") var all = false
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             guard [id != nil, topic != nil || user != nil, all].count(where: { $0 }) == 1 else {

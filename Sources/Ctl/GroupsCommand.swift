@@ -39,7 +39,6 @@ struct GroupsCommand: ParsableCommand {
         var maxDeliveries: String?
         @Option(help: "How long a member may take for one message, such as 30s, or none.")
         var ackTimeout: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let deliveries = maxDeliveries.flatMap { Int($0) }.map { JSONValue.integer($0) }
@@ -76,7 +75,6 @@ struct GroupsCommand: ParsableCommand {
 
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -94,7 +92,6 @@ struct GroupsCommand: ParsableCommand {
             abstract: "Show a declaration, and the message that holds its group up.")
 
         @OptionGroup var target: Target
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let group = try api.send(.get, target.path)
@@ -109,7 +106,6 @@ struct GroupsCommand: ParsableCommand {
 
         @OptionGroup var target: Target
         @Flag(help: "Also if that discards dead letters.") var purge = false
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.delete, target.path.with(["purge": purge ? "true" : nil]))
@@ -125,7 +121,6 @@ struct GroupsCommand: ParsableCommand {
         @OptionGroup var target: Target
         @Option(help: "Only the message with this number, as `groups show` names it.")
         var sequence: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.post, target.path(below: ["skip"]).with(["sequence": sequence]))
@@ -141,7 +136,6 @@ struct GroupsCommand: ParsableCommand {
 
         @OptionGroup var target: Target
         @OptionGroup var letters: DeadLetterOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try letters.perform(api, target.path(below:))

@@ -16,7 +16,6 @@ struct KeysCommand: ParsableCommand {
 
         @OptionGroup var scope: ScopeOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -38,7 +37,6 @@ struct KeysCommand: ParsableCommand {
         @Option(help: "How long the key is valid, such as 90d. (default: until it is deleted)")
         var duration: Seconds?
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let warnings = try client.warnings(ifUnknown: scope.tenant)
@@ -60,7 +58,6 @@ struct KeysCommand: ParsableCommand {
 
         @Argument var name: String
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, scope.add(to: APIPath("keys", name)))
@@ -75,7 +72,6 @@ struct KeysCommand: ParsableCommand {
             discussion: "A key is skipped if a stored key of its tenant has the same name.")
 
         @Argument(help: "The key file (admin.apiKeyFile).", completion: .file()) var file: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let text = try readText(file)
@@ -116,8 +112,6 @@ struct KeysCommand: ParsableCommand {
 struct WhoAmICommand: CtlSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "whoami", abstract: "Show the name, role and tenant of the API key.")
-
-    @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         let caller = try client.caller()

@@ -9,8 +9,6 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make the node at --url read its configuration and files again.")
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let response = try client.send(.post, "reload").view(ReloadBody.self)
             let parts = try response.list(\.reloaded).compactMap(\.json.text).joined(
@@ -28,7 +26,6 @@ extension NodeCommand {
             String?
         @Option(help: "The lowest level of events that are logged.", completion: .logLevels)
         var events: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let change = JSONValue.body(

@@ -18,7 +18,6 @@ struct NodeCommand: ParsableCommand {
 
         @OptionGroup var target: NodeArgument
         @OptionGroup var waiting: WaitOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
@@ -55,7 +54,6 @@ struct NodeCommand: ParsableCommand {
             abstract: "Put a drained node back into service.")
 
         @OptionGroup var target: NodeArgument
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
@@ -76,7 +74,6 @@ struct NodeCommand: ParsableCommand {
 
         @OptionGroup var target: NodeArgument
         @OptionGroup var waiting: WaitOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)
@@ -107,8 +104,6 @@ struct NodeCommand: ParsableCommand {
 
         @Flag(help: "Evict the node even if a range has no majority without it.")
         var force = false
-
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let node = try target.find(client)

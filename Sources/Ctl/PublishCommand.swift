@@ -30,7 +30,6 @@ struct PublishCommand: CtlSubcommand {
     @Option(help: "Makes it safe to repeat the command: the same key publishes only once.")
     var idempotencyKey: String?
     @OptionGroup var tenant: TenantOption
-    @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         guard (message == nil) != (file == nil) else {

@@ -22,8 +22,6 @@ struct RangeCommand: ParsableCommand {
                 valueName: "hex"))
         var key: String?
 
-        @OptionGroup var options: CtlOptions
-
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             if let key, RangeNotation.key(key) == nil {
                 throw CtlError(.usage, "--key: '\(key)' is not a hexadecimal key such as 8000")
@@ -55,7 +53,6 @@ struct RangeCommand: ParsableCommand {
         var count: Int
 
         @OptionGroup var waiting: WaitOptions
-        @OptionGroup var options: CtlOptions
 
         /// The default of `LoadSplitPolicy.retainRangesMax`.
         private static let retainRangesAdvised = 16
@@ -97,7 +94,6 @@ struct RangeCommand: ParsableCommand {
 
         @OptionGroup var target: RangeArgument
         @OptionGroup var leader: NodeArgument
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = try target.path() + "/transfer"

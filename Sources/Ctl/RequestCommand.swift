@@ -18,7 +18,6 @@ struct RequestCommand: CtlSubcommand {
     @Option(help: "0, 1 or 2.", completion: .qos) var qos = 1
     @Option var contentType: String?
     @OptionGroup var tenant: TenantOption
-    @OptionGroup var options: CtlOptions
 
     func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
         guard message == nil || file == nil else {

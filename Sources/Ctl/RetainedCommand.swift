@@ -28,7 +28,6 @@ struct RetainedCommand: ParsableCommand {
         @Argument(help: "A topic filter.") var filter = "#"
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -45,7 +44,6 @@ struct RetainedCommand: ParsableCommand {
         @Argument var topic: String
         @Flag(help: "Print only the payload's bytes.") var payload = false
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try RetainedCommand.refuseFilter(topic, tenant, instead: "list '\(topic)'")
@@ -66,7 +64,6 @@ struct RetainedCommand: ParsableCommand {
 
         @Argument var topic: String
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try RetainedCommand.refuseFilter(topic, tenant, instead: "expire '\(topic)' --age 0s")
@@ -83,7 +80,6 @@ struct RetainedCommand: ParsableCommand {
         @Argument(help: "A topic filter.") var filter: String
         @Option(help: "Their least age, such as 30d or 0s.") var age: Seconds
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let body = JSONValue.body(

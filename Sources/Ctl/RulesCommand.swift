@@ -15,7 +15,6 @@ struct RulesCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "List the stored rule sets.")
 
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -34,13 +33,12 @@ struct RulesCommand: ParsableCommand {
 
         @Flag(help: "Print control characters unchanged, instead of as escapes.") var raw = false
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let rules = try client.send(.get, scope.add(to: APIPath("rules"))).view(RulesBody.self)
             let stored = Array((rules.text ?? "").utf8)
             // Output into a pipe may still reach a terminal, as it does through ssh.
-            var shown = raw || options.json ? stored : TextFile.escapingControls(stored)
+            var shown = raw || client.options.json ? stored : TextFile.escapingControls(stored)
             let notes =
                 shown == stored ? [] : ["warning: control characters are escaped; see --raw"]
             if Terminal.isStandardOutput, shown.last != 0x0A { shown.append(0x0A) }
@@ -66,7 +64,6 @@ struct RulesCommand: ParsableCommand {
         @Flag(help: "Let the tenant's own keys change these rules.") var unlocked = false
         @OptionGroup var scope: ScopeOption
         @OptionGroup var revision: RevisionOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let bytes = try readText(file)
@@ -108,7 +105,6 @@ struct RulesCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Delete a rule set.")
 
         @OptionGroup var scope: ScopeOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, scope.add(to: APIPath("rules")))

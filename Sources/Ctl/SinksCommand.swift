@@ -30,7 +30,6 @@ struct SinksCommand: ConnectorGroup {
         @Option(help: "Its payload.") var payload = ""
         @Option(help: "The client ID of its publisher.") var client: String?
         @Option(help: "A user property as NAME=VALUE. May be repeated.") var property: [String] = []
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             var entry: DefinitionFile.Entry?
@@ -64,7 +63,6 @@ struct SinksCommand: ConnectorGroup {
 
         @Argument var name: String
         @Option(help: "Required if the sink has several partitions.") var partition: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.post, APIPath("sinks", name, "skip").with(["partition": partition]))

@@ -33,7 +33,6 @@ struct StreamsCommand: ParsableCommand {
             String?
         @Option(help: "How long messages are kept. (default: 7d)") var age: String?
         @Option(help: "How much is kept. (default: 1GiB)") var bytes: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let before = try api.current(target.path)?.view(StreamBody.self)
@@ -70,7 +69,6 @@ struct StreamsCommand: ParsableCommand {
             abstract: "List the streams with their sizes.")
 
         @Option(help: "Only those of this tenant.") var tenant: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let response = try api.send(.get, APIPath("streams").with(["tenant": tenant]))
@@ -90,7 +88,6 @@ struct StreamsCommand: ParsableCommand {
             abstract: "Show the definition, each partition, and the readers.")
 
         @OptionGroup var target: Target
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let status = try api.send(.get, target.path).view(StreamBody.self)
@@ -136,7 +133,6 @@ struct StreamsCommand: ParsableCommand {
             String?
         @Flag(help: "Begin with the newest message.") var newest = false
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let path = target.path("messages").with([
@@ -164,7 +160,6 @@ struct StreamsCommand: ParsableCommand {
         @Option(help: "The end, in the same form. (default: now)") var until: String?
         @Option(help: "The length of a step, such as 5m.") var step: String?
         @Option(help: "Continue a long search.") var cursor: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let path = target.path("series").with([
@@ -194,7 +189,6 @@ struct StreamsCommand: ParsableCommand {
         @OptionGroup var target: Target
         @Option(help: "A date, an age such as 12h, or now for all messages.") var before: String?
         @Option(help: "Only the messages whose topics match this filter.") var filter: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             guard before != nil || filter != nil else {
@@ -226,7 +220,6 @@ struct StreamsCommand: ParsableCommand {
             abstract: "Delete a stream with its messages.")
 
         @OptionGroup var target: Target
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.delete, target.path)

@@ -21,7 +21,6 @@ struct SubscriptionsCommand: ParsableCommand {
         @Option(help: "Only those with exactly this topic filter.") var filter: String?
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("subscribers").with(["topic": topic, "filter": filter])
@@ -49,7 +48,6 @@ struct SubscriptionsCommand: ParsableCommand {
                 "Prepare a persistent session for this user if there is none; '' is no user.",
                 valueName: "user"))
         var createFor: String?
-        @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             if let createFor { return try prepare(for: createFor, client) }
@@ -98,7 +96,6 @@ struct SubscriptionsCommand: ParsableCommand {
 
         @OptionGroup var session: SessionArgument
         @Argument(help: "The topic filter.") var filter: String
-        @OptionGroup var options: CtlOptions
 
         func performOnSession(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, session.path("subscriptions").with(["filter": filter]))
@@ -113,7 +110,6 @@ struct SubscriptionsCommand: ParsableCommand {
 
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -133,7 +129,6 @@ struct SubscriptionsCommand: ParsableCommand {
         @Argument(help: "The whole filter, such as $share/workers/jobs/#.") var group: String
         @OptionGroup var tenant: TenantOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(

@@ -10,7 +10,6 @@ extension TenantsCommand {
             abstract: "List the tenants with the most traffic per second.")
 
         @OptionGroup var ranking: RankingOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             var pages = PageOptions()
@@ -45,7 +44,6 @@ extension TenantsCommand {
             abstract: "Show a tenant's traffic, and how much of its quotas it uses.")
 
         @Argument var name: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let usage = try client.send(.get, APIPath("tenants", name, "usage")).view(

@@ -25,7 +25,6 @@ struct TenantsCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "List the tenants.")
 
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             var report = try page.fetch(client, APIPath("tenants"))
@@ -56,7 +55,6 @@ struct TenantsCommand: ParsableCommand {
         @Argument var name: String
         @Flag(help: "Show every setting that is in force, not only the stored ones.")
         var effective = false
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let tenant = try client.send(.get, APIPath("tenants", name)).view(TenantBody.self)
@@ -88,7 +86,6 @@ struct TenantsCommand: ParsableCommand {
             completion: .tenantSettings)
         var reset: [String] = []
         @OptionGroup var revision: RevisionOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let body = JSONValue.body(
@@ -115,7 +112,6 @@ struct TenantsCommand: ParsableCommand {
 
         @Argument var name: String
         @Flag(help: "Also delete its users, rules, bans and API keys.") var purge = false
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, APIPath("tenants", name).with(["purge": purge ? "true" : nil]))
@@ -130,7 +126,6 @@ struct TenantsCommand: ParsableCommand {
 
         @Argument(help: "A YAML configuration file with a section 'tenants'.", completion: .file())
         var file: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let text = try readText(file)

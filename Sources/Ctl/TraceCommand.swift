@@ -26,18 +26,9 @@ struct TraceCommand: CtlSubcommand {
     @Flag(help: "Show the first 1,024 bytes of each payload. Needs the role operator.")
     var payloads = false
     @OptionGroup var tenant: TenantOption
-    @OptionGroup var options: CtlOptions
 
     /// The records are printed as they arrive, so there is no report to write at the end.
-    func run() throws {
-        do throws(CtlError) {
-            let report = try perform(try options.client())
-            Terminal.printError(report.text)
-        } catch {
-            Terminal.printError("error: \(error.text.printable)")
-            throw ExitCode(error.kind.rawValue)
-        }
-    }
+    func finish(_ report: CtlReport, asJSON: Bool) { Terminal.printError(report.text) }
 
     func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
         guard client ?? topic ?? address != nil else {
@@ -71,7 +62,7 @@ struct TraceCommand: CtlSubcommand {
             let records = try batch.list(\.records)
             var lines: [UInt8] = []
             for record in records {
-                lines += options.json ? record.json.printable : Array(line(record).utf8)
+                lines += api.options.json ? record.json.printable : Array(line(record).utf8)
                 lines.append(0x0A)
             }
             // A reader such as `head` may close the pipe once it has seen enough.

@@ -28,14 +28,13 @@ extension UsersCommand {
         @Flag(help: "Write a name such as +49171 unchanged, although a spreadsheet evaluates it.")
         var plainCsv = false
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            guard !plainCsv || !options.json else {
+            guard !plainCsv || !client.options.json else {
                 throw CtlError(.usage, "--plain-csv cannot be combined with --json")
             }
             var generation = SecretGeneration(
-                replaces: replace, printsJSON: options.json, isPlain: plainCsv)
+                replaces: replace, printsJSON: client.options.json, isPlain: plainCsv)
             if let file, name == nil, count == nil {
                 let (owner, bytes) = (try tenant.name(), try read(file))
                 let splits = try LoginNames(client).havePrefix

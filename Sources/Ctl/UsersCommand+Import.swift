@@ -35,7 +35,6 @@ extension UsersCommand {
         @Option(help: "Whether their salt comes before or after the password.")
         var saltPosition: SaltedDigest.SaltPosition?
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             guard algorithm == nil || !randomSecrets else {

@@ -16,7 +16,6 @@ struct UsersCommand: ParsableCommand {
         @Option(help: "Only names that begin with this text.") var prefix: String?
         @OptionGroup var tenant: TenantsOption
         @OptionGroup var page: PageOptions
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try page.list(
@@ -40,7 +39,6 @@ struct UsersCommand: ParsableCommand {
             completion: .algorithms)
         var algorithm: String?
         @OptionGroup var revision: RevisionOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let password = try CtlError.reading { try PasswordPrompt.read() }
@@ -65,7 +63,6 @@ struct UsersCommand: ParsableCommand {
             abstract: "Delete a user, and disconnect its clients.")
 
         @OptionGroup var user: UserArgument
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, user.path(client))

@@ -19,7 +19,6 @@ struct WhyCommand: CtlSubcommand {
     @Option(help: "The client's IP address, to check its bans and TLS failures.") var address:
         String?
     @OptionGroup var tenant: TenantOption
-    @OptionGroup var options: CtlOptions
 
     func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
         guard (client == nil) != (sink == nil) else {

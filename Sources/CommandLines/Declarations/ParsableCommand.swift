@@ -14,10 +14,15 @@ extension ParsableArguments {
 /// A command of a program. It has either subcommands, or parameters and a `run` method.
 package protocol ParsableCommand: ParsableArguments {
     static var configuration: CommandConfiguration { get }
+    /// The command that is parsed and run under this one's name. A family of commands overrides it
+    /// to add the options that they have in common.
+    static var parsedType: any ParsableCommand.Type { get }
     func run() throws
 }
 
 extension ParsableCommand {
+    package static var parsedType: any ParsableCommand.Type { Self.self }
+
     package func run() throws { throw CleanExit.help }
 }
 

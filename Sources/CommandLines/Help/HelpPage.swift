@@ -38,7 +38,7 @@ struct HelpPage {
     var usage: String {
         if let usage = path.configuration.usage { return usage }
         if path.isGroup { return path.text + " <subcommand>" }
-        let all = path.command.init().parameters
+        let all = path.declaredParameters
         var words = all.map(\.synopsis)
         if all.count > Self.usageParametersMax {
             let essential = all.filter { $0.isRequired || $0.names.isEmpty }.map(\.synopsis)

@@ -19,7 +19,7 @@ struct ArgumentBinding {
     init(
         _ words: ArraySlice<String>, to type: any ParsableCommand.Type, builtInNames: [String]
     ) throws(UsageError) {
-        command = type.init()
+        command = type.parsedType.init()
         parameters = command.parameters
         self.builtInNames = builtInNames
         unread = words

@@ -20,7 +20,6 @@ struct CtlBackupCommand: ParsableCommand {
                 """)
 
         @Argument(help: "A new or empty directory.", completion: .directory) var directory: String
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let writer = try BackupDownload.writing { () throws(FileError) in

@@ -16,7 +16,6 @@ struct ExportCommand: CtlSubcommand {
     @Argument(help: "A new file, or - for standard output.", completion: .file()) var file: String
     @Flag(help: "Replace the file if it exists.") var replace = false
     @OptionGroup var selection: KindOptions
-    @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         var notes = try checkFile()

@@ -26,7 +26,6 @@ struct ImportCommand: CtlSubcommand {
     @Flag(help: "Store all sinks and sources of the file as paused.") var paused = false
     @Flag(help: "Import even if that destroys stored messages.") var acceptLoss = false
     @OptionGroup var selection: KindOptions
-    @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         let (entries, warnings) = try ExportFile.read(

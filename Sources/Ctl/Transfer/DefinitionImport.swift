@@ -33,7 +33,6 @@ struct DefinitionImport<Group: DefinitionGroup>: CtlSubcommand {
 
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @OptionGroup var tenant: TenantOption
-    @OptionGroup var options: CtlOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         try RecordImport(read(file), path: file, tenant: tenant.tenant) {

@@ -18,7 +18,6 @@ extension GroupsCommand: DefinitionGroup {
             abstract: "Print a tenant's declarations as JSON.")
 
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let declared = try api.allItems(GroupBody.self, tenant.add(to: APIPath("groups")))

@@ -26,14 +26,13 @@ extension RetainedCommand {
         @Option(help: "How long to wait for the count in $SYS to agree.") var countTimeout =
             Seconds(90)
         @OptionGroup var destination: Destination
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             guard quiet.isValidTimeout, countTimeout.isValidTimeout else {
                 throw CtlError(.usage, "--quiet and --count-timeout must be durations such as 5s")
             }
             var reader = RetainedReader(
-                try remote.login(timeout: options.timeout.duration), quiet: quiet.duration)
+                try remote.login(timeout: client.options.timeout.duration), quiet: quiet.duration)
             // Learn of a wrong address, key or role before the work.
             try client.send(
                 .post, destination.tenant.add(to: APIPath("import", "retained")),

@@ -26,7 +26,6 @@ extension RetainedCommand {
 
         @Argument(help: "A topic filter. # omits topics that begin with $.") var filter = "#"
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = tenant.add(to: APIPath("export", "retained").with(["filter": filter]))
@@ -43,7 +42,6 @@ extension RetainedCommand {
 
         @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
         @OptionGroup var destination: Destination
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let bytes = try read(file)

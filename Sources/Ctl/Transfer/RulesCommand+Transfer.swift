@@ -10,7 +10,6 @@ extension RulesCommand {
             abstract: "Print the stored rule sets as JSON, with their tenants and formats.")
 
         @Option(help: "Only that of this tenant.") var tenant: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let caller = try api.caller()

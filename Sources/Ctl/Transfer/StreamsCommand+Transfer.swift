@@ -17,7 +17,6 @@ extension StreamsCommand: DefinitionGroup {
         static let configuration = CommandConfiguration(abstract: "Print the definitions as JSON.")
 
         @Option(help: "Only those of this tenant.") var tenant: String?
-        @OptionGroup var options: CtlOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let items = try api.send(.get, APIPath("streams").with(["tenant": tenant])).items(

@@ -34,7 +34,6 @@ extension SubscriptionsCommand {
                 "Print the subscriptions of persistent sessions, one JSON object on each line.")
 
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = tenant.add(to: APIPath("export", "subscriptions"))
@@ -57,7 +56,6 @@ extension SubscriptionsCommand {
         @Option(help: "The user of rows without one: a name, %c for the client ID, or '' for none.")
         var user: String?
         @OptionGroup var tenant: TenantOption
-        @OptionGroup var options: CtlOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let bytes = try read(file)
