@@ -68,10 +68,6 @@ enum RebalanceEndpoint {
         let conflicts: [AdminFailure: (code: String, detail: String)] = [
             .moved: ("rebalanceRunning", "a rebalance is running; wait for it, or stop it"),
             .nodeLast: ("tooFewNodes", "a rebalance needs two running nodes that accept clients"),
-            .nodeNeeded: (
-                "upgradeNotFinalized",
-                "a rebalance needs cluster version 3; run 'apus ctl cluster finalize' first"
-            ),
         ]
         return conflicts[refusal].map { Problem(.conflict, $0.code, $0.detail) } ?? Problem(refusal)
     }
@@ -87,8 +83,6 @@ enum RebalanceEndpoint {
         _ request: RebalanceRequest, _ client: AdminClient
     ) async throws(Problem) -> (newest: RebalanceRun?, hasMajority: Bool) {
         let own = await askOwn(request, client)
-        // Nodes of the previous release do not know the request.
-        if own == .refused(.nodeNeeded) { return (nil, true) }
         if case .refused(let refusal) = own { throw Problem(refusal) }
         let nodes = try await client.nodes()
         let others = nodes.filter { $0.state != .down && !$0.isAnswering }

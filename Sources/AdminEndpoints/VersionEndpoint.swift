@@ -10,10 +10,6 @@ enum VersionEndpoint {
         Route("POST /api/v1/cluster/finalize", .admin, .cluster, finalize),
     ]
 
-    /// A request waits for a repair for five seconds, well within the timeouts of clients.
-    private static let repairPolls = 50
-    private static let repairPollInterval = Duration.milliseconds(100)
-
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<ClusterVersionBody> {
         return .json(ClusterVersionBody(try await versions(request.client)))
     }
@@ -29,26 +25,9 @@ enum VersionEndpoint {
             throw incomplete(try await versions(request.client))
         }
         if case .refused(let refusal) = response { throw Problem(refusal) }
-        let isRepaired =
-            before.target.repairsAfterRecovery ? await waitForRepair(request.client) : true
         return .json(
             FinalizedUpgradeBody(
-                previousVersion: before.active.rawValue, activeVersion: before.target.rawValue,
-                isRepairing: isRepaired ? nil : true))
-    }
-
-    /// A recovery that came before the upgrade is repaired now. Publishers do not wait for that, so
-    /// the operator must learn when it is done.
-    private static func waitForRepair(_ client: AdminClient) async -> Bool {
-        for _ in 0..<repairPolls {
-            if case .bytes(let bytes) = await client.ask(.repair(.status), .any(0)),
-                let status = RepairStatus(bytes), status.canAudit, status.pending == nil
-            {
-                return true
-            }
-            await client.pause(repairPollInterval)
-        }
-        return false
+                previousVersion: before.active.rawValue, activeVersion: before.target.rawValue))
     }
 
     private static func incomplete(_ versions: AdminVersions) -> Problem {

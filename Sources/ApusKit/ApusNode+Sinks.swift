@@ -47,7 +47,7 @@ extension ApusNode {
                 switch error.kind {
                 case .unavailable, .conflict: .unavailable
                 case .unknown: .outcomeUnknown
-                case .definitionInvalid, .queryInvalid, .notFinalized: .configuration
+                case .definitionInvalid, .queryInvalid: .configuration
                 case .notFound, .conditionFailed, .notEmpty, .quotaExceeded: .refused
                 }
             throw Failure(kind, error.description)

@@ -43,7 +43,7 @@ struct ClientsCommand: ParsableCommand {
                 "node": selection.node, "filter": filter, "topic": topic,
                 "online": presence.map { "\($0 == .online)" },
             ])
-            var report = try fetch(tenant.add(to: path), client)
+            var report = try page.fetch(client, tenant.add(to: path).with(["details": "true"]))
             guard !client.options.json else { return report }
             let names = NodeNames.ifAllowed(client)
             let rows = try names.apply(to: report.json).items(of: SessionBody.self).map { session in
@@ -66,15 +66,6 @@ struct ClientsCommand: ParsableCommand {
             ]
         }
 
-        private func fetch(_ path: APIPath, _ client: APIClient) throws(CtlError) -> CtlReport {
-            do {
-                return try page.fetch(client, path.with(["details": "true"]))
-            } catch {
-                // A node of an earlier release refuses the parameter.
-                guard error.status == 400 else { throw error }
-                return try page.fetch(client, path)
-            }
-        }
     }
 
     /// `apus ctl clients top`.

@@ -39,14 +39,9 @@ extension ClusterCommand {
                 FinalizedUpgradeBody.self)
             let isUnchanged = response.previousVersion == response.activeVersion
             let word = isUnchanged ? "already" : "now"
-            let repair =
-                response.isRepairing == true
-                ? " Routes and queues are still being repaired after an earlier recovery; repeat "
-                    + "this command to wait for that." : ""
             return CtlReport(
                 json: response,
-                text: "The active cluster version is \(word) \(response.cell(\.activeVersion))."
-                    + repair,
+                text: "The active cluster version is \(word) \(response.cell(\.activeVersion)).",
                 isUnchanged: isUnchanged)
         }
     }

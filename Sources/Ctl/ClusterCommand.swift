@@ -46,7 +46,6 @@ struct ClusterCommand: ParsableCommand {
             if running.count > 1, running.allSatisfy({ $0.isExcluded == true }) {
                 summary += "\nNo node serves clients: no majority of the nodes is fully connected."
             }
-            // A node of an earlier release does not list broken links.
             for link in response.brokenLinks ?? [] {
                 let ends = [link.cell(\.from), link.cell(\.to)].map { id in
                     rows.first { $0[0] == id }.map { "\(id) (\($0[2]))" } ?? id
@@ -57,7 +56,6 @@ struct ClusterCommand: ParsableCommand {
                 json: response, text: CtlReport.table([head] + rows) + "\n\n" + summary)
         }
 
-        /// A node of an earlier release lists no zones.
         private static func zoneLines(
             _ response: JSONView<NodeListBody>, _ nodes: [JSONView<NodeBody>]
         ) -> String {
@@ -86,7 +84,7 @@ struct ClusterCommand: ParsableCommand {
                 words.append("unfit(\(reason))")
             }
             if node.isRecovering == true { words.append("recovering") }
-            if node.isAnswering == true { words.append("self") }
+            if node.isSelf == true { words.append("self") }
             return words.joined(separator: ",")
         }
     }

@@ -7,7 +7,6 @@ struct LoginNames {
 
     init(_ client: APIClient) throws(CtlError) {
         let caller = try client.caller()
-        // A node of an earlier release does not report the option.
         havePrefix = caller.tenantFromUsername ?? true
         standardTenant = caller.tenant ?? "default"
     }

@@ -338,7 +338,6 @@ extension ExportedUserBody: NamedMembers {
 extension FinalizedUpgradeBody: NamedMembers {
     static var memberNames: Names { [
         \.previousVersion: "previousVersion", \.activeVersion: "activeVersion",
-        \.isRepairing: "isRepairing",
     ] }
 }
 
@@ -494,7 +493,7 @@ extension NodeBody: NamedMembers {
     static var memberNames: Names { [
         \.id: "id", \.name: "name", \.address: "address", \.role: "role", \.state: "state",
         \.version: "version", \.clientAddress: "clientAddress", \.zone: "zone",
-        \.isAnswering: "isAnswering", \.isDrained: "isDrained", \.isReachable: "isReachable",
+         \.isDrained: "isDrained", \.isReachable: "isReachable",
         \.isExcluded: "isExcluded", \.isCatchingUp: "isCatchingUp", \.isDiskFull: "isDiskFull",
         \.isSelf: "isSelf", \.isJoining: "isJoining", \.isUnfit: "isUnfit",
         \.isRecovering: "isRecovering", \.unfitReason: "unfitReason", \.starts: "starts",

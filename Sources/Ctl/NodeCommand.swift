@@ -79,7 +79,7 @@ struct NodeCommand: ParsableCommand {
             let node = try target.find(client)
             // If the target itself stopped responding, a completed leave would be indistinguishable
             // from a crash.
-            if waiting.wait, node.isAnswering {
+            if waiting.wait, node.isSelf {
                 throw CtlError(
                     .usage, "--wait requires the --url of a node other than the one that leaves")
             }
@@ -123,7 +123,7 @@ struct NodeArgument: ParsableArguments {
         let nodes = try ListedNode.all(client)
         let found = nodes.filter {
             node == "self"
-                ? $0.isAnswering
+                ? $0.isSelf
                 : [$0.body.cell(\.id), $0.body.cell(\.address), $0.name].contains(node)
         }
         guard let first = found.first, !node.isEmpty else {
@@ -159,7 +159,7 @@ struct ListedNode {
     var id: JSONValue { body[\.id] ?? .null }
     var name: String { body.name ?? "" }
     var path: String { "cluster/nodes/" + body.cell(\.id) }
-    var isAnswering: Bool { body.isAnswering == true }
+    var isSelf: Bool { body.isSelf == true }
     var isInService: Bool { body.state == "up" && body.isDrained == false }
     /// Whether a drained node hands its ranges to this one.
     var mayTakeOver: Bool {

@@ -104,7 +104,6 @@ struct StreamsCommand: ParsableCommand {
                 notes: isPartial ? ["Some readers may be missing from this list."] : [])
         }
 
-        /// A node of an earlier release lists none.
         private static func readers(of status: JSONView<StreamBody>) -> String {
             guard let readers = status.readers, !readers.isEmpty else { return "" }
             let columns: JSONView<StreamReaderBody>.Columns = [

@@ -66,28 +66,18 @@ struct ClockRecordTests {
 
     @Test(
         "the age of a backup is no downtime",
-        arguments: [ClockRecord.Trust.always, .ifSynchronized])
+        arguments: [ClockRecord.Trust.byVote, .ifSynchronized])
     func backup(trust: ClockRecord.Trust) {
         let record = ClockRecord(restoring: Self.start, at: morning.wallTime)
         #expect(countedSeconds(since: record, until: morning, trust: trust) == 0)
     }
 
-    @Test("until an upgrade from 0.5.0 is finalized, the time is the wall time")
-    func rollback() {
-        let next = reading(boot: 1, uptime: 30, wall: 7_200)
-        let estimate = ClockRecord(estimatedFrom: Self.start...Self.start, at: next.wallTime)
-        let trust = ClockRecord.Trust(version: .isolation, isAlone: true)
-        #expect(countedSeconds(since: estimate, until: next, trust: trust) == 7_200)
-    }
-
-    @Test("a member only claims the downtime, and not before its peers understand that")
+    @Test("a member only claims the downtime")
     func member() {
         let clock = record().resume(
-            at: morning, trust: .init(version: .definitions, isAlone: false))
+            at: morning, trust: .byVote)
         #expect(seconds(clock, at: morning) == 30)
         #expect(clock.claim == DowntimeClaim(lead: (Self.day - 30) * 1_000, basis: .synchronized))
-        let old = record().resume(at: morning, trust: .init(version: .budgets, isAlone: false))
-        #expect(seconds(old, at: morning) == 30 && old.claim == nil)
     }
 
     @Test("a late time service counts unless something was stored", arguments: [false, true])
@@ -104,8 +94,8 @@ struct ClockRecordTests {
     @Test("a record without the kernel's status is not trusted", arguments: [false, true])
     func layout(hasStatus: Bool) throws {
         var writer = ByteWriter()
-        record(isSynchronized: true).encode(into: &writer, hasStatus: hasStatus)
-        let bytes = writer.array
+        record(isSynchronized: true).encode(into: &writer)
+        let bytes = Array(writer.array.dropLast(hasStatus ? 0 : 1))
         var reader = ByteReader(bytes.span.bytes)
         let decoded = try ClockRecord(bytes.span.bytes, reader: &reader, hasStatus: hasStatus)
         #expect(bytes.count == (hasStatus ? 49 : 48))
@@ -118,7 +108,7 @@ struct ClockRecordTests {
             reading(boot: 1, uptime: 5, wall: 0), Self.start.advanced(bySeconds: 999_999)
         )
         let clock = ClockRecord(estimatedFrom: ahead...ahead, at: Self.start).resume(
-            at: now, stored: ahead, trust: .always)
+            at: now, stored: ahead, trust: .ifSynchronized)
         #expect(clock.steadyTime(at: now.now) == ahead)
         #expect(clock.messageTime(at: now.now) == Self.start)
     }

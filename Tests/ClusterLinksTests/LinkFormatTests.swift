@@ -15,12 +15,12 @@ struct LinkFormatTests {
 
     @Test(
         "handshake messages match their golden bytes",
-        arguments: [(ClusterVersion.rollingUpgrades, "00040004"), (.isolation, "00050004")])
+        arguments: [(ClusterVersion.rollingUpgrades, "00040004"), (.backlogs, "000a0004")])
     func handshakes(newest: ClusterVersion, numbers: String) {
         var hello = LinkHello(identity, to: NodeID(9))
         var welcome = LinkWelcome(identity, .unknownNode)
-        hello.versions.newest = newest
-        welcome.versions.newest = newest
+        hello.versions = VersionRange(oldest: .rollingUpgrades, newest: newest)
+        welcome.versions = hello.versions
         var writer = ByteWriter()
         LinkFormat.encode(hello, into: &writer)
         let start = "415055534c494e4b" + numbers

@@ -94,6 +94,23 @@ struct LinkUnknownPeerTests {
         #expect(told, "no rejected peer was reported")
     }
 
+    @Test("a peer below the oldest version is refused until the cluster is known to have left it")
+    func unfinalized() throws {
+        let rig = try rig(.epoll)
+        let supported = VersionRange.supported
+        var hello = LinkHello(identity(), to: NodeID(1))
+        hello.versions = VersionRange(oldest: .fingerprints, newest: .backlogs)
+        #expect(supported.conflict(with: hello.versions).contains("finalize with 0.10.0"))
+        for (active, verdict) in [(.fingerprints, .version), (supported.oldest, .welcome)]
+            as [(ClusterVersion, LinkVerdict)]
+        {
+            for handler in rig.nodes[0].handlers { handler.links.require(active) }
+            let response = sendHello(rig, hello)
+            #expect(response.verdict == verdict)
+            response.client.close()
+        }
+    }
+
     @Test("a copy of a running node is rejected, even if it claims a later epoch")
     func copy() throws {
         let rig = try LinkRig(.epoll, nodes: 2)

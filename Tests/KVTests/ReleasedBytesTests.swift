@@ -5,7 +5,7 @@ import KV
 import TestKit
 import Testing
 
-/// Compares encodings with the bytes of each released cluster version, which are kept in
+/// Compares encodings with the bytes of each supported cluster version, which are kept in
 /// `Tests/System/Compatibility/format-N/golden.txt`. Those files never change. `make data` adds
 /// one.
 struct ReleasedBytesTests {
@@ -56,11 +56,8 @@ struct ReleasedBytesTests {
         var state = AppliedState(range)
         state.version = version
         add("applied-state") { $0.append(state.row.value) }
-        var holding = UsageLedger.Holding(tenant: [0x61])
-        if version < .definitions { holding.amounts.delayedBytes = 1 }
-        add("range-report") {
-            RangeReport(range, holdings: [holding]).encode(into: &$0, version: version)
-        }
+        let holding = UsageLedger.Holding(tenant: [0x61])
+        add("range-report") { RangeReport(range, holdings: [holding]).encode(into: &$0) }
         add("range-map") { RangeMapMessage.encode([range], into: &$0) }
         let envelope = CommandEnvelope(
             range: range.id, boundaryVersion: 1,
@@ -91,7 +88,7 @@ struct ReleasedBytesTests {
     private static var releasedVersions: [UInt8] {
         let supported = VersionRange.supported
         return (supported.oldest.rawValue...supported.newest.rawValue).filter {
-            $0 <= ClusterVersion.rollingUpgrades.rawValue || writesData
+            $0 == supported.oldest.rawValue || writesData
                 || FileManager.default.fileExists(atPath: folder($0).path + "/golden.txt")
         }
     }

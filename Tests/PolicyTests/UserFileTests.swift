@@ -95,7 +95,6 @@ struct UserFileTests {
         #expect(entry.verify(Array(password.utf8)))
         #expect(!entry.verify([]) && !entry.verify(Array(password.utf8) + [0, 0x78]))
         #expect(PasswordEntry(text: String(text.dropLast(4))) == nil)
-        #expect(StoredUser(tenant: .standard, name: "a", password: entry).version == .isolation)
     }
 
     @Test("a generated secret is accepted without the hash threads")

@@ -68,7 +68,7 @@ enum CallRules {
         [">=", "<", ">", "<="].map {
             Ban(
                 token: "\($0) .\(name)", allowed: ["Sources/Base/Versions/"],
-                remedy: "ask for a capability; see ClusterVersion+Capabilities.swift")
+                remedy: "name the rule in Sources/Base/Versions, and ask for that")
         }
     }
 

@@ -109,7 +109,7 @@ extension Codec {
         all["OwnerResyncRequest"] = span({ try OwnerResyncRequest($0) }, { $0.encode })
         all["RangeReport"] = span(
             { try RangeReport($0) },
-            { report in { report.encode(into: &$0, version: VersionRange.supported.newest) } })
+            { report in { report.encode(into: &$0) } })
         all["LinkReport"] = reader({ try LinkReport($0, reader: &$1) }, { $0.encode })
         all["SnapshotPartMessage"] = reader(
             { try SnapshotPartMessage($0, reader: &$1) }, { $0.encode })

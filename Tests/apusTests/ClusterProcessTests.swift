@@ -71,7 +71,7 @@ struct ClusterProcessTests {
         let second = try serve("second", join)
         _ = try listeners("second", second)
         let id = try #require(
-            try nodes(at: http).first { $0["isAnswering"] as? Bool == false }?["id"] as? Int)
+            try nodes(at: http).first { $0["isSelf"] as? Bool == false }?["id"] as? Int)
         let third = try serve("third", join)
         _ = try listeners("third", third)
         #expect(try Patience.waits { try isSafe(at: http) })
@@ -99,7 +99,7 @@ struct ClusterProcessTests {
         var http = try listeners("first", first)["http"]
         let others = try ["second", "third"].map { try serve($0, join) }
         #expect(try Patience.waits { try isSafe(at: http) })
-        let ids = try nodes(at: http).filter { $0["isAnswering"] as? Bool == false }
+        let ids = try nodes(at: http).filter { $0["isSelf"] as? Bool == false }
             .compactMap { $0["id"] as? Int }
         func ask(accepts: Bool) throws -> String {
             let json = #"{"lostNodes": \#(ids), "acceptDataLoss": \#(accepts)}"#
@@ -163,7 +163,7 @@ struct ClusterProcessTests {
             "second", ["--set", "cluster.join=unix:" + directory.file("links-first")])
         _ = try listeners("second", second)
         let id = try #require(
-            try nodes(at: http).first { $0["isAnswering"] as? Bool == true }?["id"] as? Int)
+            try nodes(at: http).first { $0["isSelf"] as? Bool == true }?["id"] as? Int)
         #expect(
             try request("POST", "/api/v1/cluster/nodes/\(id)/leave", at: http).status == "202")
         #expect(first.waitForExit() == 0)
@@ -186,7 +186,7 @@ struct ClusterProcessTests {
         let addresses = try listeners("third", third)
         #expect(try Patience.waits { try isSafe(at: http) })
         let id = try #require(
-            try nodes(at: addresses["http"]).first { $0["isAnswering"] as? Bool == true }?["id"]
+            try nodes(at: addresses["http"]).first { $0["isSelf"] as? Bool == true }?["id"]
                 as? Int)
         try prepare(third, addresses)
         third.send(signal: SIGSTOP)

@@ -31,11 +31,9 @@ package struct ClusterVersionBody: ResponseBody {
 package struct FinalizedUpgradeBody: ResponseBody {
     package let previousVersion, activeVersion: UInt8
     /// Present while the repair after an earlier recovery goes on.
-    package let isRepairing: Bool?
 
-    package init(previousVersion: UInt8, activeVersion: UInt8, isRepairing: Bool?) {
+    package init(previousVersion: UInt8, activeVersion: UInt8) {
         self.previousVersion = previousVersion
         self.activeVersion = activeVersion
-        self.isRepairing = isRepairing
     }
 }

@@ -35,7 +35,7 @@ package struct NodeListBody: ResponseBody {
 package struct NodeBody: ResponseBody {
     package let id: UInt64
     package let name, address, role, state, version, clientAddress, zone: String
-    package let isAnswering, isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
+    package let isDrained, isReachable, isExcluded, isCatchingUp, isDiskFull: Bool
     package let isSelf, isJoining, isUnfit, isRecovering: Bool
     package let unfitReason: String
     package let starts, rangesLed, rangesVoted, rangesFollowed, clients: Int
@@ -51,7 +51,6 @@ package struct NodeBody: ResponseBody {
         zone = zones.first { $0.nodes.contains(node.node) }?.name ?? ""
         isSelf = node.isAnswering
         isJoining = node.isJoining
-        isAnswering = node.isAnswering
         isDrained = node.isDrained
         isReachable = node.isReachable
         // Without a fully connected majority nobody is fenced, but nobody serves either.

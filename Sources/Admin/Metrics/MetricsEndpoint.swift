@@ -51,9 +51,7 @@ package enum MetricsEndpoint {
         @Sendable func snapshot(of loop: UInt16) async -> MetricsSnapshot? {
             let address = WorkerAddress(node: node, worker: WorkerIndex(loop))
             let response = await client.ask(.snapshot, .address(address), within: client.healthTime)
-            guard case .snapshot(var snapshot) = response else { return nil }
-            // Release 0.4.0 includes the bytes of its links.
-            snapshot.sumClientBytes()
+            guard case .snapshot(let snapshot) = response else { return nil }
             return snapshot
         }
         guard let first = await snapshot(of: 0) else { return nil }

@@ -28,7 +28,7 @@ final class KeyUseRecorder: Sendable {
         Task {
             var used = found.record
             used.lastUsedAt = now
-            guard let active = try? await client.activeVersion(), active >= used.version,
+            guard
                 case .configurationChanged(.applied) = await client.ask(
                     .changeConfiguration([.annotate(used, revision: found.revision)]), .any(0))
             else { return }

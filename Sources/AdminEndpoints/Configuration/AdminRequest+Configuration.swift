@@ -76,7 +76,6 @@ extension AdminRequest {
 
     /// Like `change`, but does not check for locked records.
     func propose(_ batch: [StoredChange]) async throws(Problem) -> AppliedChange? {
-        try await requireVersion(for: batch)
         let (store, growth) = (configurationStore, try admit(batch))
         defer { store.finish(growth) }
         let response = await client.ask(.changeConfiguration(batch), .any(0))
@@ -94,23 +93,6 @@ extension AdminRequest {
                 "the limit of \(StoredLimits.countMax(of: kind)) records of kind '\(kind)' or of "
                     + "\(StoredLimits.bytesMax >> 30) GiB in total is reached; delete some")
         }
-    }
-
-    private func requireVersion(for batch: [StoredChange]) async throws(Problem) {
-        guard batch.contains(where: { $0.value != nil }) else { return }
-        let gate = UpgradeGate(
-            active: try await client.activeVersion(), configurationStore.snapshot)
-        guard !gate.isOpen else { return }
-        let check: @Sendable () throws(Problem) -> Void = { () throws(Problem) in
-            for change in batch {
-                guard let feature = gate.obstacle(to: change) else { continue }
-                // Each kind keeps the code with which it was released.
-                let code = change.key.kind == .rules ? "notFinalized" : "upgradeIncomplete"
-                throw Problem(.conflict, code, feature.refusal)
-            }
-        }
-        guard batch.contains(where: { $0.key.kind == .rules }) else { return try check() }
-        try await SlowWork.run(for: caller, check)
     }
 
     private func admit(_ batch: [StoredChange]) throws(Problem) -> StoredQuota.Growth {

@@ -7,12 +7,8 @@ extension AdminRequest {
     /// How often a change is checked and proposed before concurrent changes are reported.
     private static let lockAttemptsMax = 20
 
-    /// Whether the bans and rules that this caller writes for a tenant are locked. Nodes of earlier
-    /// cluster versions cannot read locked records.
-    func locksRecords() async throws(Problem) -> Bool {
-        guard caller.tenant == nil else { return false }
-        return try await client.activeVersion().locksRecords
-    }
+    /// Whether the bans and rules that this caller writes for a tenant are locked.
+    var writesLocked: Bool { caller.tenant == nil }
 
     /// Applies a batch unless it changes a locked record. Returns nil if one of its conditions does
     /// not hold.

@@ -56,7 +56,7 @@ enum BanEndpoint {
         request.audit.describe(subject)
         if body.locked == true { try request.caller.requireCluster("locking a ban") }
         if ban.tenant != nil, body.locked != false {
-            ban.isLocked = try await request.locksRecords()
+            ban.isLocked = request.writesLocked
         }
         let applied = try await request.put(ban, subject)
         var view = BanBody(ban, applied.revision)
@@ -85,7 +85,7 @@ enum BanEndpoint {
         let (standard, now) = (try request.tenantOrCluster(), request.wallTime)
         let items = try input.decode().bans
         try Problem.checkImportSize("bans", items.count)
-        let locks = try await request.locksRecords()
+        let locks = request.writesLocked
         let stored = request.configurationStore.snapshot
         var (batch, unchanged) = ([StoredChange](), 0)
         for (index, item) in items.enumerated() {

@@ -58,7 +58,7 @@ enum RuleEndpoint {
         let (body, condition) = (try input.decode(), try request.condition())
         var rules = StoredRules(tenant: tenant, format: try format(body.format), text: body.text)
         if body.locked == true { try request.caller.requireCluster("locking rules") }
-        if tenant != nil, body.locked != false { rules.isLocked = try await request.locksRecords() }
+        if tenant != nil, body.locked != false { rules.isLocked = request.writesLocked }
         let (caller, inspector) = (request.caller, request.inspector)
         let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
             let warnings = inspector.warnings(

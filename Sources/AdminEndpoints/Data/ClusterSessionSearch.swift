@@ -51,18 +51,6 @@ struct ClusterSessionSearch {
     ) async throws(Problem) -> [(key: TenantName, value: ActiveTenants.Usage)] {
         let active = try await ActiveTenants(from: start, limit: AdminLimits.pageMax + 1, client)
         responses = active.responses
-        var usage = active.usage
-        if !responses.outdated.isEmpty {
-            // An older release names some of the tenants that it has served, but not their usage.
-            for case (let node, .tenants(let names)) in try await client.askEveryWorker(.tenants)
-                .outcomes
-            where responses.outdated.contains(node.rawValue) {
-                for name in names where name.text >= start {
-                    usage[name, default: .init()].nodes.append(node)
-                    usage[name]?.hasPersistentSessions = true
-                }
-            }
-        }
-        return usage.sorted { $0.key < $1.key }
+        return active.usage.sorted { $0.key < $1.key }
     }
 }

@@ -33,7 +33,10 @@ extension AdminClient {
     /// The members to which the request must not be sent, because their release is too old.
     func outdatedNodes(for request: DiagnosticRequest) async throws(Problem) -> Set<NodeID> {
         guard let required = request.requiredVersion else { return [] }
-        return try await nodes(olderThan: required)
+        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
+        guard versions.active < required else { return [] }
+        let older = versions.nodes.filter { $0.versions.map { $0.newest < required } ?? true }
+        return Set(older.map(\.node)).subtracting([adminGateway.node])
     }
 
     /// Returns nil if the worker does not respond, or if its release does not know the request.
@@ -46,13 +49,6 @@ extension AdminClient {
                 .diagnostic(request), .address(address), within: Self.diagnosticTime)
         else { return nil }
         return response.outcome
-    }
-
-    func nodes(olderThan required: ClusterVersion) async throws(Problem) -> Set<NodeID> {
-        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
-        guard versions.active < required else { return [] }
-        let older = versions.nodes.filter { $0.versions.map { $0.newest < required } ?? true }
-        return Set(older.map(\.node)).subtracting([adminGateway.node])
     }
 
     private func recipients(

@@ -282,9 +282,7 @@ struct DeliveryPrediction {
     private mutating func isDeniedOffline(
         _ session: AdminSession, _ ways: [ParsedTopic.Kind], _ qos: QoS
     ) async throws(Problem) -> Bool {
-        guard inspector.hasRules, try await client.activeVersion().screensQueues else {
-            return false
-        }
+        guard inspector.hasRules else { return false }
         let response = await client.ask(
             query.receiver.loginRequest, .any(0), within: Self.lookupTime)
         guard let login = query.receiver.login(in: response, user: session.user),

@@ -49,13 +49,7 @@ enum TraceEndpoint {
         }
         // The sort is stable, so the records of one worker keep their order.
         body.records.sort { $0.time < $1.time }
-        var outdated: Set<UInt64> = []
-        if missing != responses.unreachable {
-            // Older releases do not run watches.
-            let older = try? await request.client.nodes(olderThan: .isolation).map(\.rawValue)
-            outdated = missing.subtracting(responses.unreachable).intersection(older ?? [])
-        }
-        body.gaps = Inline(NodeGaps(unreachable: missing.subtracting(outdated), outdated: outdated))
+        body.gaps = Inline(NodeGaps(unreachable: missing, outdated: responses.outdated))
         return .json(body)
     }
 

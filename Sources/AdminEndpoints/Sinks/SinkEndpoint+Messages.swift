@@ -54,8 +54,6 @@ extension SinkEndpoint {
             return try parse(record.definition, request)
                 .following(release6: record.followsRelease6(in: store.snapshot))
         }
-        let definition = try parse(Array(text.utf8), request)
-        let settings = store.tenants.settings(for: definition.sink?.tenant ?? .standard)
-        return definition.following(release6: settings.followsRelease6)
+        return try parse(Array(text.utf8), request)
     }
 }

@@ -29,25 +29,12 @@ package struct ClockRecord: Equatable, Sendable {
 
     /// When a node trusts the wall clock after a reboot.
     package enum Trust: Sendable {
-        /// Releases before 0.6.0 take stored times for wall times. Until their upgrade is
-        /// finalized, a time that stayed behind would expire early after a rollback.
-        case always
         /// A single node asks the kernel.
         case ifSynchronized
         /// A member of a cluster leaves it to the voters.
         case byVote
-        /// Members of 0.6.0 do not vote.
-        case never
 
-        package init(version: ClusterVersion, isAlone: Bool) {
-            if !version.correctsDowntime {
-                self = .always
-            } else if isAlone {
-                self = .ifSynchronized
-            } else {
-                self = version.votesOnClocks ? .byVote : .never
-            }
-        }
+        package init(isAlone: Bool) { self = isAlone ? .ifSynchronized : .byVote }
     }
 
     /// Milliseconds. The uptime proves nothing if the disk has moved to another machine.
@@ -114,7 +101,7 @@ package struct ClockRecord: Equatable, Sendable {
     }
 
     /// The milliseconds by which the wall clock has moved more than the counted downtime.
-    package func uncounted(until current: Reading, trust: Trust = .never) -> Int64 {
+    package func uncounted(until current: Reading, trust: Trust = .byVote) -> Int64 {
         wallSpan(until: current) - downtime(until: current, trust)
     }
 
@@ -134,12 +121,12 @@ package struct ClockRecord: Equatable, Sendable {
         return reading.isSynchronized ? .synchronized : .contradicted
     }
 
-    private func downtime(until current: Reading, _ trust: Trust = .never) -> Int64 {
+    private func downtime(until current: Reading, _ trust: Trust = .byVote) -> Int64 {
         let uptime = Int64(current.now.nanoseconds / 1_000_000)
         if isOfSameBoot(as: current) { return uptime - Int64(reading.now.nanoseconds / 1_000_000) }
         let span = max(0, wallSpan(until: current))
         let isTrusted =
-            trust == .always || trust == .ifSynchronized && basis(of: current) == .synchronized
+            trust == .ifSynchronized && basis(of: current) == .synchronized
         return isTrusted ? span : min(span, uptime, Self.unprovenMax)
     }
 
@@ -155,16 +142,16 @@ package struct ClockRecord: Equatable, Sendable {
             || newer.reading.boot != 0 && uncounted(until: newer.reading).magnitude > Self.driftMax
     }
 
-    /// `hasStatus` adds a byte for `Reading.isSynchronized`, which 0.6.0 cannot read.
-    package func encode(into writer: inout ByteWriter, hasStatus: Bool) {
+    package func encode(into writer: inout ByteWriter) {
         let fields = [
             reading.boot, reading.now.nanoseconds, reading.wallTime.milliseconds, time.milliseconds,
             confirmed.milliseconds, UInt64(bitPattern: messageLead),
         ]
         for field in fields { writer.append(bigEndian: field) }
-        if hasStatus { writer.append(reading.isSynchronized ? 1 : 0) }
+        writer.append(reading.isSynchronized ? 1 : 0)
     }
 
+    /// `hasStatus` says whether the record has the byte for `Reading.isSynchronized`.
     package init(_ bytes: RawSpan, reader: inout ByteReader, hasStatus: Bool) throws(ByteShortage) {
         reading = Reading(
             boot: try reader.readUInt64(bytes),

@@ -1,7 +1,7 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
 package struct VersionRange: Equatable, Sendable, WireRecord {
-    /// The versions of this release.
-    package static let supported = VersionRange(oldest: .rollingUpgrades, newest: .backlogs)
+    /// The versions that this release sends and serves. It opens the data of all earlier ones.
+    package static let supported = VersionRange(oldest: .backlogs, newest: .backlogs)
 
     package var oldest: ClusterVersion
     package var newest: ClusterVersion
@@ -24,9 +24,12 @@ package struct VersionRange: Equatable, Sendable, WireRecord {
         oldest = min(max(oldest, active), newest)
     }
 
-    /// Explains to the operator why this node and a peer without a common version refuse each
-    /// other.
+    /// Explains to the operator why this node and a peer refuse each other for their versions.
     package func conflict(with peer: VersionRange) -> String {
+        guard peer.oldest >= Self.supported.oldest else {
+            return "the peer is at cluster version \(peer.oldest), and this release needs "
+                + "\(Self.supported.oldest); finalize with 0.10.0, or stop all nodes and upgrade them"
+        }
         let older = peer.newest < oldest ? "the peer is too old" : "this node is too old"
         return "this node works with cluster \(self) and the peer with \(peer), so \(older); "
             + "upgrade the older node, or roll back the newer one if the upgrade is not finalized"

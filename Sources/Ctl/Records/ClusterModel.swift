@@ -10,7 +10,7 @@ import Sinks
 /// uses. Bounded by `StoredLimits`.
 struct ClusterModel {
     let now: WallTime
-    /// See `RecordConstraints`. Nil for a node of 0.7.0, whose limits then count as unlimited.
+    /// See `RecordConstraints`.
     let constraints: JSONView<RecordConstraints>?
     private(set) var records = StoredConfiguration()
     private(set) var tenants = TenantTable()
@@ -22,12 +22,7 @@ struct ClusterModel {
         self.now = now
         let all = RecordKind.stored.map(\.rawValue).joined(separator: ",")
         let path = APIPath("export", "records").with(["except": all, "constraints": "true"])
-        do {
-            constraints = try client.send(.post, path).view(RecordPageBody.self).constraints
-        } catch {
-            guard error.status == 400 else { throw error }
-            constraints = nil
-        }
+        constraints = try client.send(.post, path).view(RecordPageBody.self).constraints
         var configured: [TenantName: TenantOverrides] = [:]
         for member in constraints?[\.tenants]?.members ?? [] {
             if let name = TenantName(member.name) { configured[name] = Self.settings(member.value) }
@@ -44,12 +39,6 @@ struct ClusterModel {
         }
     }
 
-    var version: ClusterVersion {
-        constraints?.clusterVersion.map {
-            ClusterVersion(rawValue: UInt8(clamping: $0))
-        } ?? .definitions
-    }
-
     func limit(_ field: KeyPath<RecordConstraints, Int>) -> Int {
         constraints?[field]?.integer ?? .max
     }
@@ -64,7 +53,7 @@ struct ClusterModel {
         let record = asStored(wanted)
         let change = try StoredChange.put(record)
         if let definition = record as? any ManagedDefinition { try check(definition) }
-        if constraints != nil { try checkLimits(change, record) }
+        try checkLimits(change, record)
         guard apply(change, record) else {
             throw QueueError(
                 .quotaExceeded, "the cluster has no room for more records of this kind; delete some"
@@ -72,24 +61,15 @@ struct ClusterModel {
         }
     }
 
-    /// A node dates a new stream, and locks no record before `ClusterVersion.isolation`.
+    /// A node dates a new stream.
     private func asStored(_ record: any StoredRecord) -> any StoredRecord {
-        if var stream = record as? StoredStream {
-            stream.createdAt =
-                records.stream(stream.name, in: stream.tenant)?.record.createdAt ?? now
-            return stream
-        } else if !version.locksRecords, var rules = record as? StoredRules {
-            rules.isLocked = false
-            return rules
-        } else if !version.locksRecords, var ban = record as? StoredBan {
-            ban.isLocked = false
-            return ban
-        }
-        return record
+        guard var stream = record as? StoredStream else { return record }
+        stream.createdAt = records.stream(stream.name, in: stream.tenant)?.record.createdAt ?? now
+        return stream
     }
 
     private mutating func apply(_ change: StoredChange, _ record: any StoredRecord) -> Bool {
-        guard case .applied = records.apply([change], in: version, write: { _, _ in }) else {
+        guard case .applied = records.apply([change], write: { _, _ in }) else {
             return false
         }
         // A node also ignores stored settings that contradict its file.
@@ -105,16 +85,12 @@ struct ClusterModel {
         {
             throw SettingError.contradiction(conflict)
         }
-        if let feature = UpgradeGate(active: version, records).obstacle(to: change) {
-            throw QueueError(.notFinalized, feature.refusal)
-        }
         // Measuring a tenant for each of a million users is slow, so see `checkQuota`.
         if change.key.kind == .rules { try checkQuota(for: [record]) }
     }
 
     /// Checks `TotalStoredRecordBytes` for records that are not stored yet.
     func checkQuota(for batch: [any StoredRecord]) throws(QueueError) {
-        guard constraints != nil else { return }
         var quota = StoredQuota()
         let changes = batch.compactMap { try? StoredChange.put($0) }
         do {
@@ -130,10 +106,6 @@ struct ClusterModel {
         let name = "\(new.key.tenant?.text ?? "")/\(new.subject)"
         guard constraints?.deleting?.contains(name) != true else {
             throw QueueError(.conflict, "it is being deleted; retry when it is gone")
-        }
-        guard version.hasStreams || Record.kind == .connector else {
-            throw QueueError(
-                .notFinalized, ClusterVersion.budgets.refusal(of: "streams and declared groups"))
         }
         let old: Record? = records.record(new.key)?.record
         try new.check(replacing: old, in: records)

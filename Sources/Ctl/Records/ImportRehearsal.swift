@@ -40,7 +40,7 @@ struct ImportRehearsal {
     /// many, so they are read only for a tenant that the changes can take beyond that quota.
     private mutating func addUsersNearQuota(_ changes: [ImportPlan.Step]) throws(CtlError) {
         let counted = changes.map(\.record).filter { $0.kind == .rules || $0.kind == .users }
-        guard !before.hasAllUsers, before.constraints != nil, !counted.isEmpty else { return }
+        guard !before.hasAllUsers, !counted.isEmpty else { return }
         var changed = before
         for record in changes.compactMap(\.record.stored) { changed.add(existing: record) }
         for tenant in Set(counted.compactMap(\.tenant)) {

@@ -18,12 +18,8 @@ struct ImportWarnings {
     }
 
     func all(about changes: [ImportPlan.Step], isDryRun: Bool) throws(CtlError) -> [String] {
-        var warnings: [String] = []
-        if rehearsal.before.constraints == nil {
-            warnings.append("the node runs an earlier release, so its limits are not checked first")
-        }
         // A real import gets the node's own warnings about users and rules.
-        warnings += unknownTenants(changes.filter { isDryRun || $0.record.kind != .users })
+        var warnings = unknownTenants(changes.filter { isDryRun || $0.record.kind != .users })
         warnings += revocations(changes)
         for step in changes {
             if Self.hasCombiningAccent(step.record.json),
@@ -63,9 +59,6 @@ struct ImportWarnings {
             case .bans: "a new ban also drops the delayed messages of the clients that it bans"
             case .tenants where new.namesQueues && !old.namesQueues:
                 "with QueuePrefix named, rules about $queue/NAME also drop queued messages"
-            case .users where step.action == .replaced && new.followsRelease6,
-                .tenants where new.followsRelease6 && !old.followsRelease6:
-                "with CompatibleWithRelease6, a changed password drops its user's delayed messages"
             case .tenants, .users, .streams, .groups, .sinks, .sources, .keys, .balancer, .voters:
                 nil
             }

@@ -4,7 +4,7 @@ import Base
 ///
 /// ```
 ///   lock       the ID of the process that holds the directory
-///   format     "apus data 2": the active cluster version, which determines
+///   format     "apus data 8": the active cluster version, which determines
 ///              which releases may open it
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
@@ -160,7 +160,6 @@ package final class DataDirectory: Sendable {
         throws(StoreError)
     {
         invariant(isDisposable || !hasState, "the data in \(path) must not be deleted")
-        try raiseFormat(to: .isolation)
         if !isDisposable { try markDisposable(isDrained: false) }
         try Self.write(identity, path)
         shared.withLock { $0 = identity }

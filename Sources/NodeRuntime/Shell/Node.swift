@@ -429,7 +429,7 @@ extension NodeOptions {
                 ? nil : WorkerAddress(node: node, worker: .consensus),
             storePort: storePort)
         sendBuffer.versions = VersionState(supporting: versions ?? .supported)
-        // A node without disk or peers has no earlier release to stay compatible with.
+        // A node without disk or peers cannot be rolled back.
         if !host.isReplicated { sendBuffer.versions.activate(sendBuffer.versions.supported.newest) }
         host.epoch = epoch
         host.layerBytesMax = min(

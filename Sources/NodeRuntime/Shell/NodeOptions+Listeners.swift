@@ -107,7 +107,6 @@ extension NodeOptions {
         cluster?.node = node
         cluster?.epoch = epoch
         consensus.seed = seed
-        consensus.storedVersion = directory.format
         consensus.witness = opened.memory.witness
         consensus.isFront = isFront
         consensus.epoch = epoch

@@ -66,10 +66,7 @@ extension NodeOptions {
             return "belongs to the last node that stores data, which cannot become a front node: "
                 + "set cluster.role to full or store, and let another such node join first"
         }
-        guard !directory.format.hasNodeRoles else { return nil }
-        return "belongs to a cluster of version \(directory.format), and front nodes need version "
-            + "\(ClusterVersion.isolation): remove cluster.role, upgrade every node, and run "
-            + "'apus ctl cluster finalize' first"
+        return nil
     }
 
     /// A remembered address counts only while it leads to the same cluster.

@@ -60,15 +60,6 @@ package final class TenantStore: Sendable {
         }
     }
 
-    /// See `StoredConfiguration.comesFromRelease6`.
-    func setOrigin(isRelease6: Bool) {
-        table.withLock { table in
-            guard table.comesFromRelease6 != isRelease6 else { return }
-            table.comesFromRelease6 = isRelease6
-            publish(table.epoch, for: nil)
-        }
-    }
-
     private func publish(_ epoch: UInt64, for tenant: TenantName?) {
         log.withLock { $0.add(epoch, for: tenant) }
         published.publish(0, epoch)

@@ -4,7 +4,7 @@ import NodeAPI
 package struct QueueError: Error, Equatable, CustomStringConvertible {
     /// The raw value is the error code of the HTTP API.
     package enum Kind: String, Sendable {
-        case unavailable, notFound, definitionInvalid, conditionFailed, notFinalized, notEmpty
+        case unavailable, notFound, definitionInvalid, conditionFailed, notEmpty
         case conflict, quotaExceeded, queryInvalid
         /// A change may have taken effect, or will.
         case unknown

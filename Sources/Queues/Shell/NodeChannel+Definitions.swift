@@ -14,8 +14,6 @@ extension NodeChannel {
     {
         guard let put = try? StoredChange.put(record, if: old.map { .revision($0) } ?? .absent)
         else { throw QueueError(.definitionInvalid, record.problem ?? "") }
-        let gate = UpgradeGate(active: try activeVersion(), configuration.snapshot)
-        if let feature = gate.obstacle(to: put) { throw QueueError(.notFinalized, feature.refusal) }
         let response = ask(.changeConfiguration([put]), within: Self.systemTime)
         let unknown = QueueError(
             .unknown, "the system range did not respond in time; the change may still be applied")
@@ -31,7 +29,7 @@ extension NodeChannel {
             throw QueueError(
                 .quotaExceeded,
                 "the cluster has no room for \(record.subject) beside \(most) of its kind; delete "
-                    + "some, or finalize the upgrade")
+                    + "some")
         case .applied(let revision, _):
             let deadline = now + ManagementLimits.requestTime
             while configuration.snapshot.revision < revision {

@@ -123,22 +123,6 @@ package final class NodeChannel: Sendable {
         return number
     }
 
-    /// Whether the cluster is known to work with an earlier version.
-    package func lacks(_ version: ClusterVersion) -> Bool {
-        (try? activeVersion()).map { $0 < version } ?? false
-    }
-
-    package func activeVersion() throws(QueueError) -> ClusterVersion {
-        let response = ask(.versions)
-        guard case .versions(let versions) = response else { throw QueueError(response) }
-        return versions.active
-    }
-
-    package func require(_ version: ClusterVersion, for feature: String) throws(QueueError) {
-        guard try activeVersion() < version else { return }
-        throw QueueError(.notFinalized, version.refusal(of: feature))
-    }
-
     /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
     package func beginBatch() {
         mail.withLock { mail in

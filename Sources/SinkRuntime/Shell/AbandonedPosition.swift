@@ -75,7 +75,6 @@ struct AbandonedPosition {
 
     /// A partition whose end is not known counts as one message.
     private func unreadInDeletedStream(from cursor: StreamCursor) throws(QueueError) -> UInt64 {
-        guard !queue.channel.lacks(.definitions) else { return 1 }
         let tenant = run.record.tenant
         var count: UInt64 = 0
         for (number, offset) in cursor.offsets.enumerated() where position.reads(number) {

@@ -57,7 +57,6 @@ package struct DeadLetterQueue {
 
     /// Returns a whole letter.
     package func letter(_ id: String) throws(QueueError) -> DeadLetter {
-        try queue.channel.require(.budgets, for: "single dead letters")
         var first: UInt64 = 0
         repeat {
             guard queue.channel.now < deadline else { throw QueueError(.refused(.busy)) }

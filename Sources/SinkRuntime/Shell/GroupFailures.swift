@@ -32,7 +32,6 @@ package struct GroupFailures {
     }
 
     private func skip(_ wanted: UInt64?) throws(QueueError) {
-        try queue.channel.require(.definitions, for: "the dead letters of groups")
         let deadline = queue.channel.now + ManagementLimits.operationTime
         guard let state = GroupState.decode(try queue.query(.groupState(queue.session))) else {
             throw QueueError(.refused(.busy))

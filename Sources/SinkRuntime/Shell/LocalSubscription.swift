@@ -22,7 +22,6 @@ package final class LocalSubscription: Sendable {
         _ filters: [String], tenant: TenantName, queueBytes: Int,
         _ administration: SinkAdministration
     ) throws(QueueError) {
-        try administration.channel.require(.isolation, for: "sinks and sources")
         let origin = SinkQueueID.origin(
             name: "$subscription", number: administration.channel.runtime.randomNumber())
         let id = SinkQueueID.partition(0, of: 1, origin: origin)

@@ -61,7 +61,6 @@ final class PartitionOwnership {
             let isCutOff =
                 candidates.count > 1 && monitor.report.state == .retrying
                 && probe.reaches(run.definition.addresses) == false
-                && !queue.channel.lacks(.budgets)
             if isCutOff { cutOffAt = now }
             monitor.setCutOff(isCutOff)
             collect(detaching: !isCandidate)

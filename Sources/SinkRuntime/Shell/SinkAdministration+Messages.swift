@@ -26,9 +26,9 @@ extension SinkAdministration {
                 "partition \(number) of \(stored.record.subject) is not stuck at a message: it is "
                     + "\(partition.report.state), and has \(partition.queue.messages) queued")
         }
+        guard let message = try queue.message(oldest) else { throw .lost }
         try deadLetters(of: stored.record).addSkipped(
-            try message(oldest, in: queue),
-            cause: partition.report.isFailing ? partition.report.lastError : nil)
+            message, cause: partition.report.isFailing ? partition.report.lastError : nil)
         try queue.propose(.acknowledge([oldest], of: queue.session, seen.ownerEpoch))
         guard try queue.progress()?.oldestSequence != oldest else { throw .lost }
         // The owner still has the message in memory, so it must attach again.
@@ -38,18 +38,4 @@ extension SinkAdministration {
         }
     }
 
-    private func message(_ sequence: UInt64, in queue: ManagedQueue) throws(QueueError)
-        -> SinkMessage
-    {
-        do {
-            try channel.require(.budgets, for: "skips of large messages")
-        } catch {
-            guard let preview = try queue.peek(from: sequence, limit: 1).previews.first,
-                preview.payload.count == preview.payloadBytes
-            else { throw error }
-            return SinkMessage(preview)
-        }
-        guard let message = try queue.message(sequence) else { throw .lost }
-        return message
-    }
 }

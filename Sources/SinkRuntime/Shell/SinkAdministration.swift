@@ -56,9 +56,6 @@ package struct SinkAdministration {
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
-        let isFinalized = try channel.activeVersion().handsBacklogsToSinks && definition.sink != nil
-        let followsRelease6 = channel.configuration.tenants.settings(for: new.tenant)
-            .followsRelease6
         var isNew = false
         let stored = try update(new.name, if: condition) { old, all throws(QueueError) in
             isNew = old == nil
@@ -67,8 +64,9 @@ package struct SinkAdministration {
             }
             if let old { try requireNoHandoverBacklog(of: old, changingTo: definition, in: all) }
             var record = definition.record(replacing: old, number: new.number)
-            record.overridesOrigin = isFinalized && followsRelease6 != all.comesFromRelease6
-            if isFinalized || old?.handover != nil {
+            // A sink that is stored again gets today's syntax.
+            record.overridesOrigin = definition.sink != nil && all.comesFromRelease6
+            if definition.sink != nil || old?.handover != nil {
                 record.handover = definition.handover(replacing: old, in: all)
             }
             if pauses { record.isPaused = true }

@@ -95,9 +95,7 @@ final class StreamFeeder {
         let record = try stream(of: sink, in: configuration)
         guard let stored = try storedCursor(of: queue) else {
             var (bounds, first) = try cursor(for: sink, in: configuration, queue.channel)
-            if try queue.channel.activeVersion().beginsStreamsAtTimes {
-                first = bounds.cursor(beginningAt: queue.channel.messageTime) ?? first
-            }
+            first = bounds.cursor(beginningAt: queue.channel.messageTime) ?? first
             if let handover, handover.streamNumber == record.number {
                 first.moveBack(to: handover.streamStarts)
             }
@@ -140,8 +138,7 @@ final class StreamFeeder {
             var current = if let known = state.take() { known } else { try begin() }
             let queue = try run.queue.summary()
             let limit = run.definition.queueLimits.bytesMax &- 1
-            let window: ReaderCredit.Amount =
-                searchWindow.bytes > 0 && run.channel.lacks(.definitions) ? (0, 0) : searchWindow
+            let window = searchWindow
             let messagesMax = max(UInt64(StreamLimits.fedMessages), UInt64(window.messages))
             let bytesMax = min(
                 max(StreamLimits.fedBytes, UInt64(window.bytes)), limit / Self.fillDivisor)

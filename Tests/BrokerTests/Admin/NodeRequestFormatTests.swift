@@ -232,7 +232,8 @@ struct NodeRequestFormatTests {
     func metricTable() {
         let described =
             MetricTable.rows.map(\.metric) + ServiceMetric.Slot.allCases.map(MetricID.init)
-        #expect(described.sorted { $0.rawValue < $1.rawValue } == MetricID.allCases)
+        let used = MetricID.allCases.filter { $0 != .unused57 }
+        #expect(described.sorted { $0.rawValue < $1.rawValue } == used)
         let metrics = MetricTable.rows.filter { $0.kind != .memory }
         #expect(Set(metrics.map(\.name)).count == metrics.count)
         let owners = MetricTable.memoryRows

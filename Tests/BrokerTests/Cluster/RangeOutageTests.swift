@@ -70,13 +70,10 @@ struct RangeOutageTests {
         #expect(try #require(time).milliseconds + 200 > rig.wallTime.milliseconds)
     }
 
-    @Test(
-        "a group's member ignores the late push of a former leader",
-        arguments: [ClusterVersion.isolation, .budgets])
-    func formerLeader(version: ClusterVersion) throws {
-        let versions = VersionRange(oldest: .rollingUpgrades, newest: version)
+    @Test("a group's member ignores the late push of a former leader")
+    func formerLeader() throws {
         let stage = try RigStage(workers: 2) {
-            ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [versions])
+            ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [.supported])
             // The push must stay in transit for a step, so that the test can copy it.
             $0.lateMailPercent = 95
         }

@@ -84,6 +84,21 @@ struct UpgradeTests {
         #expect(cluster.rig.run(20_000) { cluster.rangeVersions(.inbox) == [Self.next] })
     }
 
+    @Test("data below the oldest supported version reaches it once every member has returned")
+    func fullStop() {
+        let cluster = Fixture([Self.old, Self.old, Self.old])
+        let later = VersionRange(oldest: Self.next, newest: Self.next)
+        for node in 0..<3 {
+            cluster.rig.kill(node, losesPower: true)
+            cluster.rig.install(later, on: node)
+        }
+        for node in 0..<2 { cluster.rig.revive(node) }
+        #expect(cluster.rig.run(40_000) { (0..<2).allSatisfy(cluster.rig.isServing) })
+        #expect(!cluster.rig.run(5_000) { cluster.active.contains(Self.next) })
+        cluster.rig.revive(2)
+        #expect(cluster.rig.run(40_000) { cluster.active.allSatisfy { $0 == Self.next } })
+    }
+
     @Test("an upgrade cannot be finalized while a node is down")
     func nodeDown() throws {
         let cluster = Fixture([Self.old, Self.old, Self.old])

@@ -26,8 +26,7 @@ struct WorkerFrameFormatTests {
         ]
         let rig = try SettingRig(settings, workers: 1) {
             $0.nodes = 2
-            let released = VersionRange(oldest: .rollingUpgrades, newest: .budgets)
-            $0.versions = [released, released]
+            $0.versions = [.supported, .supported]
         }
         #expect(rig.settle(8_000) { (0..<2).allSatisfy(rig.rig.isServing) })
         self.rig = rig

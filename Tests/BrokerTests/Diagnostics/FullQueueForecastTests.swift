@@ -9,14 +9,13 @@ import Testing
 struct FullQueueForecastTests {
     private func effect(
         _ settings: TenantSettings, _ receiver: FullQueueRule.Receiver = .standard, messages: Int,
-        payloadBytes: Int = 1, isOnline: Bool = true, isStored: Bool = true,
-        in version: ClusterVersion = VersionRange.supported.newest
+        payloadBytes: Int = 1, isOnline: Bool = true, isStored: Bool = true
     ) -> Finding.Effect? {
         var check = DeliveryCheck(
             .subscriber, AdminSessionName(tenant: .standard, clientID: [97]), topic: [97],
             qos: .atLeastOnce, payloadBytes: payloadBytes)
         check.token = isOnline ? 1 : nil
-        return FullQueueForecast(check, settings, receiver, in: version)
+        return FullQueueForecast(check, settings, receiver)
             .finding(messages: messages, bytes: messages, isStored: isStored)?.effect
     }
 
@@ -29,7 +28,6 @@ struct FullQueueForecastTests {
         #expect(effect(settings, .isolated, messages: limit) == .delays)
         #expect(effect(settings, .isolated, messages: limit, isOnline: false) == .prevents)
         #expect(effect(settings, .isolated, messages: limit, isStored: false) == .prevents)
-        #expect(effect(settings, .isolated, messages: limit, in: .isolation) == .prevents)
         settings.sessionQueueMessagesMax = limit
         #expect(effect(settings, .isolated, messages: limit) == .prevents)
     }

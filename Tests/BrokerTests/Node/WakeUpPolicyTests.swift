@@ -7,7 +7,7 @@ struct WakeUpPolicyTests {
     private struct Fleet {
         var policy: WakeUpPolicy
         let load: NodeLoad
-        var peers = WakeUpPolicy.Peers.none
+        var hasPeers = false
         var isCarried = false
         private(set) var notices: [GatheringNotice] = []
         private(set) var now = Instant(nanoseconds: 1_000_000_000)
@@ -36,7 +36,8 @@ struct WakeUpPolicyTests {
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
                 if policy.isReviewDue(at: now),
-                    let notice = policy.review(at: now, load, peers: peers, isCarried: isCarried)
+                    let notice = policy.review(
+                        at: now, load, hasPeers: hasPeers, isCarried: isCarried)
                 {
                     notices.append(notice)
                 }
@@ -68,7 +69,7 @@ struct WakeUpPolicyTests {
         var single = Fleet()
         #expect(single.run(perSecond: rate) == .microseconds(microseconds))
         var clustered = Fleet()
-        clustered.peers = .informed
+        clustered.hasPeers = true
         #expect(clustered.run(perSecond: 2 * rate) == .microseconds(microseconds))
     }
 
@@ -271,19 +272,17 @@ struct WakeUpPolicyTests {
         #expect(policies.allSatisfy { $0.interval == (workers == 8 ? automatic : .zero) })
     }
 
-    @Test("a cluster gathers only if all nodes can report their clients")
-    func olderPeers() {
+    @Test("a node that gathers tells its peers")
+    func notice() {
         var fleet = Fleet()
-        fleet.peers = .uninformed
-        #expect(fleet.run() == .zero && fleet.notices.isEmpty)
-        fleet.peers = .informed
+        fleet.hasPeers = true
         #expect(fleet.run(perSecond: 600) == automatic && fleet.notices == [.gathers])
     }
 
     @Test("a client that awaits each PUBACK on another node ends the interval")
     func limitedPublisherOnPeer() {
         var (busy, quiet) = (Fleet(), Fleet())
-        (busy.peers, quiet.peers) = (.informed, .informed)
+        (busy.hasPeers, quiet.hasPeers) = (true, true)
         #expect(busy.run() == automatic)
         #expect(quiet.policy.receive(.gathers, at: quiet.now, quiet.load) == nil)
         _ = quiet.idle(for: .zero)

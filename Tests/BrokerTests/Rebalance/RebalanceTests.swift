@@ -134,13 +134,6 @@ struct RebalanceTests {
         #expect(run?.detail.contains("none of 7 disconnected clients arrived at node 3") == true)
     }
 
-    @Test("a rebalance is refused before the upgrade is finalized")
-    func outdated() throws {
-        let stage = try RigStage(workers: 1) { $0.nodes = 3 }
-        let response = RigAdminClient(stage.rig).ask(.rebalance(.start(RebalanceOptions())))
-        #expect(response == .refused(.nodeNeeded))
-    }
-
     // MARK: Flapping
 
     @Test(

@@ -28,8 +28,8 @@ package final class Rig {
         var clockLead: Int64 = 0
         /// Whether the kernel calls it synchronized.
         var isClockSynchronized = false
-        /// The active version when the node last wrote its `ClockRecord`.
-        var clockVersion = ClusterVersion.legacy
+        /// The active version when the node last stopped.
+        var lastVersion = ClusterVersion.legacy
         /// The clock of the node's current process, and the number of its machine's boots.
         var clock: NodeClock?
         var boots: UInt64 = 1
@@ -200,9 +200,6 @@ package final class Rig {
         let stage = SnapshotStage(disk.store)
         nodes[node].clock = resumeClock(of: node)
         settings.consensus.clock = nodes[node].clock
-        // As the directory's format does, this lets a node vote on the downtime before any lease.
-        let hasRebooted = nodes.contains { $0.boots > 1 }
-        settings.consensus.storedVersion = hasRebooted ? nodes[node].clockVersion : .legacy
         settings.consensus.isFront = roles?.configured[node] == .front
         let loop = RigConsensus(
             disk, stage, options, settings.consensus, seed: random.next(), now: now)
@@ -319,7 +316,7 @@ package final class Rig {
             let own = NodeClock(
                 clock.clusterTime(at: now), at: reading.now, confirmed: clock.confirmedTime)
             disks[node].clockRecord = ClockRecord(own, reading)
-            nodes[node].clockVersion =
+            nodes[node].lastVersion =
                 rigWorkers[workers(of: node)].first?.worker.sendBuffer.versions.active ?? .legacy
         }
         roles?.recordExit(of: node)
@@ -365,7 +362,7 @@ package final class Rig {
     /// last checkpoint.
     func restore() throws(StoreError) {
         let time = nodes[0].clock?.clusterTime(at: now) ?? wallTime
-        let backup = RigBackup(disks[0], version: nodes[0].clockVersion, time: time)
+        let backup = RigBackup(disks[0], version: nodes[0].lastVersion, time: time)
         let id = NodeID(id(of: 0).rawValue + 1)
         restoreCount += 1
         disks[0] = RigDisk(id, [], seed: random.next())
@@ -618,8 +615,7 @@ package final class Rig {
     /// All loops share the rig's `now`, so the node's clock is moved from its uptime to that.
     private func resumeClock(of node: Int) -> NodeClock {
         let reading = clockReading(of: node)
-        let trust = ClockRecord.Trust(
-            version: nodes[node].clockVersion, isAlone: options.nodes == 1)
+        let trust = ClockRecord.Trust(isAlone: options.nodes == 1)
         guard let clock = disks[node].clockRecord?.resume(at: reading, trust: trust) else {
             return NodeClock(reading.wallTime, at: now)
         }

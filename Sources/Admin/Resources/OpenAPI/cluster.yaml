@@ -215,9 +215,6 @@ schemas:
         description: True for the node that served this request.
       isJoining:
         description: True for a front node that is starting. Its state is down until then.
-      isAnswering:
-        deprecated: true
-        description: 'The old name of isSelf. False does not mean a failure: see isReachable.'
       starts:
         minimum: 0
         description: The number of times that the node has started (its epoch). Always 1 for a front node.

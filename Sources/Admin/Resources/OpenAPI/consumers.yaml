@@ -65,7 +65,7 @@ schemas:
       blockedBy:
         properties:
           code:
-            enum: [unavailable, notFinalized, offline, stalled, noMembers, returning, unacknowledged, deadLettersFull,
+            enum: [unavailable,  offline, stalled, noMembers, returning, unacknowledged, deadLettersFull,
               paused, starting, retrying, blocked, gap, streamDeleted]
           text:
             description: The reason for an operator. Its wording may change.

@@ -113,8 +113,7 @@ schemas:
       readerCount:
         description: The number of readers that were found.
       readersComplete:
-        description: False if a node or a range has not listed its readers, or before the upgrade to cluster version
-          5 is finalized.
+        description: False if a node or a range has not listed its readers.
       warnings:
         description: Only in the response to a PUT.
       purged:

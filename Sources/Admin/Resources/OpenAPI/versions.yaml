@@ -41,7 +41,3 @@ schemas:
               description: Whether the node is up and has registered its versions since it started.
   FinalizedUpgrade:
     additionalProperties: true
-    properties:
-      isRepairing:
-        description: Present while routes and queues are repaired after an earlier recovery. Repeat the request
-          to wait for that.

@@ -61,13 +61,6 @@ extension AccessChecker {
             listener: services.withPort { $0.listenerName(session.pointee.listener) })
     }
 
-    /// The identity that is stored with a will or a delayed message.
-    func storedIdentity(_ session: SessionHandle) -> ClientIdentity {
-        var identity = identity(session)
-        if !services.sendBuffer.versions.active.storesListeners { identity.listener = nil }
-        return identity
-    }
-
     // MARK: Checks
 
     /// Counts one check against the connection whose packet has caused it.

@@ -40,7 +40,6 @@ extension AccessChecker {
 
     /// See `AttachCommand.login`.
     func sessionLogin(_ session: SessionHandle) -> [UInt8] {
-        guard services.sendBuffer.versions.active.screensQueues else { return [] }
-        return SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
+        SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
     }
 }

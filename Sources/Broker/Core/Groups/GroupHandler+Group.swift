@@ -136,8 +136,7 @@ extension GroupHandler {
         }
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
-            isForced: membership.isForcedOut
-                && sendBuffer.versions.active.awaitsAbsentMembers)
+            isForced: membership.isForcedOut)
         let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupLeave(membership)
         ) { InboxCommand.groupLeave(command).encode(into: &$0) }
@@ -255,7 +254,6 @@ extension GroupHandler {
     /// Tells a new leader what the members hold. From now on they ignore the leases of its
     /// predecessors.
     func claimLeases(_ wanted: OwnerResyncRequest) {
-        guard sendBuffer.versions.active.claimsLeases else { return }
         for session in groupMembers.all(in: services.sessions) {
             for membership in session.pointee.cold?.share?.memberships ?? []
             where wanted.bounds.contains(membership.routingKey) {
@@ -298,13 +296,9 @@ extension GroupHandler {
             connectionToken: session.token, credit: credit,
             ownerEpoch: session.pointee.ownerEpoch)
         message.access = access
-        if !membership.held.isEmpty, sendBuffer.versions.active.namesMembers {
-            message.clientID = membership.clientID
-        }
+        if !membership.held.isEmpty { message.clientID = membership.clientID }
         if resync != nil { message.held = membership.claims(services.options) }
-        if sendBuffer.versions.active.tagsOrderedMembers,
-            InboxKeys.isOrderedGroup(membership.group.clientID)
-        {
+        if InboxKeys.isOrderedGroup(membership.group.clientID) {
             message.tag =
                 membership.slot.map { MemberTag(services.address, slot: $0) }
                 ?? MemberTag(storedClientID: membership.clientID)

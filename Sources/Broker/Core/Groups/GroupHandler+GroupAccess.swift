@@ -13,8 +13,6 @@ import Policy
 /// | as a lease | refuses it in a credit message, and is not offered it again |
 /// | from the inbox, unlogged | returns it, or drops it if the inbox knew of its restriction |
 /// | through its own queue (`$oshare`) | returns it to the group's inbox |
-///
-/// Before `ClusterVersion.isolation`, only the first row applies, and the member drops the others.
 extension GroupHandler {
     /// Whether a member may read a message. Unlike `permitsDelivery`, this drops nothing. A denial
     /// is reported to the group's inbox at the end of the turn.
@@ -28,7 +26,7 @@ extension GroupHandler {
         let isAllowed = accessChecker.authorizeDelivery(
             of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
         )
-        if !isAllowed, sendBuffer.versions.active.returnsDeniedMessages,
+        if !isAllowed,
             membership.restriction.level == .full || membership.restriction.isOutdated(access)
         {
             reviewAccess(membership, ifSubscribable: .partial, session)
@@ -63,8 +61,7 @@ extension GroupHandler {
         _ session: SessionHandle
     ) -> Bool {
         let isUnlogged = entry.sequence == 0
-        guard sendBuffer.versions.active.returnsDeniedMessages,
-            isUnlogged || !membership.held.contains(entry.sequence)
+        guard isUnlogged || !membership.held.contains(entry.sequence)
         else { return false }
         return entry.record.withUnsafeBytes { record in
             let message = Message(record: record, tenant: session.pointee.tenant)
@@ -91,8 +88,7 @@ extension GroupHandler {
     func returnIfDenied(
         _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
     ) -> Bool {
-        guard sendBuffer.versions.active.returnsDeniedMessages,
-            let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
+        guard let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
             !mayRead(message, queued.qos, membership, session)
         else { return false }
         CoverageMark.waitingMessageReturned.reach()

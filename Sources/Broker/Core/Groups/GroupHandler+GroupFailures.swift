@@ -115,8 +115,7 @@ extension GroupHandler {
     /// makes a dead letter of it if it limits deliveries. Otherwise it is dropped [MQTT-4.8.2-6].
     func finishRefused(_ flight: SharedInFlightMessage, _ session: SessionHandle) {
         guard flight.sequence != 0, flight.qos == .atLeastOnce,
-            flight.membership.declaration(services.options)?.deliveriesMax ?? 0 > 0,
-            sendBuffer.versions.active.hasGroupFailures
+            flight.membership.declaration(services.options)?.deliveriesMax ?? 0 > 0
         else {
             services.countRefused(flight.qos, flight.record, session)
             return services.groupAcknowledgements.finish(flight)

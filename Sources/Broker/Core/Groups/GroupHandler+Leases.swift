@@ -160,8 +160,7 @@ extension GroupHandler {
             record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
         guard let session = services.find(membership.session), session.pointee.phase == .live,
             !accessChecker.isAccessRevoked(session),
-            !sendBuffer.versions.active.returnsDeniedMessages
-                || mayRead(message, lease.qos, membership, session)
+            mayRead(message, lease.qos, membership, session)
         else {
             // Nothing was sent, so the message can go to another member.
             services.groupAcknowledgements.add(membership, lease.sequence, .released)
@@ -339,13 +338,12 @@ extension GroupHandler {
         guard !entries.isEmpty else { return }
         membership.acknowledgements = []
         membership.finished = FinishedEntries()
-        let token =
-            sendBuffer.versions.active.hasGroupFailures ? membership.session.token : nil
         let command = AcknowledgeCommand(
             tenant: membership.group.tenant,
             items: [
                 AcknowledgeCommand.Item(
-                    group: membership.group.clientID, memberToken: token, entries: entries)
+                    group: membership.group.clientID, memberToken: membership.session.token,
+                    entries: entries)
             ])
         membership.openAcknowledgements += 1
         let isAccepted = services.propose(

@@ -508,9 +508,7 @@ extension RetainedReplayer {
         _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
-        let isMarked =
-            session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active.recordsDroppedRetained
+        let isMarked = session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
         let shared =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)

@@ -12,7 +12,6 @@ import Policy
 extension RetainedReplayer {
     private func outlivesConnection(_ task: ReplayTask, _ session: SessionHandle) -> Bool {
         session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
-            && sendBuffer.versions.active.keepsUnfinishedReplays
     }
 
     func keepLater(_ task: ReplayTask, _ session: SessionHandle) {
@@ -41,9 +40,7 @@ extension RetainedReplayer {
         guard !tasks.isEmpty || services.replays.hasChange(of: session.ref) else { return }
         for task in tasks { task.isKept = true }
         // A fenced node can store nothing, and the inbox treats that like a crash.
-        if client.isFenced, sendBuffer.versions.active.keepsReplaysOfLostNodes {
-            return
-        }
+        if client.isFenced { return }
         for task in keepReplays(session) {
             let reason = DropReason.sessionClosed
             services.countDrop(reason, kind: .matchRetainError, session.pointee.tenant) {

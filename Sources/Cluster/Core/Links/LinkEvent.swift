@@ -39,7 +39,7 @@ package enum LinkFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The peer sent bytes that are not valid in the link protocol.
     case damaged
     case refused(LinkVerdict)
-    /// The two nodes have no cluster version in common.
+    /// The two nodes cannot work in the same cluster version.
     case incompatible(own: VersionRange, peer: VersionRange)
     /// This node closed the link because of a new address, a new node epoch, a newer connection or
     /// a removed cluster key.

@@ -217,7 +217,7 @@ extension LinkMachine {
 
     private func validate(_ hello: LinkHello) -> LinkVerdict {
         let sender = hello.identity.address
-        guard options.versions.overlaps(hello.versions) else { return .version }
+        guard canWork(with: hello.versions) else { return .version }
         guard hello.identity.cluster == identity.cluster else {
             let isJoiner = hello.identity.cluster == .none && hello.front == nil
             return isJoiner && !port.admitsJoiners() ? .limit : .foreignCluster
@@ -345,8 +345,9 @@ extension LinkMachine {
 
     private func validate(_ welcome: LinkWelcome, of index: Int32) -> LinkVerdict {
         let peer = peers[pointer: index]
+        // This comes first, so that a new node does not ask to join a cluster that it cannot serve.
+        guard canWork(with: welcome.versions) else { return .version }
         guard welcome.verdict == .welcome else { return welcome.verdict }
-        guard options.versions.overlaps(welcome.versions) else { return .version }
         guard welcome.identity.cluster == identity.cluster else { return .foreignCluster }
         guard welcome.identity.address.node == peer.pointee.node else { return .wrongNode }
         return isOver(peer, welcome.identity.incarnation) ? .outdated : .welcome

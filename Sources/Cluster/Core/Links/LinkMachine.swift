@@ -49,6 +49,8 @@ package final class LinkMachine<Port: LinkPort> {
     var hasProvisionalPeers = false
     var lastRejectionReportedAt: Instant?
     var access = LinkAccess()
+    /// Whether the node registry has shown an active version that this node works with.
+    private var isActiveSupported = false
 
     /// Events that are reported to the owner once the machine's state is consistent.
     var events: [LinkEvent] = []
@@ -79,7 +81,17 @@ package final class LinkMachine<Port: LinkPort> {
     }
 
     /// Refuses peers from now on that cannot work with the cluster's active version.
-    package func require(_ active: ClusterVersion) { options.versions.raiseOldest(to: active) }
+    package func require(_ active: ClusterVersion) {
+        options.versions.raiseOldest(to: active)
+        if options.versions.contains(active) { isActiveSupported = true }
+    }
+
+    /// A peer's oldest version is the active one, as far as the peer knows. If that is below this
+    /// node's, the peer may really work in it, unless this node has seen the cluster leave it.
+    func canWork(with peer: VersionRange) -> Bool {
+        options.versions.overlaps(peer)
+            && (isActiveSupported || peer.oldest >= VersionRange.supported.oldest)
+    }
 
     // MARK: Peers
 

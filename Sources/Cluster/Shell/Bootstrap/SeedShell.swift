@@ -160,11 +160,7 @@ package final class SeedShell: LoopHandler, LinkOwner {
 
     private func receive(_ welcome: LinkWelcome, from seed: NodeID) {
         guard let admission = welcome.admission, !isOver else {
-            problems[seed] =
-                !welcome.versions.oldest.hasNodeRoles
-                ? "front nodes need cluster version \(ClusterVersion.isolation); start and upgrade "
-                    + "every other node, then run 'apus ctl cluster finalize'"
-                : "its cluster has no majority, or no room for another node"
+            problems[seed] = "its cluster has no majority, or no room for another node"
             return
         }
         result.responses = [

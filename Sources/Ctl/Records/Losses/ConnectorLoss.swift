@@ -8,19 +8,17 @@ import Sinks
 /// Finds out whether a new definition of a sink or source can drop its backlog or dead letters.
 struct ConnectorLoss {
     private let old, new: ConnectorDefinition
-    private let version: ClusterVersion
     private let path: APIPath
     private let client: APIClient
     /// Reports a change that may be harmless.
     private let warn: (String) -> Void
 
     init(
-        from old: StoredConnector, to new: StoredConnector, in version: ClusterVersion,
+        from old: StoredConnector, to new: StoredConnector,
         _ client: APIClient, warn: @escaping (String) -> Void
     ) throws {
         self.old = try ConnectorDefinition(old)
         self.new = try ConnectorDefinition(new)
-        self.version = version
         path = APIPath("\(new.role)s", new.name)
         self.client = client
         self.warn = warn
@@ -34,15 +32,13 @@ struct ConnectorLoss {
         else { return nil }
         let status = try status()
         let count = status.amount(\.deadLetters)
-        // A node of 0.7.0 does not report the size.
-        guard Self.isFull(count, bytes: status.deadLetterBytes ?? 2 * limit, limit)
+        guard Self.isFull(count, bytes: status.deadLetterBytes ?? 0, limit)
         else { return nil }
         return "deadLetters.queueBytes with dropOldest drops some of its \(count) dead letters"
     }
 
     private func backlogLoss(_ was: SinkDefinition, _ sink: SinkDefinition) throws -> String? {
-        let isHandedOver = sink.source == nil && version.handsBacklogsToSinks
-        if let stream = was.source?.stream, sink.source?.stream != stream, !isHandedOver {
+        if let from = was.source?.stream, let to = sink.source?.stream, from != to {
             let count = try status().progress.amount(\.backlog)
             if count > 0 { return "the change of 'from' drops its backlog of \(count) messages" }
         }

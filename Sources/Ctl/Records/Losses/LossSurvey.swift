@@ -36,7 +36,7 @@ struct LossSurvey {
         case .groups: try versions(of: step).flatMap(loss(inGroup:_:))
         case .sinks, .sources:
             try versions(of: step).flatMap {
-                try ConnectorLoss(from: $0, to: $1, in: after.version, client, warn: doubt).first()
+                try ConnectorLoss(from: $0, to: $1, client, warn: doubt).first()
             }
         case .rules, .bans, .users, .keys, .balancer, .voters: nil
         }

@@ -49,7 +49,6 @@ package struct FilterToken: Hashable, Sendable {
     @inlinable static var otherGroupsBit: UInt32 { 1 << 30 }
 
     /// Whether the token belongs to a group member that was in another group when it joined.
-    /// Releases before `ClusterVersion.definitions` do not set it.
     package var hasOtherGroups: Bool { generation & Self.otherGroupsBit != 0 }
 
     /// Whether the token belongs to a group member that accepts only a few messages in flight.

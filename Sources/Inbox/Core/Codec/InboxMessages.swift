@@ -458,7 +458,6 @@ package struct GroupPushMessage: Equatable, Sendable {
         to address: WorkerAddress, token: UInt64, term: UInt64?, _ sendBuffer: SendBuffer,
         _ writeEntries: (inout ByteWriter) -> Void
     ) {
-        let term = sendBuffer.versions.active.stampsGroupPushes ? term : nil
         sendBuffer.send(.groupPush, to: address) { writer in
             writer.append(InboxLimits.formatVersion)
             writer.append(lengthPrefixed16: tenant)

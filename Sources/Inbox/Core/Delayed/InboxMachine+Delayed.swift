@@ -5,7 +5,6 @@ import RangeAPI
 /// it is due, an entry of its shard's outbox refers to the first, so nothing is copied.
 extension InboxMachine {
     func delay(_ command: DelayCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard version.hasDelayedMessages else { return output.result.append(status: .malformed) }
         var index = find(command.shard)
         if index < 0 {
             index = create(command.shard, .residue)

@@ -29,13 +29,6 @@ extension InboxMachine {
         return (Int(capacity.messages / 2) - Int(queue.messages), Int(bytes) - Int(queue.bytes))
     }
 
-    func isMoreThanHalfFull(_ index: Int32, _ terms: InsertTerms?) -> Bool {
-        let capacity = capacity(index, backlogBytesMax: terms?.backlogBytesMax, terms?.tenantLevel)
-        let (messages, bytes) = backlog(index)
-        return UInt64(messages) > capacity.messages / 2
-            || bytes > min(capacity.bytes, capacity.budgetBytes) / 2
-    }
-
     /// Whether a message is within the limits even if the `DeniedEntries` count too.
     func hasSpareRoom(_ index: Int32, _ size: UInt32, isQoS0: Bool, _ terms: InsertTerms) -> Bool {
         guard terms.tenantLevel == .withinLimit else { return false }
@@ -267,7 +260,7 @@ extension InboxMachine {
         else { return }
         // Members that return to a full queue could otherwise never work it off.
         guard !hasKeptBacklog(index) else { return }
-        let isBudget = refusal == .droppedOverBudget && version.namesBudgetEvictions
+        let isBudget = refusal == .droppedOverBudget
         disconnectSubscribers(index, isBudget ? .overBudget : .queueFull, output)
     }
 
@@ -328,7 +321,7 @@ extension InboxMachine {
             progress.consumed < timeout.target
         {
             let isBudget =
-                version.namesBudgetEvictions && capacity.isNearlyFull(queue)
+                capacity.isNearlyFull(queue)
                 && !self.capacity(index, backlogBytesMax: nil).isNearlyFull(queue)
             disconnectSubscribers(index, isBudget ? .overBudget : .slowConsumer, output)
         }

@@ -42,8 +42,7 @@ extension InboxMachine {
             result.isLeavingGroups = isLeavingGroups(index)
         }
         result.isStored = command.expirySeconds > 0 || result.isSessionPresent
-        let isTracked = command.isTracked && position.version.tracksCleanSessions
-        if result.isStored || command.will != nil || isTracked {
+        if result.isStored || command.will != nil || command.isTracked {
             if index < 0 { index = create(command.session, .residue) }
             take(index, command, result, position, output)
         } else if index >= 0 {
@@ -154,9 +153,7 @@ extension InboxMachine {
     }
 
     func detach(_ command: DetachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard command.willCause == .unknown || position.version.storesWillContext,
-            !command.isClosedByStop || position.version.outlastsStops
-        else {
+        guard command.willCause == .unknown || position.version.storesWillContext else {
             return output.result.append(status: .malformed)
         }
         let index = find(command.session)

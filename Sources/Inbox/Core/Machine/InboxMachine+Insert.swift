@@ -155,11 +155,7 @@ extension InboxMachine {
     private func begin(
         _ fields: inout FieldReader, _ ordinal: Int, _ position: ApplyPosition
     ) -> Insertion {
-        var head = InsertMessageHead(&fields)
-        if !position.version.carriesStorageLevels {
-            head.terms?.tenantLevel = .withinLimit
-            head.terms?.hasStaleRoutes = false
-        }
+        let head = InsertMessageHead(&fields)
         let expiresAt =
             head.expirySeconds.map { time.advanced(bySeconds: UInt64($0)).milliseconds } ?? 0
         return Insertion(

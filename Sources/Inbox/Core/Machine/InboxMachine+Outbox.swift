@@ -15,11 +15,6 @@ extension InboxMachine {
     func outboxPut(
         _ command: OutboxPutCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        if !position.version.hasFingerprints,
-            command.items.contains(where: { $0.fingerprint != .unknown })
-        {
-            return output.result.append(status: .malformed)
-        }
         var result = OutboxPutResult(items: [])
         for item in command.items {
             result.items.append(outboxPut(command.tenant, item, command.options, position, output))
@@ -234,9 +229,6 @@ extension InboxMachine {
     func outboxDone(
         _ command: OutboxDoneCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard command.origin == nil || position.version.namesOutboxOrigins else {
-            return output.result.append(status: .malformed)
-        }
         var result = BatchResult(statuses: [])
         for item in command.items {
             let index = find(SessionName(tenant: command.tenant, clientID: item.clientID))

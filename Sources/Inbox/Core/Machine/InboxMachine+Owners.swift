@@ -102,11 +102,7 @@ extension InboxMachine {
             result.hasStoredSession = session.pointee.kind == .stored
             result.hasRecord = result.hasStoredSession || session.pointee.bytes.will != nil
             // The attach then tells the connection to wait for the will.
-            if session.pointee.extras?.hasWillInOutbox == true,
-                responseVersion(output).holdsPublishesBehindWills
-            {
-                result.hasRecord = true
-            }
+            if session.pointee.extras?.hasWillInOutbox == true { result.hasRecord = true }
             if isLeavingGroups(record) { result.hasRecord = true }
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
@@ -181,7 +177,7 @@ extension InboxMachine {
 
     /// Tells the connection that has attached behind a will that it may publish.
     func reportWillsPublished(_ record: Int32, _ output: MachineOutput) {
-        guard leaderTerm != nil, responseVersion(output).holdsPublishesBehindWills else { return }
+        guard leaderTerm != nil else { return }
         let owner = findOwner(name(record))
         guard owner >= 0, owners[owner].pointee.epoch == sessions[record].pointee.ownerEpoch
         else { return }

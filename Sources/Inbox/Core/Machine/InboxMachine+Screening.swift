@@ -51,27 +51,16 @@ extension InboxMachine {
             for _ in 0..<head.receiverCount {
                 let receiver = InsertReceiver(&fields)
                 guard fields.isValid else { return }
-                guard let (index, reader) = reader(receiver, in: tenant, named: name) else {
-                    continue
-                }
+                guard let reader = reader(receiver, in: tenant, named: name) else { continue }
                 topic = topic ?? head.topic
                 guard let topic else { return }
                 let (verdict, mayWait) = judge(reader, topic, receiver.options.qos)
                 guard verdict != .allowed else { continue }
                 // The options precede the subscription identifiers and their count.
                 let options = fields.offset - receiver.subscriptionIDs.count - 2
-                command[options] |=
-                    mayWait ? lenientBits(verdict, index, head.terms) : verdict.rawValue
+                command[options] |= verdict.rawValue | (mayWait ? ReadVerdict.keptWhileRoom : 0)
             }
         }
-    }
-
-    /// Before `ClusterVersion.retention`, a denied message counts like any other, so it gets only
-    /// half of a queue. The leader decides that, without the messages in flight.
-    private func lenientBits(_ verdict: ReadVerdict, _ index: Int32, _ terms: InsertTerms?) -> UInt8
-    {
-        if version.keepsDeniedWhileRoom { return verdict.rawValue | ReadVerdict.keptWhileRoom }
-        return isMoreThanHalfFull(index, terms) ? verdict.rawValue : 0
     }
 
     /// Whether a queue takes a message although the leader has denied it.
@@ -89,7 +78,7 @@ extension InboxMachine {
 
     private func reader(
         _ receiver: InsertReceiver, in tenant: UInt32, named name: UnsafeRawBufferPointer
-    ) -> (index: Int32, reader: QueueReader)? {
+    ) -> QueueReader? {
         // A member hands a group's message on to another member, so it must get to see it.
         let hasGroupMark = receiver.subscriptionIDs.suffix(4).first ?? 0 >= 0x80
         guard !hasGroupMark, !receiver.options.sparesOthers else { return nil }
@@ -99,11 +88,10 @@ extension InboxMachine {
         guard session.pointee.incarnation == receiver.incarnation,
             !session.pointee.bytes.login.isEmpty
         else { return nil }
-        let reader = QueueReader(
+        return QueueReader(
             tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
             login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0,
             hasBacklog: backlog(index).messages > 0)
-        return (index, reader)
     }
 
     /// The login follows the status.

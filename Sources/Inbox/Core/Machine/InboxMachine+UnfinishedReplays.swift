@@ -7,9 +7,6 @@ extension InboxMachine {
         _ replays: [UnfinishedReplay], of name: SessionName, _ epoch: OwnerEpoch,
         _ output: MachineOutput
     ) {
-        guard version.keepsUnfinishedReplays else {
-            return output.result.append(status: .malformed)
-        }
         guard let index = owned(name, epoch, output) else { return }
         setUnfinished(replays, of: index, output)
         trim(index)

@@ -363,11 +363,6 @@ package final class InboxMachine: RangeMachine {
         }
     }
 
-    /// After a restart, a standalone node serves queries before each of its workers has learned
-    /// the active version. The version of the range has been active, so all nodes can read it.
-    func responseVersion(_ output: MachineOutput) -> ClusterVersion {
-        max(version, output.sendBuffer.versions.active)
-    }
 }
 
 /// An in-flight read from the storage engine, and its purpose.

@@ -18,12 +18,9 @@ extension InboxMachine {
             {
                 writer.append(bigEndian: field)
             }
-            let active = responseVersion(output)
-            let isDeleting = log.deletingAt != nil && active.erasesStreamMessages
-            guard log.erasedEnd > 0 || isDeleting || active.tracksStreamWallTimes else { return }
             writer.append(bigEndian: log.erasedEnd)
             writer.append(bigEndian: log.deletingAt ?? .max)
-            if active.tracksStreamWallTimes { writer.append(bigEndian: log.earliestWall) }
+            writer.append(bigEndian: log.earliestWall)
         }
     }
 
@@ -51,8 +48,7 @@ extension InboxMachine {
             return output.respond(scan.ticket) { $0.append(status: .crowded) }
         }
         guard scan.isReadingSlots else {
-            let active = responseVersion(output)
-            return output.respond(scan.ticket) { scan.writePage(rows, in: active, into: &$0) }
+            return output.respond(scan.ticket) { scan.writePage(rows, into: &$0) }
         }
         scan.receive(slots: rows)
         advance(scan, of: index, output)

@@ -33,8 +33,7 @@ package struct StreamReader {
         /// The number of the stream. Set for the notice of a gap.
         fileprivate var stream: UInt64?
 
-        /// Writes one of `StreamPositions`. Before `ClusterVersion.definitions`, other nodes may
-        /// not understand it `withOthers`.
+        /// Writes one of `StreamPositions`. See `StreamCursor.hasLongPositions` for `withOthers`.
         package func writePosition(withOthers: Bool, into writer: inout ByteWriter) {
             writer.append(decimal: UInt64(partition))
             writer.append(UInt8(ascii: "-"))

@@ -153,7 +153,7 @@ final class StreamScan {
 
     /// Writes the page, from the rows of `Step.readMessages`. Their read may have ended early,
     /// because rows can be far larger than the mean of their segment.
-    func writePage(_ rows: [[UInt8]], in version: ClusterVersion, into writer: inout ByteWriter) {
+    func writePage(_ rows: [[UInt8]], into writer: inout ByteWriter) {
         writer.append(status: .ok)
         let end = writer.count + query.bytesMax
         var next = query.isBackward ? span.upperBound : span.lowerBound
@@ -178,7 +178,6 @@ final class StreamScan {
         writer.append([isLast ? 1 : 0, hasGap ? 1 : 0])
         guard let latest = erasures.map(\.time).max() else { return }
         writer.append(bigEndian: latest.milliseconds)
-        guard version.tracksStreamWallTimes else { return }
         writer.append(list16: erasures) {
             $0.append(bigEndian: $1.offset)
             $0.append(bigEndian: $1.time.milliseconds)

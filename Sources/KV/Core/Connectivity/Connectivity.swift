@@ -75,7 +75,7 @@ final class Connectivity {
     private func recordTimes(_ quorums: Quorums) {
         // After an outage the links open one by one, so every node gets a new grace period.
         if !quorums.hasSystem { fencesFrom = time + RangeLimits.silenceMax }
-        if links.isEnabled, !quorums.hasSystem || !links.brokenLinks.isEmpty {
+        if !quorums.hasSystem || !links.brokenLinks.isEmpty {
             disturbedUntil = time + ConnectivityLimits.recoveryTime
         }
         if links.brokenLinks.isEmpty { intactAt = time }
@@ -94,7 +94,7 @@ final class Connectivity {
         view.service = outage.service
         view.isCatchingUp = catchUp.isCatchingUp
         view.excluded = exclusions.excluded.sorted()
-        if links.isEnabled, serving.count <= links.peers.count || !view.excluded.isEmpty {
+        if serving.count <= links.peers.count || !view.excluded.isEmpty {
             let all = Set(links.peers + [links.own.node])
             view.outside = all.subtracting(serving).union(view.excluded).sorted()
         }
@@ -131,7 +131,7 @@ final class Connectivity {
     /// A peer gets one in this many heartbeats. Silence is measured from the last one, so fewer
     /// heartbeats never delay the detection of a failure.
     var heartbeatStride: Int {
-        guard links.isEnabled, !isDisturbed, time >= reported.at + ConnectivityLimits.linkSilenceMax
+        guard !isDisturbed, time >= reported.at + ConnectivityLimits.linkSilenceMax
         else { return 1 }
         return min(max(links.peers.count / 2, 1), ConnectivityLimits.heartbeatStrideMax)
     }

@@ -29,7 +29,6 @@ extension ConsensusMachine {
     /// Makes every member a peer, even before it shares a range with this node.
     func followMembers(of nodeRegistry: NodeRegistry) {
         connectivity.links.record(nodeRegistry)
-        guard connectivity.links.isEnabled else { return }
         // A leaving node would otherwise not be heard by the new node that it waits for.
         for (node, known) in nodeRegistry.nodes
         where known.standing != .gone && node != address.node {
@@ -91,7 +90,7 @@ extension ConsensusMachine {
         let isWhole =
             links.running.count > links.peers.count && links.lagging.isEmpty
             && links.stopping.isEmpty
-        guard links.isEnabled, links.running.count > 1, !isWhole || links.storingCount <= 2 else {
+        guard links.running.count > 1, !isWhole || links.storingCount <= 2 else {
             return .nothing
         }
         let staying = links.running.subtracting(links.stopping + [address.node])

@@ -57,7 +57,7 @@ extension ConsensusMachine {
         let (graph, turn) = (connectivity.links.graph, peers.ticks / options.heartbeatTicks)
         let isForAll = turn % ConnectivityLimits.paddingStride == 0
         let isIntact = graph.detours.isEmpty && graph.reachable.count > peers.nodes.count
-        guard connectivity.links.isEnabled, isForAll || !isIntact else { return }
+        guard isForAll || !isIntact else { return }
         let padding = [UInt8](repeating: 0, count: ConnectivityLimits.paddingBytes)
         for node in peers.nodes
         where isForAll || graph.detours[node] != nil || !graph.reachable.contains(node) {

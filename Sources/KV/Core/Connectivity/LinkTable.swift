@@ -9,8 +9,6 @@ import Base
 /// Owned by `Connectivity`. One report per peer. Invariant: after `refresh`, the derived fields
 /// match the reports and the registry.
 struct LinkTable {
-    /// Whether the cluster version allows reports and detours.
-    private(set) var isEnabled = false
     private(set) var nodeRegistry = NodeRegistry()
     private(set) var own = LinkReport(node: NodeID(0), heard: [])
     private var reports: [NodeID: LinkReport] = [:]
@@ -38,13 +36,10 @@ struct LinkTable {
         nodeRegistry = update
         replaced = Set(update.successors.keys)
         fronts = update.fronts
-        if let active = update.activeVersion, active.relaysRaftMessages { isEnabled = true }
         isStale = true
     }
 
     mutating func record(_ report: LinkReport, from sender: NodeID) {
-        // The sender knows the cluster version, which a node that has just started may not.
-        isEnabled = true
         if let known = reports[report.node] {
             guard sender == report.node ? report != known : report.isNewer(than: known) else {
                 return
@@ -121,7 +116,7 @@ struct LinkTable {
 
     /// Appends the reports for a peer to its heartbeat. `turn` rises with each heartbeat.
     func appendReports(for peer: NodeID, turn: Int, to writer: inout ByteWriter) {
-        guard isEnabled, own.number > 0 else { return }
+        guard own.number > 0 else { return }
         own.encode(into: &writer)
         let unheard = brokenLinks.compactMap { $0.to == peer ? reports[$0.from] : nil }
         let count = min(unheard.count, ConnectivityLimits.forwardedReportsMax)

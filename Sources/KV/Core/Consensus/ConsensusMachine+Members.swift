@@ -20,15 +20,7 @@ extension ConsensusMachine {
             return
         }
         guard let reconfiguration = group.reconfiguration else { return }
-        let unfit = group.node.table.members.filter { replica in
-            if tolerableUnfitness(of: replica, in: group) != nil { return true }
-            // Without link reports, a node that gives no reason may be stopping. It gets no range
-            // to lead, but may become a voter: its disk could stay full for long.
-            guard !connectivity.links.isEnabled, replica.isLearner, replica.state == .replicate,
-                let node = group.members.node(of: replica.id)
-            else { return false }
-            return connectivity.view?.unfit[node]?.reason == .unknown
-        }
+        let unfit = group.node.table.members.filter { tolerableUnfitness(of: $0, in: group) != nil }
         let step = MembersStep.next(
             of: group.members, towards: reconfiguration, lost: group.lost, leader: group.node.id,
             unfit: unfit.map(\.id)

@@ -48,8 +48,7 @@ package struct ConsensusOptions: Sendable {
     package var closeAfter = ConnectivityLimits.closeAfter
     /// Nil in tests that pass the time to `tick` themselves.
     package var clock: NodeClock?
-    /// The cluster version and the peers' logs, as the node knew them before this start.
-    package var storedVersion = ClusterVersion.legacy
+    /// The peers' logs, as the node knew them before this start.
     package var witness = LogWitness()
 
     package init() {}

@@ -81,9 +81,6 @@ struct NodeTable {
 
     /// The fitness byte of a heartbeat to `node`, from a node whose own state is `own`.
     func fitnessByte(_ own: Unfitness?, for node: NodeID, at time: Duration) -> UInt8 {
-        guard connectivity.links.nodeRegistry.activeVersion?.namesUnfitness == true else {
-            return own == nil ? 0 : Unfitness(.unknown).code
-        }
         let isLooping = crashes[node]?.isLooping(at: time) == true
         return (own?.code ?? 0) | (isLooping ? Self.crashLoopBit : 0)
     }

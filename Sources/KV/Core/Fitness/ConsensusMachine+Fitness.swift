@@ -68,8 +68,7 @@ extension ConsensusMachine {
             unfitness == peers.unfitness(of: node), unfitness.allowsLeading,
             !(view.stopping + view.excluded + view.lagging).contains(node)
         else { return nil }
-        // Without link reports, a node that gives no reason may be stopping.
-        return unfitness.reason != .unknown || connectivity.links.isEnabled ? unfitness : nil
+        return unfitness
     }
 
     /// The same for the node of a replica, if that replica receives the log.

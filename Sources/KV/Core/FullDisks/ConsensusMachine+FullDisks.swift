@@ -16,9 +16,6 @@ import Raft
 extension ConsensusMachine {
     /// Called once per heartbeat. Sends the pause notices, and the next snapshot offer.
     func reviewFullPeers() {
-        guard connectivity.links.nodeRegistry.activeVersion?.pausesFullFollowers == true else {
-            return
-        }
         fullPeers.review(peers, allowance: options.fullDiskAllowanceBytes)
         guard !fullPeers.isEmpty else { return }
         var targets: [SnapshotOffers.Target] = []

@@ -42,7 +42,6 @@ extension ConsensusMachine {
 
     /// Call it when a link opens too. A peer that has forgotten then learns so before it can vote.
     package func sendHealth(to node: NodeID) {
-        guard health.isEnabled else { return }
         var report = health.report(for: node, synced: options.isFront ? .zero : syncedMark)
         report.claim = health.clocks.claim
         sendBuffer.send(.nodeHealth, to: WorkerAddress(node: node, worker: .consensus)) {

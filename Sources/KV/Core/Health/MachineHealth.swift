@@ -27,20 +27,16 @@ package final class MachineHealth {
     private(set) var isDiskLate = false
     /// The sync time that a majority of the running nodes achieves.
     private(set) var quorumSyncTime = Duration.zero
-    /// Whether the cluster version allows reports.
-    private(set) var isEnabled: Bool
     private var disk = DiskWatch()
     private var syncTimes: [NodeID: Duration] = [:]
 
     init(_ options: ConsensusOptions, _ recovery: LogRecovery) {
         clocks = PeerClocks(options.clock)
-        isEnabled = options.storedVersion.reportsMachineHealth
         let process = options.seed &+ options.epoch.rawValue
         copies = CopyCheck(options.witness, process: process, recovery)
     }
 
     func follow(_ registry: NodeRegistry) {
-        if let active = registry.activeVersion, active.reportsMachineHealth { isEnabled = true }
         for node in registry.all(.gone) {
             clocks.remove(node)
             copies.remove(node)
@@ -59,7 +55,6 @@ package final class MachineHealth {
     }
 
     func record(_ report: HealthReport, from node: NodeID) {
-        isEnabled = true
         clocks.record(report, of: node)
         copies.record((report.ownLog, report.peerLog), from: node)
         guard report.ownLog.synced != .zero else { return }

@@ -45,8 +45,7 @@ struct PlacementScheduler: ~Copyable {
         let away = history.away(at: now)
         // Pausing the balancer stops optional moves, but not repairs.
         let settled = nodeRegistry.isBalancerPaused ? [] : history.settled(at: now)
-        let gathersVotes = nodeRegistry.activeVersion?.gathersVotes == true
-        let systemVoters = gathersVotes ? map.descriptor(.system)?.voters ?? [] : []
+        let systemVoters = map.descriptor(.system)?.voters ?? []
         var requests: [ReconfigureRequest] = []
         for store in StoreKind.allCases {
             let led = replicas.filter { $0.isLeading && $0.descriptor.id.store == store }

@@ -66,9 +66,7 @@ extension RangeHost {
         var grant = CacheLeaseGrant(
             to: request, term: replica.descriptor.leaderTerm, index: replica.logIndex,
             until: isGranted ? Instant(nanoseconds: request.number) + RangeLimits.leaseTime : .zero)
-        if sendBuffer.versions.active.countsEmptyEntries {
-            grant.emptyEntries = replica.emptyEntries
-        }
+        grant.emptyEntries = replica.emptyEntries
         sendBuffer.send(.cacheLeaseGrant, to: request.holder) { grant.encode(into: &$0) }
     }
 

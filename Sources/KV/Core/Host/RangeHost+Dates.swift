@@ -29,8 +29,7 @@ extension RangeHost {
 
     /// The offset for a leader's next `due` item. Nil while the date needs a confirmation.
     private func dateOffset(of replica: RangeReplica) -> Int64? {
-        guard replica.descriptor.id.store == .inbox, sendBuffer.versions.active.delaysUntilDates
-        else { return nil }
+        guard replica.descriptor.id.store == .inbox else { return nil }
         var date = wallTime
         if let clock, replica.members.voters.count > 1 {
             guard let confirmed = clock.reachedByMajority(wallTime, at: now) else { return nil }

@@ -55,11 +55,10 @@ extension RangeHost {
 
     private func propose(_ change: LivenessTracker.EpochChange, to replica: RangeReplica) {
         let lastHeardAt = liveness.lastHeard(change.node, at: now, time(of: replica))
-        let hasTime = sendBuffer.versions.active.timesEpochChanges
         enqueue(change.kind, from: address, replica) { writer in
             writer.append(bigEndian: change.node.rawValue)
             writer.append(bigEndian: change.epoch.rawValue)
-            if hasTime { writer.append(bigEndian: lastHeardAt.milliseconds) }
+            writer.append(bigEndian: lastHeardAt.milliseconds)
         }
     }
 

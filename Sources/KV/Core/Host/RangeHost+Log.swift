@@ -69,8 +69,7 @@ extension RangeHost {
 
     @inline(never)
     private func annotate(_ item: HostItem, of replica: RangeReplica) {
-        guard replica.descriptor.id.store == .inbox, replica.version.screensQueues
-        else { return }
+        guard replica.descriptor.id.store == .inbox else { return }
         let batch = UnsafeMutableRawBufferPointer(mutating: payload(of: item, replica))
         let bytes = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(batch))
         var reader = ByteReader(offset: CommandEnvelope.headBytes, end: batch.count)

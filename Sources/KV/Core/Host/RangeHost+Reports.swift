@@ -18,8 +18,7 @@ extension RangeHost {
 
     /// A paused replica does not receive the log either.
     private func mayBePaused(_ node: NodeID) -> Bool {
-        sendBuffer.versions.active.pausesFullFollowers
-            && clusterView.unfit[node]?.reason == .fullDisk
+        clusterView.unfit[node]?.reason == .fullDisk
     }
 
     private func report(_ replica: RangeReplica) {
@@ -28,12 +27,11 @@ extension RangeHost {
         if let holdings {
             replica.holdingsDue = now + .seconds(holdings.count / RangeLimits.holdingsPerSecond)
         }
-        let version = sendBuffer.versions.active
         for node in nodeRegistry.alive where node != address.node {
             let countsItself = range.hasReplica(on: node) && !mayBePaused(node)
             let report = RangeReport(range, holdings: countsItself ? nil : holdings)
             sendBuffer.send(.rangeReport, to: WorkerAddress(node: node, worker: WorkerIndex(0))) {
-                report.encode(into: &$0, version: version)
+                report.encode(into: &$0)
             }
         }
     }

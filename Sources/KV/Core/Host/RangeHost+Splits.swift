@@ -270,9 +270,7 @@ extension RangeHost {
         _ node: NodeID, through epoch: LivenessEpoch, in replica: RangeReplica
     ) {
         // See `ApplyPosition.ofEpochChange`.
-        let hasTime =
-            isClustered && replica.descriptor.id == .system && replica.isLeading
-            && max(replica.version, sendBuffer.versions.active).timesEpochChanges
+        let hasTime = isClustered && replica.descriptor.id == .system && replica.isLeading
         let lastHeardAt = hasTime ? liveness.lastHeard(node, at: now, time(of: replica)) : nil
         let isInService = replica.descriptor.id != .system && !followsOutage(node, replica)
         enqueue(.fence, from: address, replica) { writer in
@@ -287,7 +285,6 @@ extension RangeHost {
     /// does the fence restart the wait of postponed wills.
     private func followsOutage(_ node: NodeID, _ replica: RangeReplica) -> Bool {
         if nodeRegistry.isFront(node) { return false }
-        guard sendBuffer.versions.active.recognizesOutages else { return true }
         let voters = replica.members.voters
         let others = voters.count { $0 != node && nodeRegistry[$0]?.isOver != true }
         if voters.contains(node), others <= voters.count / 2 { return true }

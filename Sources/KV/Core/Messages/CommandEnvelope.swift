@@ -90,7 +90,7 @@ package struct CommandEnvelope: Equatable, Sendable {
 
     /// The value that a leader writes into the time field.
     static func timeField(_ time: WallTime, of leader: RangeReplica) -> WallTime {
-        guard leader.version.marksFullLeaders, leader.machine.isFull else { return time }
+        guard leader.machine.isFull else { return time }
         return WallTime(milliseconds: time.milliseconds | fullBit)
     }
 

@@ -7,8 +7,8 @@ import Base
 ///   version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
 ///   tenant: length u16, name | persistent sessions, stored bytes, subscriptions,
 ///   shared subscriptions, retained topics, retained bytes: u64 each
-///   from `ClusterVersion.definitions`, unless all are 0, for each: delayed, other bytes u64
-///   from `ClusterVersion.retention`, unless all are 0, for each: stream bytes u64
+///    unless all are 0, for each: delayed, other bytes u64
+///    unless all are 0, for each: stream bytes u64
 /// ```
 package struct RangeReport: Equatable {
     package static let formatVersion: UInt8 = 1
@@ -25,7 +25,7 @@ package struct RangeReport: Equatable {
         self.holdings = holdings
     }
 
-    package func encode(into writer: inout ByteWriter, version: ClusterVersion = .definitions) {
+    package func encode(into writer: inout ByteWriter) {
         writer.append(Self.formatVersion)
         descriptor.encode(into: &writer)
         writer.append(holdings == nil ? 0 : 1)
@@ -42,10 +42,10 @@ package struct RangeReport: Equatable {
             }
         }
         let further = holdings.flatMap { [$0.amounts.delayedBytes, $0.amounts.otherDiskBytes] }
-        guard version.reportsOtherDiskUse, further.contains(where: { $0 != 0 }) else { return }
+        guard further.contains(where: { $0 != 0 }) else { return }
         for amount in further { writer.append(bigEndian: UInt64(clamping: amount)) }
         let streams = holdings.map(\.amounts.streamBytes)
-        guard version.reportsStreamBytes, streams.contains(where: { $0 != 0 }) else { return }
+        guard streams.contains(where: { $0 != 0 }) else { return }
         for amount in streams { writer.append(bigEndian: UInt64(clamping: amount)) }
     }
 

@@ -6,7 +6,7 @@ import EventLoops
 /// ```
 ///   version u8 | `ClockRecord` | `LogWitness` | checksum u32
 /// ```
-/// Version 2 adds the kernel's status to the record, from `ClusterVersion.definitions` on.
+/// Version 1 lacks the kernel's status in the record.
 ///
 /// A node can start without it, so a damaged file is ignored, and so is a failed write. The cluster
 /// loop reviews it, and a thread of its own writes it.
@@ -18,7 +18,6 @@ package final class NodeMemory: Sendable {
     private struct Contents {
         var record: ClockRecord
         var witness = LogWitness()
-        var hasStatus = false
     }
 
     static let name = "memory"
@@ -36,13 +35,11 @@ package final class NodeMemory: Sendable {
     private let uncounted: Guarded<Uncounted?>
     private let lastRecord: ClockRecord?
     private let path: String
-    private let directory: DataDirectory
     private let outdatedReports = AtomicCells(count: 1)
     private let latest = Guarded<Contents?>(nil)
     private let writer = BlockingPool(threadCount: 1, queueLimit: 2)
 
     init(_ directory: DataDirectory, _ states: [AppliedState], _ recovery: LogRecovery) {
-        self.directory = directory
         path = directory.path + "/" + Self.name
         let stored = (try? FileBytes.read(path, limit: 1 << 20)).flatMap { try? Self.decode($0) }
         let reading = Self.awaitSynchronization(since: stored?.record)
@@ -51,7 +48,7 @@ package final class NodeMemory: Sendable {
         let isAlone = states.allSatisfy(\.members.isAlone)
         let estimate = times.map { ClockRecord(estimatedFrom: $0, at: reading.wallTime) }
         let record = stored?.record ?? (isAlone ? estimate : nil)
-        let trust = ClockRecord.Trust(version: directory.format, isAlone: isAlone)
+        let trust = ClockRecord.Trust(isAlone: isAlone)
         clock =
             record?.resume(at: reading, stored: times?.upperBound ?? .zero, trust: trust)
             ?? NodeClock(reading.wallTime, at: reading.now)
@@ -98,8 +95,6 @@ package final class NodeMemory: Sendable {
         write(Contents(record: record), to: directory.path + "/" + name)
     }
 
-    private var hasStatus: Bool { directory.format.storesClockStatus }
-
     deinit { writer.stop() }
 
     /// Call about once a second.
@@ -112,10 +107,8 @@ package final class NodeMemory: Sendable {
         let record = ClockRecord(clock, Clocks.reading)
         latest.withLock { latest in
             latest?.witness = witness
-            let contents = Contents(record: record, witness: witness, hasStatus: hasStatus)
-            if let latest, latest.hasStatus == hasStatus, !latest.record.isSuperseded(by: record) {
-                return
-            }
+            let contents = Contents(record: record, witness: witness)
+            if let latest, !latest.record.isSuperseded(by: record) { return }
             if writer.submit({ [path] in Self.write(contents, to: path) }) { latest = contents }
         }
     }
@@ -127,13 +120,13 @@ package final class NodeMemory: Sendable {
         writer.stop()
         guard let witness = latest.withLock({ $0.take() })?.witness else { return }
         let record = ClockRecord(clock, Clocks.reading)
-        Self.write(Contents(record: record, witness: witness, hasStatus: hasStatus), to: path)
+        Self.write(Contents(record: record, witness: witness), to: path)
     }
 
     private static func write(_ contents: Contents, to path: String) {
         var bytes = ByteWriter(capacity: 256)
-        bytes.append(contents.hasStatus ? 2 : 1)
-        contents.record.encode(into: &bytes, hasStatus: contents.hasStatus)
+        bytes.append(2)
+        contents.record.encode(into: &bytes)
         contents.witness.encode(into: &bytes)
         bytes.append(bigEndian: Checksum.crc32c(bytes.array))
         try? FileBytes.replace(path, with: bytes.array)

@@ -49,11 +49,10 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
     /// The version that a node must work with to be sent the request; nil if any node may be.
     package var requiredVersion: ClusterVersion? {
         switch self {
-        case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace: nil
-        case .journal(.sinkSamples, _), .journal(.tenantSamples, _): .budgets
-        case .traffic, .ranking, .tenantMetrics, .tenantHistory: .budgets
-        case .baseline, .rates, .backlogs: .definitions
-        case .recentDrops, .refusals, .usage, .will, .startWatch, .journal, .lastSeen: .isolation
+        case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace, .traffic, .ranking,
+            .tenantMetrics, .tenantHistory, .baseline, .rates, .backlogs, .recentDrops, .refusals,
+            .usage, .will, .startWatch, .journal, .lastSeen:
+            nil
         }
     }
 

@@ -18,7 +18,9 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     // The loop.
     case lateTurns, turns, turnNanosecondsAverage, turnNanosecondsLongest, bytesIn, bytesOut, reads,
         sends
-    case wakes, pauses, mailDeferred, acceptPauses, connectionsRefused, bufferShortages
+    case wakes, pauses, mailDeferred, acceptPauses, connectionsRefused
+    /// Never reported. It keeps the numbers of the later cases, which nodes exchange.
+    case unused57
     case poolBytesInUse, poolBytesKept
     // Memory by owner, in bytes.
     case memorySessions, memoryNames, memoryColdStates, memoryConnections, memoryTimers
@@ -419,9 +421,6 @@ package enum MetricTable {
         MetricDescriptor(
             .connectionsRefused, "connections_refused", .counter,
             "Connections refused because a loop was full."),
-        MetricDescriptor(
-            .bufferShortages, "receive_buffer_shortages", .counter,
-            "Always 0, because every read has a buffer."),
         MetricDescriptor(
             .poolBytesInUse, "pool_bytes_in_use", .gauge, "Bytes of pooled blocks in use."),
         MetricDescriptor(

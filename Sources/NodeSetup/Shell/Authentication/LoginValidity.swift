@@ -27,9 +27,8 @@ final class LoginValidity: Sendable {
 
     func holds(for client: ClientIdentity) -> Bool {
         switch client.purpose {
-        case .delayedMessage where !store.tenants.settings(for: client.tenant).followsRelease6:
-            hasUser(of: client)
-        case .connection, .delayedMessage:
+        case .delayedMessage: hasUser(of: client)
+        case .connection:
             client.isFromOtherNode
                 ? acceptsRemoteCredentials(of: client) : acceptsCredentials(of: client)
         case .queue: true

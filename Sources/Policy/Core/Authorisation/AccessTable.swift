@@ -43,17 +43,6 @@ package struct AccessTable: Equatable, Sendable {
         index.map { $0.highestCost / PatternTrie.rowCost } ?? Self.unindexedSizeMax
     }
 
-    package var namesGroups: Bool { rules.contains { $0.filters.contains(where: \.namesGroup) } }
-
-    /// Whether a rule denies topics by their prefix. 0.6.0 accepts such a rule, and ignores it.
-    package var deniesBehindPrefix: Bool {
-        rules.contains { rule in
-            !rule.isAllowing && rule.filters.contains { $0.namesPrefix && !$0.namesWholeStream }
-        }
-    }
-
-    package var hasLiteralFilters: Bool { rules.contains(where: \.isLiteral) }
-
     package var namesListeners: Bool { rules.contains { !$0.listeners.isEmpty } }
 
     /// All warnings for the author, on a node with these listeners. Slow for many rules.

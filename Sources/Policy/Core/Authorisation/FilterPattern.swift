@@ -69,10 +69,6 @@ package struct FilterPattern: Equatable, Sendable {
 
     var namesPrefix: Bool { TopicPrefix(of: bytes) != nil }
     var namesGroup: Bool { TopicPrefix(of: bytes)?.isShared == true }
-    /// Whether it is about `$stream/NAME`, which stands for the right to read a stream.
-    var namesWholeStream: Bool {
-        TopicPrefix(of: bytes) == .stream && bytes.count { $0 == UInt8(ascii: "/") } == 1
-    }
 
     /// Whether a client has written exactly this filter. Only for a pattern without placeholders.
     func isSpelled(as filter: RawSpan) -> Bool {

@@ -37,7 +37,6 @@ package struct MosquittoAccessDecoder {
         let rules = [decoder.topics, decoder.patterns].flatMap { rules in
             rules.filter { !$0.isAllowing } + rules.filter(\.isAllowing)
         }
-        // Only a rule shows the upgrade gate that earlier releases cannot read the text.
         if let line = decoder.section?.line, rules.allSatisfy(\.listeners.isEmpty) {
             throw line.error("is followed by no rule", "add one, or remove the line")
         }

@@ -38,11 +38,6 @@ package struct StoredAPIKey: StoredRecord {
 
     package var key: StoredKey { .apiKey(name, in: tenant) }
 
-    /// The cluster version from which every node understands the record.
-    package var version: ClusterVersion {
-        role.includes(.viewer) && expiresAt == nil && lastUsedAt == nil ? .legacy : .budgets
-    }
-
     package func isExpired(at now: WallTime) -> Bool { expiresAt.map { $0 <= now } ?? false }
 
     package var problem: String? {

@@ -13,7 +13,8 @@ extension StoredConfiguration {
 
     /// Applies a batch completely or not at all.
     package mutating func apply(
-        _ batch: [StoredChange], in version: ClusterVersion = .budgets, write: Write
+        _ batch: [StoredChange], in version: ClusterVersion = VersionRange.supported.newest,
+        write: Write
     ) -> StoredOutcome {
         var check = StoredBatchCheck(version)
         var existed: [Bool] = []

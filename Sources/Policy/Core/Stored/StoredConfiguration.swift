@@ -27,8 +27,8 @@ package struct StoredConfiguration: Sendable {
     /// Indexes without values: `until u64 | key` of each ban, and `digest | key` of each API key.
     var banExpiries = SortedPairs()
     var keyDigests = SortedPairs()
-    /// Whether the cluster is at the version of 0.6.0, or was upgraded from it directly. It is the
-    /// default of `CompatibleWithRelease6`. See `ConfigurationRows.upgradeFromRelease6`.
+    /// Whether the cluster is at the version of 0.6.0, or was upgraded from it directly. Its sinks
+    /// keep the syntax of that release. See `ConfigurationRows.upgradeFromRelease6`.
     package var comesFromRelease6 = false
 
     package init() {}

@@ -35,9 +35,7 @@ package struct StoredConnector: StoredRecord {
     package var isDeleted = false
     /// The matching retained messages have yet to be queued.
     package var awaitsRetained = false
-    /// Whether the tenant's `CompatibleWithRelease6` differed from the cluster's default when the
-    /// definition was stored. A later change of that setting does not change a running sink. Set
-    /// from `ClusterVersion.retention`.
+    /// Reverses `StoredConfiguration.comesFromRelease6` for this sink's syntax.
     package var overridesOrigin = false
     /// Set from when `from` is added or removed until the old source is finished.
     package var handover: SinkHandover?

@@ -28,8 +28,9 @@ package enum StoredLimits {
 
     /// The most records of a kind: bans and API keys for each tenant and for the whole cluster,
     /// and the others in total.
-    package static func countMax(of kind: StoredKind, in version: ClusterVersion = .budgets) -> Int
-    {
+    package static func countMax(
+        of kind: StoredKind, in version: ClusterVersion = VersionRange.supported.newest
+    ) -> Int {
         switch kind {
         case .tenant: TenantTable.maximumTenants
         case .user: 10_000_000

@@ -32,14 +32,6 @@ package struct StoredUser: StoredRecord {
         }
     }
 
-    /// The cluster version that must be active before the record is stored.
-    package var version: ClusterVersion {
-        switch password {
-        case .scrypt, .pbkdf2, .scram, .mosquitto, .sha512, .argon2id: .rollingUpgrades
-        case .bcrypt, .salted, .secret: .isolation
-        }
-    }
-
     package var value: [UInt8] { Array(password.text.utf8) }
 
     package init?(key: StoredKey, value: [UInt8]) {

@@ -41,10 +41,7 @@ let backendSettingRows: [SettingRow] = [
                 + "each optionally followed by qos=N, nl=1, rap=1 or rh=2"
         ) { AutoSubscription.list($0) == nil ? nil : $0 },
         .none, .nextConnect, "The subscriptions that every client gets when it connects."),
-    SettingRow(
-        205, "CompatibleWithRelease6", .flag(\.followsRelease6), .none, .nextPacket,
-        "Replays, delayed messages and new HTTP sinks behave as in 0.6.0 where later releases "
-            + "differ. The default is true in a cluster that was upgraded from 0.6.0."),
+    // Stored tenants may have a value for row 205, so that number must not be used again.
     SettingRow(
         206, "RefuseWhenQueuesFull", .flag(\.refusesWhenQueuesFull), .none, .nextPacket,
         "With the policy `isolate`, refuse a publish (0x97) if the queues of all its subscribers "

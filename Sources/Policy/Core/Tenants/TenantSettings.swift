@@ -147,7 +147,6 @@ package struct TenantSettings: Equatable, Sendable {
     package var stamps: PropertyStamps = []
     package var extendedTopics = false
     package var namesQueues = false
-    package var followsRelease6 = false
     package var refusesWhenQueuesFull = true
     package var responseInformation = ""
     package var autoSubscribe = ""

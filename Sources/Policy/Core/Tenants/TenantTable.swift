@@ -12,8 +12,6 @@ package struct TenantTable: Sendable {
     package private(set) var epoch: UInt64 = 1
     /// Whether to accept clients of a tenant that neither the configuration nor the API defines.
     package var acceptsUnknown = true
-    /// The built-in default of `CompatibleWithRelease6`.
-    var comesFromRelease6 = false { didSet { epoch += 1 } }
     private var defaults = TenantOverrides()
     private var configured: [TenantName: TenantOverrides] = [:]
     private var stored: [TenantName: TenantOverrides] = [:]
@@ -29,9 +27,7 @@ package struct TenantTable: Sendable {
 
     /// The settings without the layer that the API stored.
     package func inheritedSettings(for tenant: TenantName) -> TenantSettings {
-        var builtIn = TenantSettings.standard
-        builtIn.followsRelease6 = comesFromRelease6
-        let base = defaults.applied(to: builtIn)
+        let base = defaults.applied(to: .standard)
         return configured[tenant]?.applied(to: base) ?? base
     }
 

@@ -39,7 +39,6 @@ package final class TenantAccount: Sendable {
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
         package static let storedState = Stops(rawValue: 1)
-        /// The value 2 is ignored. Nodes of 0.7.0 send it, and drop messages when they get it.
         package static let publishes = Stops(rawValue: 4)
         /// The publishes that would be queued for many persistent sessions.
         package static let broadcasts = Stops(rawValue: 8)

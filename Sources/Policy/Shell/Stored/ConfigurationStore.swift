@@ -150,7 +150,6 @@ package final class ConfigurationStore: Sendable {
 
     /// Puts a new state of the local replica into force. Called only by the replica's loop.
     package func publish(_ configuration: StoredConfiguration, isCurrent: Bool) {
-        tenants.setOrigin(isRelease6: configuration.comesFromRelease6)
         var view = View(configuration: configuration, isCurrent: isCurrent)
         let (needsHelper, wasPreparing) = state.withLock { state in
             let old = state.view.configuration.revisions

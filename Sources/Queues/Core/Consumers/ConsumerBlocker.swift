@@ -2,7 +2,7 @@
 package struct ConsumerBlocker: Equatable, Sendable {
     /// The raw values are those of the HTTP API, and never change.
     package enum Code: String, CaseIterable, Sendable {
-        case unavailable, notFinalized, offline, stalled
+        case unavailable, offline, stalled
         /// Of groups.
         case noMembers, returning, unacknowledged, deadLettersFull
         /// Of sinks.
@@ -28,8 +28,6 @@ package struct ConsumerBlocker: Equatable, Sendable {
         .unavailable,
         "A range or a node does not respond, so the backlog is unknown. See "
             + "`apus ctl cluster status`.")
-    static let notFinalized = ConsumerBlocker(
-        .notFinalized, "The backlog is unknown until `apus ctl cluster finalize` ends the upgrade.")
     static let offline = ConsumerBlocker(.offline, "The client is offline.")
     static let stalled = ConsumerBlocker(
         .stalled, "It is connected, but has taken no message during the last second.")

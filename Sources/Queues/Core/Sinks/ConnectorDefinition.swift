@@ -54,13 +54,6 @@ package enum ConnectorDefinition: Sendable {
         }
     }
 
-    package var terms: DefinitionTerms {
-        switch self {
-        case .sink(let sink): sink.terms
-        case .source(let source): source.terms
-        }
-    }
-
     /// Where the connector connects to.
     package var addresses: [RemoteAddress] {
         sink?.destination.addresses ?? source?.origin.addresses ?? []

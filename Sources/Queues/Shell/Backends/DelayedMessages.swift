@@ -68,8 +68,7 @@ package struct DelayedMessages {
         _ body: @escaping @Sendable (DelayedMessages) throws -> Value
     ) async throws(QueueError) -> Value {
         try await NodeChannel.run(on: gateway) {
-            try $0.require(.budgets, for: "delayed messages")
-            return try body(DelayedMessages(tenant: tenant, channel: $0))
+            try body(DelayedMessages(tenant: tenant, channel: $0))
         }
     }
 

@@ -23,7 +23,6 @@ package enum GroupAdministration {
         _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool,
         _ channel: NodeChannel
     ) throws(QueueError) -> (revision: UInt64, isNew: Bool) {
-        try channel.require(.budgets, for: "declared groups")
         if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
         let deadline = channel.now + ManagementLimits.operationTime
         let (old, stored, revision) = try channel.update(

@@ -32,11 +32,10 @@ package struct GroupStatus: Sendable {
     package var oldest: WallTime?
     package var blocker: Blocker?
 
-    /// Blocks. The status of a group is nil if its range does not respond, or if the cluster's
-    /// version has no `InboxQuery.groupState`.
+    /// Blocks. The status of a group is nil if its range does not respond.
     package static func read(_ names: [AdminSessionName], _ channel: NodeChannel) -> [GroupStatus?]
     {
-        guard !names.isEmpty, !channel.lacks(.definitions) else { return names.map { _ in nil } }
+        guard !names.isEmpty else { return [] }
         let queues = names.map { ManagedQueue($0, channel) }
         let states = channel.wait(for: queues.map { $0.send(.groupState($0.session)) }).map {
             $0?.bytes.flatMap(GroupState.decode)

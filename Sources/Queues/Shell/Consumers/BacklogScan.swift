@@ -27,10 +27,6 @@ struct BacklogScan {
 
     init(ofGroups: Bool, _ selection: ConsumerSelection, _ channel: NodeChannel) {
         subject = ofGroups ? "groups that are not declared" : "persistent sessions"
-        guard !channel.lacks(.definitions) else {
-            warn("the upgrade is not finalized; run `apus ctl cluster finalize`")
-            return
-        }
         guard case .ranges(let ranges) = channel.ask(.ranges) else {
             warn("the node is starting or overloaded")
             return

@@ -72,13 +72,6 @@ package struct ConsumerSurvey {
 
     private func groups(_ ids: [Consumer.ID]) -> [Consumer] {
         guard !ids.isEmpty else { return [] }
-        guard !channel.lacks(.definitions) else {
-            return ids.map { id in
-                var group = Consumer(id)
-                group.blocker = .notFinalized
-                return group
-            }
-        }
         let queues = ids.map {
             AdminSessionName(tenant: $0.tenant, clientID: QueueRole.group.clientID($0.name.utf8))
         }

@@ -10,7 +10,6 @@ extension StreamAdministration {
     /// Call this before a deletion. Otherwise a reader that reconnects while the tenant has no
     /// stream would be granted an ordinary subscription, which gets nothing.
     package func keepPrefixes(of tenant: TenantName) throws(QueueError) {
-        guard try channel.activeVersion().remembersStreamPrefixes else { return }
         let response = channel.ask(
             .changeConfiguration([.rememberStreams(of: tenant)]),
             within: ManagementLimits.operationTime)

@@ -44,7 +44,6 @@ package struct StreamAdministration {
         throws(QueueError)
         -> (status: StreamStatus, isNew: Bool)
     {
-        try channel.require(.budgets, for: "streams")
         let quota = StreamQuota(
             clusterBytes: try budget(beside: wanted),
             tenantBytes: channel.configuration.tenants.settings(for: wanted.tenant)

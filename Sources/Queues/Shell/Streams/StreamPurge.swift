@@ -56,7 +56,6 @@ package struct StreamPurge {
     func run(from start: Place) throws(QueueError) -> Outcome {
         var outcome = Outcome()
         if let filter {
-            try partitions.channel.require(.definitions, for: "purges with a filter")
             outcome = try erase(filter, from: start)
         } else if start.partition < partitions.record.partitions {
             try trim()

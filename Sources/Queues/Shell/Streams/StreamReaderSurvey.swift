@@ -32,7 +32,6 @@ package struct StreamReaderSurvey {
         guard survey.configuration.count(of: .stream, in: .only(tenant)) > 0 else {
             return StreamReaderList()
         }
-        guard !channel.lacks(.definitions) else { return StreamReaderList(isComplete: false) }
         survey.askWorkers()
         survey.askRanges()
         return StreamReaderList(items: survey.measure(), isComplete: survey.isComplete)

@@ -30,7 +30,6 @@ final class ReplyQueue {
 
     /// Blocks until the queue exists. Without `partition`, it takes every topic of its filters.
     init(_ tenant: TenantName, partition: Int?, _ channel: NodeChannel) throws(QueueError) {
-        try channel.require(.isolation, for: "requests")
         let origin = SinkQueueID.origin(
             name: "$subscription", number: channel.runtime.randomNumber())
         let count = partition == nil ? 1 : ReplyLimits.partitions

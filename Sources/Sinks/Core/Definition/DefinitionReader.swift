@@ -13,7 +13,6 @@ struct DefinitionReader {
 
     private let path: String
     private let members: [(name: String, value: FieldValue)]
-    private let collector: DefinitionTerms.Collector
 
     /// Opens a whole definition, and checks its name.
     init(name: String, json: [UInt8], fields: [String]) throws(DefinitionError) {
@@ -29,7 +28,7 @@ struct DefinitionReader {
             throw DefinitionError(
                 "is not valid JSON near byte \(offset)", "send an object in UTF-8")
         }
-        try self.init(root, path: "", fields: ["name"] + fields, DefinitionTerms.Collector())
+        try self.init(root, path: "", fields: ["name"] + fields)
         _ = try within("name") { () throws(DefinitionError) in try Self.name(name) }
         guard try text("name") ?? name == name else {
             throw error("name", "differs from the name in the request, \(name)", "remove it")
@@ -37,11 +36,8 @@ struct DefinitionReader {
     }
 
     /// With nil for `fields`, members may have any name.
-    private init(
-        _ value: FieldValue, path: String, fields: [String]?, _ collector: DefinitionTerms.Collector
-    ) throws(DefinitionError) {
+    private init(_ value: FieldValue, path: String, fields: [String]?) throws(DefinitionError) {
         self.path = path
-        self.collector = collector
         members = value.children
         guard value.kind == .object, members.count <= Self.itemsMax else {
             let content = fields?.joined(separator: ", ") ?? "up to \(Self.itemsMax) members"
@@ -61,7 +57,6 @@ struct DefinitionReader {
                 : DefinitionError.suggest(fields, for: name)
             throw error(name, "is not a known field", remedy)
         }
-        if let fields { collector.record(field(""), known: fields, given: names) }
     }
 
     /// Sinks and sources are named like tenants.
@@ -75,8 +70,6 @@ struct DefinitionReader {
     }
 
     var names: [String] { members.map(\.name) }
-    /// What has been read so far, in the whole definition.
-    var terms: DefinitionTerms { collector.terms }
     var json: [UInt8] { Array(JSONText.object(members.map { ($0.name, $0.value.compact) }).utf8) }
 
     subscript(name: String) -> FieldValue? {
@@ -111,7 +104,7 @@ struct DefinitionReader {
     /// An absent object reads as an empty one.
     func object(_ name: String, _ fields: [String]?) throws(DefinitionError) -> DefinitionReader {
         let value = self[name] ?? FieldValue(.object, Array("{}".utf8))
-        return try DefinitionReader(value, path: field(name), fields: fields, collector)
+        return try DefinitionReader(value, path: field(name), fields: fields)
     }
 
     /// A list of objects, which is empty if it is absent.
@@ -122,7 +115,7 @@ struct DefinitionReader {
         }
         return try list.children.enumerated().map { index, item throws(DefinitionError) in
             try DefinitionReader(
-                item.value, path: "\(field(name))[\(index)]", fields: fields, collector)
+                item.value, path: "\(field(name))[\(index)]", fields: fields)
         }
     }
 
@@ -196,16 +189,9 @@ struct DefinitionReader {
     }
 
     func choice(_ name: String, _ choices: [String]) throws(DefinitionError) -> String? {
-        let chosen = try converted(name, "one of: " + choices.joined(separator: ", ")) { text in
+        try converted(name, "one of: " + choices.joined(separator: ", ")) { text in
             choices.first { $0.lowercased() == text.lowercased() }
         }
-        record(form: chosen, of: name, among: choices)
-        return chosen
-    }
-
-    /// Adds the forms that a field's value can have to the `terms`.
-    func record(form: String?, of name: String, among forms: [String]) {
-        collector.record(field(name) + "=", known: forms, given: form.map { [$0] } ?? [])
     }
 
     func file(_ name: String) throws(DefinitionError) -> SecretFolder.File? {

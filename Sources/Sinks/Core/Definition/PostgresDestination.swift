@@ -19,12 +19,7 @@ package struct PostgresDestination: Sendable {
                 "statement", "progressTable", "timeout", "forEach",
             ])
         let example = "db.example.org:5432"
-        guard let given = reader["address"] else {
-            throw reader.missing("address", example: example)
-        }
         addresses = Array(try reader.list("address", example: example, Self.servers).joined())
-        let isList = given.kind == .array || addresses.count > 1
-        reader.record(form: isList ? "list" : nil, of: "address", among: ["list"])
         database = try reader.required("database", example: "iot", SQLStatement.name)
         user = try reader.required("user", example: "apus", SQLStatement.name)
         password = try reader.file("passwordFile")

@@ -80,7 +80,6 @@ package struct SinkDefinition: Sendable {
     package private(set) var destination: SinkDestination
     /// The definition as it was written, without white space.
     package let json: [UInt8]
-    package let terms: DefinitionTerms
 
     package init(name: String, json: [UInt8]) throws(DefinitionError) {
         let fields = [
@@ -117,7 +116,6 @@ package struct SinkDefinition: Sendable {
             messages: try limits.number("messages", in: 1...10_000) ?? standard.messages,
             bytes: try limits.size("bytes", in: 1...(16 << 20)) ?? standard.bytes,
             delay: try limits.duration("delay", in: .zero ... .seconds(60)) ?? standard.delay)
-        terms = reader.terms
         guard partitions == 1 || !isTwoWay else {
             throw reader.error(
                 "partitions", "must be 1, because a two-way bridge has one connection", "remove it")

@@ -40,7 +40,6 @@ package struct SourceDefinition: Sendable {
     package let origin: Origin
     /// The definition as it was written, without white space.
     package let json: [UInt8]
-    package let terms: DefinitionTerms
 
     package init(name: String, json: [UInt8]) throws(DefinitionError) {
         let reader = try DefinitionReader(
@@ -65,7 +64,6 @@ package struct SourceDefinition: Sendable {
             }
             origin = .mqtt(try RemoteBroker(mqtt), try BridgedTopics(topics, .inbound, mqtt))
         }
-        terms = reader.terms
     }
 
     /// Whether the source reads what an MQTT sink writes, and publishes it where the sink reads.

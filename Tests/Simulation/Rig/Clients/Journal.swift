@@ -47,8 +47,6 @@ struct Journal: Sendable {
     var denied: Set<String> = []
     /// Queues are short enough to fill up, so the broker may refuse a publish with 0x97.
     var allowsFullQueues = false
-    /// The step in which every worker first had `ClusterVersion.budgets`.
-    var upgradedAt = Int.max
     /// No member of a group leaves, so no message is redelivered to another one.
     var checksOrderOfMembers = false
     /// Payloads that their publishers sent again after a reconnect.
@@ -146,9 +144,6 @@ struct Journal: Sendable {
 
     mutating func recordMove(_ step: Int) { moves.append(step) }
 
-    /// Whether a message was sent in a version in which QoS 2 may reach an ordered group twice.
-    func precedesUpgrade(_ payload: String) -> Bool { sent[payload]?.step ?? .max < upgradedAt }
-
     /// Whether a QoS 2 message may be delivered again to members of an ordered group. That is
     /// allowed if the node that was forwarding it crashed or lost leadership, because the next
     /// leader may choose another member. A message that was sent to a partitioned node also arrives
@@ -224,11 +219,7 @@ struct Journal: Sendable {
                 connection: actor.isStored ? 0 : message.connection,
                 publisherConnection: original.qos == .atMostOnce ? original.connection : 0)
             let isFirst = seen[orderingKey, default: []].insert(serial).inserted
-            let isExcused =
-                message.qos == .atLeastOnce
-                || message.qos == .exactlyOnce && actor.isOrderedMember
-                    && precedesUpgrade(message.payload)
-                    && mayComeAgain(message.payload, at: step)
+            let isExcused = message.qos == .atLeastOnce
             if !isFirst, !isExcused, !isRepeatedAfterRestore(message.payload) {
                 fail("\(actor.client.clientID) received \(message.payload) twice")
             }

@@ -69,8 +69,6 @@ final class SimulatedActor {
         }
     }
 
-    var isOrderedMember: Bool { filter.hasPrefix("$oshare/") }
-
     var filter: String {
         switch kind {
         case .publisher: ""

@@ -24,8 +24,6 @@ final class ReasonChecker {
     /// The drops that have been judged, and when.
     private var judged = EventTotals()
     private var judgedAt = 0
-    /// `Rig.leaderChanges`, and when it was first seen with this value.
-    private var lastMove = (count: UInt64(0), time: 0)
 
     init(_ world: World) {
         self.world = world
@@ -115,8 +113,6 @@ final class ReasonChecker {
 
     /// Judges the drops since the last call.
     func checkDrops() {
-        let moves = world.rig.leaderChanges
-        if moves != lastMove.count { lastMove = (moves, world.now) }
         var totals = EventTotals()
         for one in world.totals { totals.merge(one) }
         let (before, since) = (
@@ -163,12 +159,8 @@ final class ReasonChecker {
         case .slowConsumer: return workload == .sessions
         case .groupUnavailable:
             return workload.endsSessions
-                || workload == .groups && scenario.groupMayEnd && isDisturbed
         case .willSuppressed: return isDisturbed && world.rig.tenantsWithWills.contains(tenant)
-        case .storeError:
-            // Before `ClusterVersion.isolation`, QoS 0 does not wait for a range's next leader.
-            let dropsAtMoves = scenario[.version] < ClusterVersion.isolation.rawValue
-            return isDisturbed || dropsAtMoves && time < lastMove.time + World.spreadTime
+        case .storeError: return isDisturbed
         case .diskFull: return follows(.fullDisk)
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)
         case .noPubPermission: return workload == .fleet && follows(.denyTopic)

@@ -18,7 +18,7 @@ extension RigOptions {
         }
         var release = VersionRange.supported
         release.newest = ClusterVersion(rawValue: UInt8(clamping: scenario[.version]))
-        if release.newest >= release.oldest { versions = Array(repeating: release, count: nodes) }
+        versions = Array(repeating: release, count: nodes)
         hasDisk = !scenario.has(.inMemory)
         mimicsShell = hasDisk
         runsServices = true

@@ -74,7 +74,9 @@ package struct ScenarioDraw {
         if scenario.has(.frontNodes) {
             draw(.storeNodes, [0, 1, scenario[.nodes]])
         } else {
-            draw(.version, [1, 2, 3, 4, 5, 6, 7], percent: 12)
+            let supported = VersionRange.supported
+            let versions = Int(supported.oldest.rawValue)...Int(supported.newest.rawValue)
+            draw(.version, Array(versions), percent: 12)
         }
         draw(.loadMilliseconds, [3_000, 6_000, 10_000])
         draw(.lingerMilliseconds, [12_000], percent: 5)
@@ -82,32 +84,14 @@ package struct ScenarioDraw {
         draw(.verification, [1], percent: 20)
         draw(.lateThreadPercent, [5, 20], percent: 40)
         drawLimits()
-        let usable = (WorkloadKind.allCases + [.sessions, .sessions, .fleet, .sinks]).filter {
-            $0.isGeneral && $0.version.rawValue <= scenario[.version]
-        }
+        let usable = (WorkloadKind.allCases + [.sessions, .sessions, .fleet, .sinks]).filter(
+            \.isGeneral)
         drawWorkloads(1 + random.below(3), of: usable)
-        if scenario[.version] < ClusterVersion.definitions.rawValue {
-            scenario[.outageMaxAgeSeconds] = 0
-        }
-        // Replicas of 0.7.0 end a group whoever has disconnected its members.
-        if scenario[.version] < ClusterVersion.retention.rawValue, scenario.has(.ackTimeoutSeconds)
-        {
-            scenario[.groupEndsWithMembers] = 0
-        }
         drawActions()
-        defer { limitStreamsToVersion() }
         // Without faults of nodes, nothing excuses a refusal or a disconnect.
         guard random.chance(percent: 88) else { return }
         drawFaults(2 + random.below(scenario[.loadMilliseconds] / 700))
         drawOperation()
-    }
-
-    /// Replicas store what these promises need only from `ClusterVersion.retention` on.
-    private mutating func limitStreamsToVersion() {
-        guard scenario[.version] < ClusterVersion.retention.rawValue else { return }
-        if scenario.has(.dropsOldest), scenario.has(.queueLength) { scenario[.readersGetNews] = 0 }
-        if scenario.has(.clockJump) { scenario[.keepSeconds] = 0 }
-        scenario.faults.removeAll { $0.kind == .addSinkStream || $0.kind == .removeSinkStream }
     }
 
     private mutating func drawInMemory() {
@@ -232,9 +216,7 @@ package struct ScenarioDraw {
         draw(.fanOutSlice, [1], percent: 40)
         draw(.storedSlice, [2], percent: 30)
         draw(.matchVisits, [3], percent: 30)
-        if scenario[.version] >= ClusterVersion.definitions.rawValue {
-            draw(.tinyDeduplication, [1], percent: 30)
-        }
+        draw(.tinyDeduplication, [1], percent: 30)
     }
 
     private mutating func drawWorkloads(_ count: Int, of kinds: [WorkloadKind]) {
@@ -253,9 +235,6 @@ package struct ScenarioDraw {
     private mutating func drawActions() {
         for kind in Fault.Kind.allCases
         where !kind.strikesNodes && kind.workload.map(scenario.workloads.contains) != false {
-            if kind == .denyCleanMembers, scenario[.version] < ClusterVersion.budgets.rawValue {
-                continue
-            }
             if random.chance(percent: kind.workload == nil ? 20 : 40) { add(kind) }
         }
     }

@@ -23,16 +23,14 @@ final class OrderWorkload: Workload {
     private var publishers: [(steady: SteadyClient, qos: QoS)] = []
     private var subscribers: [SteadyClient] = []
     /// Nil in a version that takes a reused packet ID for a repeat.
-    private let forgetful: ForgetfulPublisher?
+    private let forgetful: ForgetfulPublisher
     private var due = Instant.zero
     private var qos0Due = Instant.zero
 
     init(_ world: World) {
         self.world = world
         rig = world.rig
-        forgetful =
-            world.scenario[.version] < ClusterVersion.fingerprints.rawValue
-            ? nil : ForgetfulPublisher(world, in: tenant, topic: "order/restarts")
+        forgetful = ForgetfulPublisher(world, in: tenant, topic: "order/restarts")
         let kinds: [(ProtocolVersion, QoS)] = [
             (.v5, .exactlyOnce), (.v311, .atLeastOnce), (.v311, .exactlyOnce), (.v5, .atLeastOnce),
         ]
@@ -59,12 +57,12 @@ final class OrderWorkload: Workload {
     var isSettled: Bool { isConnected && senders.allSatisfy(\.isSettled) }
 
     private var senders: [SimulatedActor] {
-        publishers.map(\.steady.actor) + (forgetful.map { [$0.actor] } ?? [])
+        publishers.map(\.steady.actor) + [forgetful.actor]
     }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         for subscriber in subscribers { subscriber.act(&random, &journal) }
-        forgetful?.act(&random, &journal)
+        forgetful.act(&random, &journal)
         let isDue = world.isLoaded && rig.now >= due
         if isDue { due = rig.now + Self.interval }
         for (steady, qos) in publishers {

@@ -41,17 +41,6 @@ enum WorkloadKind: String, CaseIterable {
         hasDeadlines || [.sessions, .presence, .streams, .definitions, .handovers].contains(self)
     }
 
-    /// The first cluster version that has its features and promises.
-    var version: ClusterVersion {
-        switch self {
-        case .quiet, .sessions, .wills, .resubscribers, .expiry, .fresh, .users: .legacy
-        case .order, .presence, .delayed, .sinks, .sources: .budgets
-        case .streams, .groups, .definitions: .definitions
-        case .flood, .fleet, .outages, .machines, .comparison: .retention
-        case .meters, .handovers: .backlogs
-        }
-    }
-
     /// The settings that a draw varies for it, and how often.
     var choices: [(setting: Setting, values: [Int], percent: Int)] {
         switch self {

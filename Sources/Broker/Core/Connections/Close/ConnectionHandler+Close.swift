@@ -232,8 +232,7 @@ extension ConnectionHandler {
             session: name, ownerEpoch: session.pointee.ownerEpoch,
             reason: detachReason(session), expirySeconds: session.pointee.cold?.expiryOverride,
             sentThrough: stored?.sentThrough ?? 0)
-        command.isClosedByStop =
-            isClosedByDrain(session) && sendBuffer.versions.active.outlastsStops
+        command.isClosedByStop = isClosedByDrain(session)
         // The next CONNACK must not report a session that the client has never had.
         if session.pointee.phase == .subscribing,
             session.pointee.cold?.handshake.pending?.attachment?.isSessionPresent == false
@@ -248,7 +247,6 @@ extension ConnectionHandler {
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
         if command.reason == .connectionLost,
-            sendBuffer.versions.active.ordersRetainedWills,
             let will = services.sessions.wills[session]?.pointee, will.retain
         {
             // A delay that the client has asked for does not hold its will back.

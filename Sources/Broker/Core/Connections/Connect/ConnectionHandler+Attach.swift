@@ -27,14 +27,12 @@ extension ConnectionHandler {
             sentThrough: sentThrough,
             will: services.sessions.wills.stored(
                 of: session, tenant: name.tenant, at: services.messageTime))
-        if sendBuffer.versions.active.tracksCleanSessions {
-            command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
-            if var will = command.will {
-                MessageEnvelope.wrap(
-                    &will.record, of: accessChecker.storedIdentity(session),
-                    on: services.address.node)
-                command.will = will
-            }
+        command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
+        if var will = command.will {
+            MessageEnvelope.wrap(
+                &will.record, of: accessChecker.identity(session),
+                on: services.address.node)
+            command.will = will
         }
         if command.expirySeconds > 0 {
             command.login = accessChecker.sessionLogin(session)

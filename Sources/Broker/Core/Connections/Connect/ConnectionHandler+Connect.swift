@@ -243,7 +243,6 @@ extension ConnectionHandler {
                 connectionToken: session.token,
                 bindsPrincipal: settings.clientIDBoundToPrincipal,
                 sparesOwner: host.isClustered
-                    && sendBuffer.versions.active.sparesLiveOwners
                     && session.pointee.cold?.handshake.isTakeover == false))
         // A takeover waits for another connection, which says nothing about the load of the range.
         let isTakeover = session.pointee.cold?.handshake.isTakeover == true

@@ -34,7 +34,6 @@ final class FlapDetector {
     private func sendFlapReport(_ session: SessionHandle, _ event: Event) {
         // A client that gives up on a node in trouble is not at fault.
         guard case .disconnect(let end) = event, !session.pointee.flags.contains(.hasAssignedID),
-            services.sendBuffer.versions.active.reportsFlapping,
             services.draining.service == .serving,
             services.nodeLoad.pressure == .none, !services.overload.isLate(at: services.now)
         else { return }

@@ -16,7 +16,6 @@ extension Deliverer {
         -> Download?
     {
         guard entry.flags.qos > 0, !Download.isCheap(block),
-            sendBuffer.versions.active.downloadsInSlices,
             block.count + services.output.unsentCount(session)
                 > session.pointee.windows.pacer.windowBytes(at: services.now),
             Message(record: entry.record, tenant: session.pointee.tenant).payload.count
@@ -167,12 +166,9 @@ extension Deliverer {
             pinnedRecords.contains(download.key)
             || nodeLoad.shares(services.limits).hasRoom(forResponse: download.size)
         let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
-        let query: InboxQuery =
-            sendBuffer.versions.active.hasSliceQueries
-            ? .slice(
-                name, sequence: download.sequence, offset: UInt32(part.lowerBound),
-                count: UInt32(part.count))
-            : .records(name, from: download.sequence, limit: 1)
+        let query = InboxQuery.slice(
+            name, sequence: download.sequence, offset: UInt32(part.lowerBound),
+            count: UInt32(part.count))
         download.isReading = true
         if !services.sendQuery(.inbox, InboxKeys.routingKey(name), .slice(download), query.encoded)
         {

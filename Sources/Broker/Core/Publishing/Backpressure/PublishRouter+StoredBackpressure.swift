@@ -22,7 +22,7 @@ extension PublishRouter {
         return InsertTerms(
             limits: services.tenants.queuePolicy(tenant).storedLimits,
             backlogBytesMax: allowance.queueBytesMax,
-            tenantLevel: allowance.level(in: sendBuffer.versions.active))
+            tenantLevel: allowance.level)
     }
 
     /// The insert terms for a published message.
@@ -31,17 +31,12 @@ extension PublishRouter {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
-        let version = sendBuffer.versions.active
-        if version.growsQueues { services.tenants.queuePolicy(tenant).allowGrowth(&terms) }
-        if progress.hasSpace == false, terms.tenantLevel == .withinLimit,
-            version.carriesStorageLevels
-        {
+        services.tenants.queuePolicy(tenant).allowGrowth(&terms)
+        if progress.hasSpace == false, terms.tenantLevel == .withinLimit {
             terms.tenantLevel = .atLimit
         }
         if progress.reserve == .granted { ignoreFreeSpace(in: &terms, tenant) }
-        terms.hasStaleRoutes =
-            !progress.waits && services.clock.readTime >= routeLease.expiresAt
-            && version.marksStaleRoutes
+        terms.hasStaleRoutes = !progress.waits && services.clock.readTime >= routeLease.expiresAt
         terms.holdsWhenFull =
             FullQueueRule.holds(services.tenants.queuePolicy(tenant).whenFull, .standard)
             && progress.origin.canBeHeld(services.sessions)
@@ -56,7 +51,7 @@ extension PublishRouter {
             budget: budget, left: budget - max(nodeLoad.queuedBytes, 0))
         let allowance = services.tenants.backlogAllowance(tenant, space)
         terms.backlogBytesMax = allowance.queueBytesMax
-        terms.tenantLevel = allowance.level(in: sendBuffer.versions.active)
+        terms.tenantLevel = allowance.level
     }
 
     /// Delays a publish whose message was stored in a nearly full queue.
@@ -131,7 +126,7 @@ extension PublishRouter {
         let allowance = services.backlogAllowance(tenant.flatMap { services.tenants.slot(of: $0) })
         let query = ProgressQuery(
             session: name, backlogBytesMax: allowance.queueBytesMax,
-            tenantLevel: allowance.level(in: sendBuffer.versions.active), timeout: timeout)
+            tenantLevel: allowance.level, timeout: timeout)
         return services.sendQuery(
             .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
     }

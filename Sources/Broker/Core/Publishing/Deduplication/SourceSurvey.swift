@@ -42,8 +42,7 @@ final class SourceSurvey {
         served = waiting
         waiting = Requests()
         pending = PendingSources()
-        // Older nodes do not know the query, so only the grace period protects the marks then.
-        advance(to: services.sendBuffer.versions.active.keepsMarksUntilDone ? 0 : nil)
+        advance(to: 0)
     }
 
     private func advance(to bucket: UInt16?) {

@@ -32,7 +32,7 @@ struct DelayedTopic {
     /// `message` has the topic behind the prefix. `client` is nil for the API.
     func command(
         for message: inout Message, of client: ClientIdentity?, on node: NodeID,
-        version: ClusterVersion, isClustered: Bool
+        isClustered: Bool
     ) -> DelayCommand {
         var envelope = Array(message.record().bytes)
         if let client { MessageEnvelope.wrap(&envelope, of: client, on: node) }
@@ -40,13 +40,13 @@ struct DelayedTopic {
         let date = WallTime(milliseconds: seconds * 1_000 + RangeHost.dateErrorMax)
         let rangeTime = date.shifted(byMilliseconds: -message.wallOffset)
         // A date that has passed is due at once, in the order of its arrival.
-        if isDate, version.delaysUntilDates, rangeTime > message.publishedAt {
+        if isDate, rangeTime > message.publishedAt {
             return DelayCommand(
                 tenant: Array(message.tenantName), topic: topic, date: date, envelope: envelope)
         }
         var delay = isDate ? 0 : seconds * 1_000
         // The message must not be early, even if an election has just set the cluster time back.
-        if delay > 0, isClustered, version.padsDelays { delay += RangeClock.gain(within: delay) }
+        if delay > 0, isClustered { delay += RangeClock.gain(within: delay) }
         return DelayCommand(
             tenant: Array(message.tenantName), topic: topic,
             dueAt: isDate ? rangeTime : message.publishedAt.shifted(byMilliseconds: Int64(delay)),
@@ -59,7 +59,6 @@ extension EventCause {
         "write $delayed/SECONDS/TOPIC, with at most \(DelayedTopic.secondsMax) "
             + "seconds or a Unix time"
     )
-    static let delayNotFinalized = EventCause("delayed messages need `apus ctl cluster finalize`")
     static let delayedShardFull = EventCause(
         "\(DelayedShards.messagesMax) delayed messages wait in this topic's shard; "
             + "see `apus ctl delayed`"

@@ -45,9 +45,9 @@ extension PublishRouter {
                     user: session.pointee.principal
                 ) {
                     let command = delayed.command(
-                        for: &$0, of: accessChecker.storedIdentity(session),
+                        for: &$0, of: accessChecker.identity(session),
                         on: services.address.node,
-                        version: sendBuffer.versions.active, isClustered: host.isClustered)
+                        isClustered: host.isClustered)
                     guard admitsDelayed(command, tenant, origin) else { return }
                     guard case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
                         session.pointee.windows.isStored
@@ -65,9 +65,7 @@ extension PublishRouter {
     func admitsDelayed(_ command: DelayCommand, _ tenant: TenantSlot, _ origin: PublishOrigin)
         -> Bool
     {
-        if !sendBuffer.versions.active.hasDelayedMessages {
-            dropDelayed(command.envelope, tenant, .storeError, .delayNotFinalized)
-        } else if nodeLoad.isDiskFull {
+        if nodeLoad.isDiskFull {
             dropDelayed(command.envelope, tenant, .diskFull, DropReason.diskFull.cause)
         } else if !services.mayGrow(tenant) {
             dropDelayed(command.envelope, tenant, .memoryPressure, .memoryShare)

@@ -86,7 +86,7 @@ extension PublishRouter {
     ) {
         task.holdsLane =
             isTracked && plan.groups.count > 1
-            && plan.groupsMayShareMember(in: sendBuffer.versions.active)
+            && plan.groupsMayShareMember()
         if isQueued { task.holdsLane = true }
         if !task.holdsLane { outboxFannedOut(task) }
     }
@@ -203,12 +203,7 @@ extension PublishRouter {
         to address: WorkerAddress, _ progress: inout FanOutProgress
     ) {
         var flags: DeliveryFlags = source == nil ? [] : .hasSource
-        if message.series != 0,
-            address.node == self.services.address.node
-                || sendBuffer.versions.active.carriesSeries
-        {
-            flags.insert(.hasSeries)
-        }
+        if message.series != 0 { flags.insert(.hasSeries) }
         sendDelivery(tokens, to: address, flags: flags, count: 1, &progress) {
             source?.encode(into: &$0)
             if flags.contains(.hasSeries) { $0.append(bigEndian: message.series) }
@@ -464,7 +459,7 @@ struct DeliveryFlags: OptionSet {
     static let batch = DeliveryFlags(rawValue: 4)
     /// An `OutboxSource` precedes the record.
     static let hasSource = DeliveryFlags(rawValue: 8)
-    /// A `PublishSeries` u16 precedes the record; between nodes from `ClusterVersion.retention` on.
+    /// A `PublishSeries` u16 precedes the record.
     static let hasSeries = DeliveryFlags(rawValue: 16)
 }
 

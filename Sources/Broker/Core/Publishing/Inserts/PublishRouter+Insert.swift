@@ -127,33 +127,21 @@ extension PublishRouter {
     /// Sends a QoS 0 message to the range's leader, bypassing the log. The leader pushes it if the
     /// session is online and drops it otherwise.
     private func pushUnlogged(_ batch: InsertBatches.Batch, _ message: borrowing Message) {
-        let stream =
-            !sendBuffer.versions.active.streamsUnloggedMessages
-            ? nil
-            : InboxKeys.withRoutingKey(batch.bucket) {
-                client.stream(at: $0, sendBuffer, now: services.now)
-            }
-        var leader = stream?.destination
-        if stream == nil {
-            leader = InboxKeys.withRoutingKey(batch.bucket) {
-                client.leader(.inbox, key: $0)
-            }
+        let stream = InboxKeys.withRoutingKey(batch.bucket) {
+            client.stream(at: $0, sendBuffer, now: services.now)
         }
+        guard let stream else {
+            return dropBeforeReceivers(.storeError, message, batch.receivers.count)
+        }
+        let leader = stream.destination
         let tenant = message.tenant.index
         if let leader, services.isCrowded(leader) {
             return dropBeforeReceivers(.mailboxFull, message, batch.receivers.count)
         }
         let isSent = InboxKeys.withRoutingKey(batch.bucket) { key in
-            if let stream {
-                return client.unlogged.send(
-                    batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer,
-                    now: services.now)
-            }
-            return client.send(
-                .inboxUnlogged, .inbox, key: key, sendBuffer: sendBuffer
-            ) {
-                $0.append(batch.encoder.bytes)
-            }
+            client.unlogged.send(
+                batch.encoder.bytes, key: key, on: stream, tenant: tenant, sendBuffer,
+                now: services.now)
         }
         if !isSent { dropBeforeReceivers(.storeError, message, batch.receivers.count) }
         guard let leader else { return }

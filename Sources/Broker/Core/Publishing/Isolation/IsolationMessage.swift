@@ -24,16 +24,10 @@ enum IsolationMessage: Equatable, WireMessage {
     /// To the first worker of each node, and from it to the node's other workers.
     case balance(TenantName, subscriber: UInt64, DelayBudgets.Balance)
 
-    /// Sends nothing to another node while that could run a release that does not know the message.
-    func send(from own: WorkerAddress, to other: WorkerAddress, _ sendBuffer: SendBuffer) {
-        guard other.node == own.node || sendBuffer.versions.active.exchangesIsolation else {
-            return
-        }
-        let isCurrent =
-            other.node == own.node || sendBuffer.versions.active.probesForAcknowledgement
+    func send(to other: WorkerAddress, _ sendBuffer: SendBuffer) {
         sendBuffer.send(.isolation, to: other) {
             encode(into: &$0)
-            if isCurrent, case .probe(_, _, let sample) = self, sample.needsAcknowledgement {
+            if case .probe(_, _, let sample) = self, sample.needsAcknowledgement {
                 $0.append(UInt8(1))
             }
         }

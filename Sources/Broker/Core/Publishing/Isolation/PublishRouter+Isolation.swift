@@ -40,7 +40,7 @@ extension PublishRouter {
         case .sessions(let worker, let tokens, let sample):
             guard !services.cluster.isLost(worker.node) else { return }
             IsolationMessage.probe(plan: entry.id, tokens: tokens, sample)
-                .send(from: services.address, to: worker, sendBuffer)
+                .send(to: worker, sendBuffer)
         case .queue(let clientID, let place):
             let name = SessionName(
                 tenant: services.tenants.name(of: entry.tenant), clientID: clientID)
@@ -67,7 +67,7 @@ extension PublishRouter {
         for (worker, tokens) in entry.suspects(own: services.address, names)
         where !services.cluster.isLost(worker.node) {
             IsolationMessage.charge(tokens: tokens, hasBudget: true)
-                .send(from: services.address, to: worker, sendBuffer)
+                .send(to: worker, sendBuffer)
         }
         entry.keepQueues { storedBackpressure[$0] != nil }
         for queue in entry.queues.compactMap({ storedBackpressure[$0] })
@@ -119,7 +119,7 @@ extension PublishRouter {
                 + host.nodeRegistry.alive.filter({ $0 != services.address.node })
             {
                 let worker = WorkerAddress(node: node, worker: WorkerIndex(0))
-                message.send(from: services.address, to: worker, sendBuffer)
+                message.send(to: worker, sendBuffer)
             }
             return balance
         }
@@ -185,9 +185,7 @@ extension PublishRouter {
                 return send(probe, for: entry)
             }
             // Only the session's worker knows whether the rules discard what its queue receives.
-            guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner,
-                owner.node == services.address.node
-                    || sendBuffer.versions.active.exchangesIsolation
+            guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner
             else { return recordWitness(id, at: place) }
             let key = SubscriberKey(entry.tenant, clientID: session.clientID)
             let topics = entry.topics(at: place, now: services.now)
@@ -197,7 +195,7 @@ extension PublishRouter {
                 plan: id, place: UInt32(clamping: place.position),
                 services.tenants[entry.tenant].pointee.name,
                 subscriber: key.hash, topics: topics
-            ).send(from: services.address, to: owner, sendBuffer)
+            ).send(to: owner, sendBuffer)
         case .user(let key, let missed):
             let user = result.flatMap { SessionSummary.decode($0) }?.principal
             let isEssential = user.map {
@@ -225,13 +223,13 @@ extension PublishRouter {
                     tokens, sample, services.filters, services.sessions, now: services.now)
             else { return }
             IsolationMessage.keepsUp(plan: plan, place: nil)
-                .send(from: services.address, to: sender, sendBuffer)
+                .send(to: sender, sendBuffer)
         case .confirm(let plan, let place, let name, let subscriber, let topics):
             guard let tenant = services.tenants.slot(of: name) else { return }
             let key = SubscriberKey(tenant: tenant, hash: subscriber)
             guard !services.isolation.isDenied(topics, to: key, now: services.now) else { return }
             IsolationMessage.keepsUp(plan: plan, place: place)
-                .send(from: services.address, to: sender, sendBuffer)
+                .send(to: sender, sendBuffer)
         case .keepsUp(let plan, let position):
             let place = position.map { DelayedPlan.Place(position: Int($0)) }
             recordWitness(plan, at: place)
@@ -245,7 +243,7 @@ extension PublishRouter {
             for number in 1..<max(host.workers, 1) {
                 let worker = WorkerAddress(
                     node: services.address.node, worker: WorkerIndex(UInt16(number)))
-                message.send(from: services.address, to: worker, sendBuffer)
+                message.send(to: worker, sendBuffer)
             }
         }
     }

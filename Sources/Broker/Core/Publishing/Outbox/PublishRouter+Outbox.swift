@@ -98,12 +98,10 @@ extension PublishRouter {
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)
             if let will {
-                if sendBuffer.versions.active.storesWillContext {
-                    // The stored will has the time of its CONNECT.
-                    let end = wills.endTime(
-                        on: will.node, ready.willCause, host, now: services.messageTime)
-                    task.connectionEndedAt = max(end, message.publishedAt)
-                }
+                // The stored will has the time of its CONNECT.
+                let end = wills.endTime(
+                    on: will.node, ready.willCause, host, now: services.messageTime)
+                task.connectionEndedAt = max(end, message.publishedAt)
                 message.publishedAt = services.messageTime
                 message.wallOffset = services.clock.wallOffset
                 guard admitWill(message, will, of: ready.publisher.clientID) else {
@@ -208,8 +206,7 @@ extension PublishRouter {
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
             ], isQueueFull: task.isQueueFull,
-            origin: sendBuffer.versions.active.namesOutboxOrigins
-                ? task.source.origin : nil)
+            origin: task.source.origin)
         let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }

@@ -24,8 +24,7 @@ extension PublishRouter {
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
                     packetID: packet.packetID, record: record,
-                    fingerprint: sendBuffer.versions.active.hasFingerprints
-                        ? fingerprint : .unknown)
+                    fingerprint: fingerprint)
             ], options: options)
         let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)

@@ -35,8 +35,7 @@ extension PublishRouter {
                 publisherHash: message.publisherHash, endedAt: endedAt,
                 dispatchedAt: message.publishedAt)
         } else if host.isClustered, source == nil, let reading = services.input.reading,
-            services.sessions.wills.isRetained(on: topic, by: services.sessions[reading]),
-            sendBuffer.versions.active.ordersRetainedWills
+            services.sessions.wills.isRetained(on: topic, by: services.sessions[reading])
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
         }

@@ -9,9 +9,7 @@ extension PublishRouter {
     var isLeaseSuspended: Bool { routeLease.isSuspended }
     var isLeaseReviewDue: Bool { routeLease.isReviewDue }
 
-    var awaitsRepair: Bool {
-        routeLease.gate.isClosed(client.map, host.nodeRegistry)
-    }
+    var awaitsRepair: Bool { RepairGate.isClosed(client.map, host.nodeRegistry) }
 
     /// The review takes place at the end of the mail.
     func requestLeaseReview() { routeLease.requestReview() }

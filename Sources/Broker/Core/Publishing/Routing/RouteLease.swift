@@ -16,7 +16,6 @@ struct RouteLease {
     private var validUntil: Instant
     /// Whether the `RepairGate` is closed. No route counts as complete then.
     private(set) var isSuspended = false
-    private(set) var gate = RepairGate()
     /// From this time on, a publish must not use the route cache without a check. It is
     /// `expiresAt`, or the end of the cache leases if that is earlier.
     private(set) var checkAt: Instant
@@ -89,9 +88,7 @@ struct RouteLease {
 
     /// Returns whether `isSuspended` has changed. In a cluster, `review` must then follow.
     mutating func reviewRepair(_ map: RangeMap, _ host: RangeHost) -> Bool {
-        let registry = host.nodeRegistry
-        if host.isKnown { gate.review(map, registry) }
-        guard isSuspended != gate.isClosed(map, registry) else { return false }
+        guard isSuspended != RepairGate.isClosed(map, host.nodeRegistry) else { return false }
         isSuspended.toggle()
         // Every waiting publish is looked at again.
         mapChanges = .max

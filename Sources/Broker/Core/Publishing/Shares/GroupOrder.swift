@@ -149,7 +149,6 @@ struct RemoteMember: Hashable {
 enum MemberRoom: UInt8 {
     case exhausted = 0
     case available = 1
-    /// These two go to another node only from `ClusterVersion.isolation` on.
     case backlogBegan = 2
     case backlogEnded = 3
 }
@@ -172,14 +171,12 @@ extension RoutePlan {
     /// Whether one client may be a member of several of the plan's groups. A route names only the
     /// worker of a clean member, so its token tells whether it has joined another group before.
     @inline(never)
-    func groupsMayShareMember(in version: ClusterVersion) -> Bool {
+    func groupsMayShareMember() -> Bool {
         var clients: Set<UInt64> = []
         return members.contains { member in
             member.isStored
                 ? !clients.insert(BucketHash.hash(string(member.clientID))).inserted
-                : !version.marksMembersOfSeveralGroups
-                    || FilterToken(member.token).hasOtherGroups
-                        && hasOtherGroup(onWorkerOf: member)
+                : FilterToken(member.token).hasOtherGroups && hasOtherGroup(onWorkerOf: member)
         }
     }
 

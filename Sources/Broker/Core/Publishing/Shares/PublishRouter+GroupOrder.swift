@@ -39,8 +39,6 @@ extension PublishRouter {
         guard let share = session.pointee.cold?.share else { return }
         let notified = RemoteMember(address: sender, token: token.rawValue)
         if isDelivered, share.backlog.exists(session, now: services.now),
-            sender.node == services.address.node
-                || sendBuffer.versions.active.announcesMemberBacklogs,
             share.backlog.announce(to: notified)
         {
             announce(.backlogBegan, to: [notified])

@@ -49,9 +49,7 @@ extension PublishRouter {
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
         // Without a tag, an ordered group would spread one publisher's messages over its members.
-        let isOrdered =
-            InboxKeys.isOrderedGroup(task.group.clientID)
-            && sendBuffer.versions.active.tagsOrderedMembers
+        let isOrdered = InboxKeys.isOrderedGroup(task.group.clientID)
         let tag = isOrdered ? MemberTag(keyHash: message.publisherHash) : .none
         storeForGroup(&message, task.group.clientID, origin, &progress, tag: tag)
         return progress.tracker != nil

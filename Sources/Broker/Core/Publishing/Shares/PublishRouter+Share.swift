@@ -41,7 +41,7 @@ extension PublishRouter {
             case .unordered: directMember(message, plan, index, progress)
             }
         guard let member else { return storeForGroup(&message, plan, group, &progress) }
-        if origin.mayRepeat(message.qos), sendBuffer.versions.active.tagsOrderedMembers {
+        if origin.mayRepeat(message.qos) {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
         } else if member.isStored {
@@ -247,9 +247,7 @@ extension PublishRouter {
                 record: message.record())
         let options = SubscriptionOptions(rawValue: member.options)
         var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
-        if sendBuffer.versions.active.returnsDeniedMessages {
-            identifiers.append(OrderedGroupMark.of(name))
-        }
+        identifiers.append(OrderedGroupMark.of(name))
         let receiver = StoredReceiver(
             clientID: plan.string(member.clientID), incarnation: member.incarnation,
             maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,

@@ -28,14 +28,6 @@ package struct WakeUpOptions: Sendable {
 ///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
-    /// The other nodes of the cluster.
-    package enum Peers {
-        case none
-        /// They exchange `GatheringNotice`s.
-        case informed
-        /// They may run an older release, which cannot report its clients.
-        case uninformed
-    }
 
     /// A message waits half of the interval on average, and then for its write.
     package static var automaticInterval: Duration { .milliseconds(2) }
@@ -141,7 +133,7 @@ package struct WakeUpPolicy {
     /// `isCarried` says whether this worker shares its wake-ups with all others.
     @discardableResult
     package mutating func review(
-        at now: Instant, _ load: NodeLoad, peers: Peers = .none, isCarried: Bool = false
+        at now: Instant, _ load: NodeLoad, hasPeers: Bool = false, isCarried: Bool = false
     ) -> GatheringNotice? {
         let shared = load.gathering
         let isAnyGathering =
@@ -155,9 +147,8 @@ package struct WakeUpPolicy {
         if hasUrgentClient { shared.extend(.lowLatency, until: now + Self.holdTime) }
         // An idle worker has no turn in which a window could end.
         let wasActive = passed < Self.window * 2
-        let mayGather =
-            options.isAutomatic && peers != .uninformed && !shared.holds(.lowLatency, at: now)
-        let gapMax = peers == .none ? Self.publishGapMax : Self.replicatedGapMax
+        let mayGather = options.isAutomatic && !shared.holds(.lowLatency, at: now)
+        let gapMax = hasPeers ? Self.replicatedGapMax : Self.publishGapMax
         if mayGather, wasActive, input.senders >= Self.crowdMin,
             input.arrivals >= passed.nanoseconds / gapMax.nanoseconds
         {
@@ -167,9 +158,9 @@ package struct WakeUpPolicy {
         isDelayed = isGathering || mayGather && shared.holds(.peerGathering, at: now)
         let isCrowd = senders.nonzeroBitCount >= Self.crowdMin && wasActive
         let automatic = Self.interval(
-            for: isCarried ? input.arrivals : UInt64(arrivals), in: passed, peers: peers)
+            for: isCarried ? input.arrivals : UInt64(arrivals), in: passed, hasPeers: hasPeers)
         current = max(isCrowd ? options.interval : .zero, isGathering ? automatic : .zero)
-        let notice = peers == .informed ? takeNotice(at: now, shared) : nil
+        let notice = hasPeers ? takeNotice(at: now, shared) : nil
         windowStart = now
         windowEnd = now + Self.window
         senders = 0
@@ -179,9 +170,10 @@ package struct WakeUpPolicy {
     }
 
     /// The time in which one thread gets enough publishes. Replicated ones cost twice as much.
-    private static func interval(for arrivals: UInt64, in span: Duration, peers: Peers) -> Duration
+    private static func interval(for arrivals: UInt64, in span: Duration, hasPeers: Bool)
+        -> Duration
     {
-        let wanted = peers == .none ? gatheredMessages : gatheredMessages * 2
+        let wanted = hasPeers ? gatheredMessages * 2 : gatheredMessages
         guard arrivals > 0 else { return automaticInterval }
         let steps =
             (UInt64(span.nanoseconds) &* wanted / arrivals + intervalStep - 1) / intervalStep

@@ -13,14 +13,9 @@ extension WorkerServices {
     func reviewWakeUps(isCarried: Bool) -> Duration {
         let hasPeers = host.isClustered && input.wakeUps.isAutomatic
         let others = hasPeers ? host.nodeRegistry.alive.filter { $0 != address.node } : []
-        let peers: WakeUpPolicy.Peers =
-            if others.isEmpty {
-                .none
-            } else {
-                sendBuffer.versions.active.sharesGathering ? .informed : .uninformed
-            }
-        if let notice = input.wakeUps.review(at: now, nodeLoad, peers: peers, isCarried: isCarried)
-        {
+        let notice = input.wakeUps.review(
+            at: now, nodeLoad, hasPeers: !others.isEmpty, isCarried: isCarried)
+        if let notice {
             for node in others { send(notice, to: node) }
         }
         return input.wakeUps.interval

@@ -20,7 +20,7 @@ struct ClusterCoordinator {
     private(set) var isRegistering = false
     /// A proposal to register this node's name is in flight.
     var isRegisteringName = false
-    /// A proposal to register this node's cluster versions is in flight.
+    /// A proposal about this node's cluster versions is in flight, or has just ended.
     var isRegisteringVersions = false
     var membership = MembershipWatch()
     var fronts = FrontMembership()

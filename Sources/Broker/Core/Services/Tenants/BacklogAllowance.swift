@@ -97,8 +97,4 @@ package struct BacklogAllowance: Equatable {
                 DropReason.queueBudget.cause.text, "limits.queuedBytes", "limits.diskReserve")
     }
 
-    /// The level that a command or query may carry in this cluster version.
-    func level(in version: ClusterVersion) -> TenantStorageLevel {
-        version.carriesStorageLevels ? level : .withinLimit
-    }
 }

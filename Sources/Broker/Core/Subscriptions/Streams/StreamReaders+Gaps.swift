@@ -29,9 +29,7 @@ extension StreamReaders {
     func planNotice(_ subscription: StreamSubscription) {
         if subscription.reader.untoldGaps.isEmpty {
             subscription.noticeAt = nil
-        } else if subscription.noticeAt == nil, subscription.filter.showsPosition,
-            !followsRelease6(subscription.tenant)
-        {
+        } else if subscription.noticeAt == nil, subscription.filter.showsPosition {
             subscription.noticeAt = services.now + Self.noticeDelay
             awaitingNotice[subscription.serial] = subscription
         }

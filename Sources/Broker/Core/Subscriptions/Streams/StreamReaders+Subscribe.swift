@@ -53,18 +53,10 @@ extension StreamReaders {
         }
     }
 
-    /// Such a tenant has positions of three parts and no notices of gaps, and its replays never
-    /// replace each other.
-    func followsRelease6(_ tenant: TenantSlot) -> Bool {
-        services.tenants[tenant].pointee.settings.followsRelease6
-    }
-
     private func replaced(by request: ReplayRequest, _ session: SessionHandle)
         -> [StreamSubscription]
     {
-        guard session.pointee.windows.isStored, !followsRelease6(session.pointee.tenant) else {
-            return []
-        }
+        guard session.pointee.windows.isStored else { return [] }
         return subscriptions(of: session.ref).filter { request.continues($0.filter) }
     }
 
@@ -121,12 +113,8 @@ extension StreamReaders {
         if !isKnown { task.entries[position].code = .implementationSpecificError }
         request.openQueries -= 1
         guard request.openQueries == 0 else { return }
-        request.cursor =
-            services.sendBuffer.versions.active.beginsStreamsAtTimes
-            ? request.bounds.cursor(beginningAt: services.messageTime) : request.bounds.cursor
-        if let session = services.find(task.session), !followsRelease6(session.pointee.tenant) {
-            request.cursor?.hasLongPositions = services.sendBuffer.versions.active.hasLongPositions
-        }
+        request.cursor = request.bounds.cursor(beginningAt: services.messageTime)
+        request.cursor?.hasLongPositions = true
         if request.cursor == nil, !task.entries[position].code.isFailure {
             task.entries[position].refuse(
                 .topicFilterInvalid, "after= names a position that the stream has not reached")

@@ -62,9 +62,7 @@ extension SubscriptionHandler {
             else { return }
             let limits = services.tenants.queuePolicy(tenant).storedLimits.forGroup
             var join = GroupJoinCommand(group: group, member: member, limits: limits)
-            join.isSole =
-                services.tenants.isExclusive(intent.subscription.filter, tenant)
-                && sendBuffer.versions.active.hasExclusiveSubscriptions
+            join.isSole = services.tenants.isExclusive(intent.subscription.filter, tenant)
             command = .groupJoin(join)
         }
         task.waiting += 1

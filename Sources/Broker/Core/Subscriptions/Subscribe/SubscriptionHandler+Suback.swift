@@ -25,9 +25,7 @@ extension SubscriptionHandler {
         // group anyway.
         if services.find(task.session) == nil { services.deferIntents(task, refused) }
         // If this node is lost before it sends the retained messages, open intents restart them.
-        let awaitsReplays =
-            task.isSubscribe && refused.isEmpty
-            && sendBuffer.versions.active.keepsReplaysOfLostNodes
+        let awaitsReplays = task.isSubscribe && refused.isEmpty
         if !awaitsReplays { replayer.completeIntents(task) }
         defer { if task.replaying == 0 { replayer.completeIntents(task) } }
         services.withSession(task.session) { session in

@@ -76,7 +76,6 @@ extension SubscriptionHandler {
         task.waiting += 1
         let tenant = session.pointee.tenant
         if session.pointee.stored?.expectsResubscribe == true,
-            sendBuffer.versions.active.checksResubscribes,
             services.sendQuery(
                 .inbox, InboxKeys.routingKey(name), .resubscribe(task, positions, tenant),
                 InboxQuery.resubscribe(command).encoded)

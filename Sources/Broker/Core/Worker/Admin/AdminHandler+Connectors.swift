@@ -7,9 +7,6 @@ import Policy
 /// Passes the requests of sinks and sources on to the ranges of their queues.
 extension AdminHandler {
     func carryOut(_ request: ConnectorRequest, _ ticket: UInt64) {
-        guard services.sendBuffer.versions.active.hasConnectors else {
-            return respond(ticket, .refused(.unavailable))
-        }
         let queue = request.queue
         let key = InboxKeys.routingKey(queue.inboxName)
         let operation = Operation.admin(AdminTask(ticket: ticket, step: .data(.connector)))

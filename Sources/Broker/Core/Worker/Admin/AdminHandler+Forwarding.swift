@@ -16,11 +16,6 @@ extension AdminHandler {
         else {
             return respond(envelope.ticket, .refused(.moved))
         }
-        if case .sendRetained? = envelope.request,
-            !services.sendBuffer.versions.active.forwardsSendRetained
-        {
-            return respond(envelope.ticket, .done)
-        }
         guard forwarded.add(envelope.ticket, to: node, now: services.now) else {
             return respond(envelope.ticket, .refused(.busy))
         }

@@ -65,7 +65,7 @@ extension AdminHandler {
         withMessage(source, tenant) {
             command = delayed.command(
                 for: &$0, of: nil, on: services.address.node,
-                version: services.sendBuffer.versions.active, isClustered: services.host.isClustered
+                isClustered: services.host.isClustered
             )
         }
         return command

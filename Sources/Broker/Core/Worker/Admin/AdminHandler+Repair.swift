@@ -29,7 +29,7 @@ extension AdminHandler {
             (!services.host.isClustered || first == services.address.node)
             && StoreKind.allCases.allSatisfy { map.tiling($0, .all) != nil }
         status.isReady = worker.isReady
-        status.canAudit = services.sendBuffer.versions.active.repairsAfterRecovery
+        status.canAudit = RepairGate.canAudit(registry)
         if status.canAudit, map.recoveryGeneration > registry.repairedGeneration {
             status.pending = map.recoveryGeneration
             // Only a restore leaves a registry without other nodes, and it has built the routes.

@@ -12,14 +12,20 @@ extension AdminHandler {
                 versions: node.isAnswering ? own.supported : known?.versions,
                 isCurrent: node.isAnswering || known?.runningVersions != nil)
         }
-        return AdminVersions(active: own.active, nodes: nodes)
+        return AdminVersions(active: activeVersion, nodes: nodes)
+    }
+
+    /// It is below the oldest supported version while older data waits for a member.
+    private var activeVersion: ClusterVersion {
+        services.host.nodeRegistry.activeVersion ?? services.sendBuffer.versions.active
     }
 
     /// Fails with `nodeNeeded` if a member is down or does not work with `version`.
     func finalize(_ version: ClusterVersion, _ ticket: UInt64) {
-        let own = services.sendBuffer.versions
-        guard version > own.active else { return respond(ticket, .done) }
-        guard own.supported.contains(version) else { return respond(ticket, .refused(.nodeNeeded)) }
+        guard version > activeVersion else { return respond(ticket, .done) }
+        guard services.sendBuffer.versions.supported.contains(version) else {
+            return respond(ticket, .refused(.nodeNeeded))
+        }
         if !worker.change(.finalize(version, by: services.address.node), .admin(ticket)) {
             respond(ticket, .refused(.busy))
         }

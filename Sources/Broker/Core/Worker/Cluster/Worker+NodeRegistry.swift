@@ -10,8 +10,6 @@ enum NodeRegistryTask {
     case zoneOrRole
     /// This node is registering its name.
     case name
-    /// This node is registering its cluster versions.
-    case versions
     /// A node is asking to join. It retries by itself if necessary.
     case guest
     /// The same for a front node.
@@ -67,16 +65,8 @@ extension Worker {
     /// The options of this node that the cluster overrides. Only the first worker reports them.
     private var configurationDifferences: [String] {
         guard address.worker == WorkerIndex(0), services.options.isClustered else { return [] }
-        let registry = host.nodeRegistry
-        let numbers = registry.differences(
+        return host.nodeRegistry.differences(
             voters: services.options.votersMax, copies: services.options.copiesMax)
-        guard services.options.role != .full, host.isKnown, registry.activeVersion != nil,
-            !registry.supportsRoles
-        else { return numbers }
-        return numbers + [
-            "cluster.role is \(services.options.role), but the cluster lists this node as full "
-                + "until the upgrade is finalized"
-        ]
     }
 
     /// Ensures that the node registry holds this node's zone and role. Runs on the first worker
@@ -215,7 +205,6 @@ extension Worker {
             if response == nil { registerOwnAddress() }
         case .zoneOrRole: if response == nil { registerOwnZoneAndRole() }
         case .name: services.cluster.isRegisteringName = false
-        case .versions: services.cluster.isRegisteringVersions = false
         case .guest: break
         case .front(let request): services.cluster.fronts.endAdmission(request)
         case .admin(let ticket):

@@ -27,10 +27,9 @@ extension Worker {
     }
 
     private func relay(_ report: RangeReport) {
-        let version = sendBuffer.versions.active
         for worker in 0..<host.workers {
             let loop = WorkerAddress(node: address.node, worker: WorkerIndex(UInt16(worker)))
-            sendBuffer.send(.rangeReport, to: loop) { report.encode(into: &$0, version: version) }
+            sendBuffer.send(.rangeReport, to: loop) { report.encode(into: &$0) }
         }
     }
 

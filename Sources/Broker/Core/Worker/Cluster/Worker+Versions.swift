@@ -1,15 +1,37 @@
 import Base
 import KV
 
-/// Registers the cluster versions that this node works with. Runs on the first worker only.
+/// Registers the cluster versions that this node works with, and raises the active version of older
+/// data to the oldest of them. Runs on the first worker only.
 extension Worker {
-    /// Called when the node registry changes, and by `reviewCluster`, which retries a failure.
+    /// Called when the node registry changes, and by `reviewCluster`.
     func registerOwnVersions() {
         guard address.worker == WorkerIndex(0), let versions = services.options.versions,
-            !services.cluster.isRegisteringVersions, !isDraining, needsToRegisterVersions
+            !services.cluster.isRegisteringVersions, !isDraining,
+            let command = neededCommand(for: versions)
         else { return }
-        let isProposed = change(.setVersions(address.node, services.epoch, versions), .versions)
-        services.cluster.isRegisteringVersions = isProposed
+        services.cluster.isRegisteringVersions = true
+        let isProposed = services.propose(.system, NodeRegistryCommand.key, command.encode) {
+            [self] _, _ in reviewVersionsLater()
+        }
+        if !isProposed { reviewVersionsLater() }
+    }
+
+    /// Retries a command that has failed, or continues with the next one.
+    private func reviewVersionsLater() {
+        services.retryLater { [self] in
+            services.cluster.isRegisteringVersions = false
+            registerOwnVersions()
+        }
+    }
+
+    private func neededCommand(for versions: VersionRange) -> NodeRegistryCommand? {
+        if needsToRegisterVersions { return .setVersions(address.node, services.epoch, versions) }
+        let registry = host.nodeRegistry
+        guard let active = registry.activeVersion, active < versions.oldest,
+            registry.obstacles(to: versions.oldest, besides: address.node).isEmpty
+        else { return nil }
+        return .finalize(versions.oldest, by: address.node)
     }
 
     /// A standalone node has no record. It registers only to choose its first version.

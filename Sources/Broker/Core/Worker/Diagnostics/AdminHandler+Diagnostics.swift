@@ -118,8 +118,7 @@ extension AdminHandler {
                 services.isolation.budgets.isolation(of: $0, now: services.now)
             },
             isEssential: names.contains(check.name.clientID, as: .client)
-                || session.map { names.contains($0.pointee.principal, as: .user) } == true,
-            version: services.sendBuffer.versions.active
+                || session.map { names.contains($0.pointee.principal, as: .user) } == true
         ).findings(session)
     }
 }

@@ -20,7 +20,6 @@ struct DeliveryForecast {
     let isolation: Duration?
     /// Whether the client is known to be an essential subscriber.
     let isEssential: Bool
-    let version: ClusterVersion
 
     /// `session` is nil if the client has no connection.
     func findings(_ session: SessionHandle?) -> [Finding] {
@@ -267,7 +266,7 @@ struct DeliveryForecast {
     private func fullQueue(_ messages: Int, _ bytes: Int, isStored: Bool) -> Finding? {
         let receiver: FullQueueRule.Receiver =
             isEssential ? .essential : isolation == nil ? .standard : .isolated
-        return FullQueueForecast(check, settings, receiver, in: version)
+        return FullQueueForecast(check, settings, receiver)
             .finding(messages: messages, bytes: bytes, isStored: isStored)
     }
 }

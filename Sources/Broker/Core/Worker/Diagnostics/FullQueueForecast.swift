@@ -8,16 +8,13 @@ package struct FullQueueForecast {
     private let check: DeliveryCheck
     private let settings: TenantSettings
     private let receiver: FullQueueRule.Receiver
-    private let version: ClusterVersion
 
     package init(
-        _ check: DeliveryCheck, _ settings: TenantSettings, _ receiver: FullQueueRule.Receiver,
-        in version: ClusterVersion
+        _ check: DeliveryCheck, _ settings: TenantSettings, _ receiver: FullQueueRule.Receiver
     ) {
         self.check = check
         self.settings = settings
         self.receiver = receiver
-        self.version = version
     }
 
     private var isOnline: Bool { check.token != nil }
@@ -84,6 +81,6 @@ package struct FullQueueForecast {
             bytes: UInt64(clamping: bytes))
         return QueueAdmission.verdict(
             size: UInt32(clamping: size), DeliveryOptions(qos: check.qos.rawValue), terms,
-            limits: limits, backlog: backlog, isConnected: isOnline, mayGrow: version.growsQueues)
+            limits: limits, backlog: backlog, isConnected: isOnline, mayGrow: true)
     }
 }

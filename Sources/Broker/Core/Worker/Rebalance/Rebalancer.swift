@@ -30,10 +30,8 @@ final class Rebalancer {
         guard services.address.worker == WorkerIndex(0) else {
             return worker.admin.respond(ticket, .refused(.malformed))
         }
-        guard !services.host.isClustered || services.sendBuffer.versions.active.rebalancesClients
-        else {
-            return worker.admin.respond(
-                ticket, .refused(services.host.isKnown ? .nodeNeeded : .starting))
+        guard !services.host.isClustered || services.host.isKnown else {
+            return worker.admin.respond(ticket, .refused(.starting))
         }
         switch request {
         case .show: break

@@ -209,9 +209,7 @@ final class FleetWorkload: Workload {
         if quotaSpan.overlaps(dropsOldest ? queued : command.step...command.acknowledgedAt) {
             return true
         }
-        // Before `ClusterVersion.retention`, what the last login may not read gets half of a queue.
-        let isHalved = login != nil && scenario[.version] < ClusterVersion.retention.rawValue
-        let length = scenario[.queueLength] / (isHalved ? 2 : 1)
+        let length = scenario[.queueLength]
         return length > 0
             && queue.mayOverflow(command.payload, length: length, dropsOldest: dropsOldest)
     }

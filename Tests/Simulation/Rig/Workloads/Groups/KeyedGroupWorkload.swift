@@ -8,8 +8,7 @@ private let tenant = WorkloadKind.groups.tenant
 /// A declared group whose members are slow, batch, stall, and come and go. Checks that:
 /// - No key is at two connected members at once, unless the node of the first has lost its epoch.
 /// - The first copies of a key are in order.
-/// - Every acknowledged message is processed or is a dead letter, unless it was queued when
-///   faults of nodes may have left the group without members, and `groupMayEnd`.
+/// - Every acknowledged message is processed or is a dead letter.
 /// - A message becomes a dead letter only after `maxDeliveries` failures, two of them alone.
 final class KeyedGroupWorkload: Workload {
     private final class Member {
@@ -21,7 +20,6 @@ final class KeyedGroupWorkload: Workload {
         var request: UInt16?
         /// Whether it has a connection whose end is not recorded yet.
         var isOpen = false
-        var membership: MemberJournal.Membership?
         var connectsAt = 0
         var acknowledgesAt = 0
 
@@ -130,14 +128,12 @@ final class KeyedGroupWorkload: Workload {
         let others = members.filter(\.client.isConnected).flatMap(\.held)
         connections.ended.append(
             .init(
-                time: world.now, membership: member.membership,
-                isTimedOut: member.client.disconnect?.reasonCode == .quotaExceeded,
+                time: world.now,
                 held: member.held.map(\.payload), heldByOthers: others.map(\.payload)))
     }
 
     private func connect(_ member: Member, _ random: inout SeededRandom) {
         member.isOpen = true
-        member.membership = nil
         member.held = []
         member.request = nil
         member.connectsAt = world.now + 250
@@ -172,16 +168,8 @@ final class KeyedGroupWorkload: Workload {
 
     private func read(_ member: Member, _ journal: inout Journal) {
         member.client.receive()
-        if member.subackCode?.isFailure == false, member.membership == nil {
-            member.membership = world.now...world.now
-        }
         for message in member.client.received[member.readCount...] {
             check(message, at: member, &journal)
-            // Only a member gets a message. The cluster may end a membership long before the
-            // client notices.
-            if let known = member.membership, let sentAt = journal.step(of: message.payload) {
-                member.membership = known.lowerBound...max(known.upperBound, sentAt)
-            }
         }
         recordEnd(of: member)
     }
@@ -222,8 +210,6 @@ final class KeyedGroupWorkload: Workload {
             journal.fail(one.text)
         }
         journal.recordAcknowledged(sender.actor)
-        let open = members.filter(\.isOpen).compactMap(\.membership?.lowerBound)
-        let gaps = world.scenario.groupMayEnd ? connections.gaps(openSince: open) : []
         // For each topic, when the message or a later one was first processed.
         var passedAt: [Substring: Int] = [:]
         for message in journal.acknowledged(record.filter).reversed() {
@@ -234,9 +220,7 @@ final class KeyedGroupWorkload: Workload {
             if letters.contains(message.payload) { checkLetter(message, before: later, &journal) }
             journal.expectDelivery(
                 own != nil || letters.contains(message.payload),
-                isExcused: gaps.contains {
-                    message.step <= $0.upperBound && $0.lowerBound < passed
-                },
+                isExcused: false,
                 "\(message.payload) is lost, sent at \(message.step)")
         }
     }
@@ -249,13 +233,5 @@ final class KeyedGroupWorkload: Workload {
             toLetter: message.payload, during: message.step...(isOvertaken ? .max : later),
             deliveriesMax: record.deliveriesMax, isDisturbed: isDisturbed)
         if let objection { journal.fail("\(message.payload) is a dead letter \(objection)") }
-    }
-}
-
-extension SimulatedScenario {
-    /// The members never leave by themselves. From `ClusterVersion.retention` on, a group waits an
-    /// hour for those that Apus has disconnected or lost.
-    var groupMayEnd: Bool {
-        has(.groupEndsWithMembers) && self[.version] < ClusterVersion.retention.rawValue
     }
 }

@@ -83,9 +83,7 @@ struct GroupJournal: Sendable {
             switch qos {
             case .atMostOnce: isExcused = false
             case .exactlyOnce:
-                isExcused =
-                    journal.precedesUpgrade(payload) && filter.hasPrefix("$oshare/") && mayComeAgain
-                    || list.count == 2 && journal.isRepeatedAfterRestore(payload)
+                isExcused = list.count == 2 && journal.isRepeatedAfterRestore(payload)
             case .atLeastOnce:
                 isExcused =
                     journal.repeated.contains(payload) || mayComeAgain

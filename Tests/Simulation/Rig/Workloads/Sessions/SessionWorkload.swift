@@ -137,11 +137,6 @@ final class SessionWorkload: Workload {
         if seen.leaderChanges != before.leaderChanges { journal.recordMove(step) }
         if seen.isSeparated, !before.isSeparated { journal.recordSeparation(step) }
         if !seen.isSeparated, before.isSeparated { journal.recordHealing(step) }
-        if journal.upgradedAt == .max,
-            rig.rigWorkers.allSatisfy({ $0.worker.sendBuffer.versions.active >= .budgets })
-        {
-            journal.upgradedAt = step
-        }
     }
 
     private func publish(
