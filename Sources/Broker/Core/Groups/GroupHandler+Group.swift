@@ -132,19 +132,19 @@ extension GroupHandler {
         }
         flushAcknowledgements(of: membership)
         if share?.oldestLease(of: membership) != nil, membership.hasKeys(services.options) {
-            return services.retryLater(.leave(membership))
+            return leaveLater(membership)
         }
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
             isForced: membership.isForcedOut)
-        let isAccepted = services.propose(
-            .inbox, membership.routingKey, .groupLeave(membership)
-        ) { InboxCommand.groupLeave(command).encode(into: &$0) }
-        if !isAccepted { services.retryLater(.leave(membership)) }
+        let isAccepted = services.propose(.groupLeave(command), about: membership.group) { [self] in
+            if $0 == nil { leaveLater(membership) }
+        }
+        if !isAccepted { leaveLater(membership) }
     }
 
-    func groupLeft(_ membership: GroupMembership, isDone: Bool) {
-        if !isDone { services.retryLater(.leave(membership)) }
+    private func leaveLater(_ membership: GroupMembership) {
+        services.retryLater { [self] in leaveWhenSettled(membership) }
     }
 
     /// Leaves all groups when the connection ends. The member's unfinished messages go to other
@@ -357,15 +357,25 @@ extension GroupHandler {
             shareState(session).add(membership)
             grantGroupCredit(membership, session)
         }
-        if hasMore { querySubscriptions(skip: skip + subscriptions.count, session) }
+        guard hasMore else { return }
+        let next = skip + subscriptions.count
+        querySubscriptions(skip: next, session) { [self] page, session in
+            restoreMemberships(page.subscriptions, skip: next, hasMore: page.hasMore, session)
+        }
     }
 
-    func querySubscriptions(skip next: Int, _ session: SessionHandle) {
-        let name = services.sessionName(session)
-        services.sendQuery(
-            .inbox, InboxKeys.routingKey(name),
-            .sessionSubscriptions(session.ref, skip: next),
-            InboxQuery.subscriptions(name, skip: UInt32(next)).encoded)
+    /// Fetches a further page of a resumed session's subscriptions. `handle` is not called if the
+    /// query fails or the connection has closed.
+    func querySubscriptions(
+        skip: Int, _ session: SessionHandle,
+        then handle: @escaping (SubscriptionsResponse, SessionHandle) -> Void
+    ) {
+        let (name, ref) = (services.sessionName(session), session.ref)
+        services.query(.subscriptions(name, skip: UInt32(skip)), about: name) {
+            [services] response in
+            guard let page = response.flatMap(SubscriptionsResponse.decode) else { return }
+            services.withSession(ref) { handle(page, $0) }
+        }
     }
 
     // MARK: Direct deliveries

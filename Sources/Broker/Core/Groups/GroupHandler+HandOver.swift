@@ -24,19 +24,17 @@ extension GroupHandler {
         }
     }
 
-    func leave(_ group: [UInt8], for step: HandOverStep) {
+    /// Removes an ended session from one of the groups of its hand-over.
+    private func leave(_ group: [UInt8], for step: HandOverStep) {
         let command = step.leaveCommand(for: group)
-        let isAccepted = services.propose(
-            .inbox, InboxKeys.routingKey(command.group), .handOverLeave(step, group: group)
-        ) { InboxCommand.groupLeave(command).encode(into: &$0) }
-        if !isAccepted { services.retryLater(.handOverLeave(step, group: group)) }
-    }
-
-    /// `result` is nil if the outcome is unknown.
-    func left(_ group: [UInt8], for step: HandOverStep, _ result: [UInt8]?) {
-        guard let result else { return services.retryLater(.handOverLeave(step, group: group)) }
-        let members = NumberResult.decode(result)?.number ?? 0
-        if members == 0 { step.recordEnd(of: group) }
-        if let completion = step.finishOne() { services.propose(completion) }
+        let retry = { [self] in services.retryLater { [self] in leave(group, for: step) } }
+        let isAccepted = services.propose(.groupLeave(command), about: command.group) {
+            [services] result in
+            guard let result else { return retry() }
+            let members = NumberResult.decode(result)?.number ?? 0
+            if members == 0 { step.recordEnd(of: group) }
+            if let completion = step.finishOne() { services.propose(completion) }
+        }
+        if !isAccepted { retry() }
     }
 }

@@ -62,8 +62,18 @@ extension GroupHandler {
     private func resendFinalCredit(_ push: GroupPushMessage) {
         let finalCredit = GroupCreditMessage(
             group: push.group, member: [], connectionToken: push.connectionToken, credit: 0)
-        if case .finalCredit(finalCredit)? = services.operations.lastRetry { return }
-        services.retryLater(.finalCredit(finalCredit))
+        if let lastFinalCredit, lastFinalCredit == (finalCredit, services.operations.retrySerial) {
+            return
+        }
+        sendLater(finalCredit)
+    }
+
+    private func sendLater(_ finalCredit: GroupCreditMessage) {
+        services.retryLater { [self] in
+            let isEarly = services.groupAcknowledgements.isClosing(finalCredit.connectionToken)
+            isEarly ? sendLater(finalCredit) : sendGroupCredit(finalCredit)
+        }
+        lastFinalCredit = (finalCredit, services.operations.retrySerial)
     }
 
     private func receiveLease(
@@ -122,14 +132,14 @@ extension GroupHandler {
         let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
-        if !isAccepted { services.retryLater(.take(lease)) }
+        if !isAccepted { services.retryLater { [self] in take(lease) } }
     }
 
     /// Handles the response to a take command, which assigns the message to this member. A nil
     /// `result` means that the inbox rejected the command, because the group no longer exists or no
     /// longer has this member.
     func taken(_ lease: GroupLease, _ result: BatchResult?, isDone: Bool) {
-        guard isDone else { return services.retryLater(.take(lease)) }
+        guard isDone else { return services.retryLater { [self] in take(lease) } }
         settle(lease, isGranted: result?.statuses.first == .ok)
     }
 
@@ -234,7 +244,9 @@ extension GroupHandler {
         inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease
-            if !router.propose(batch, task) { services.retryLater(.transfer(lease, incarnation)) }
+            if !router.propose(batch, task) {
+                services.retryLater { [self] in transfer(lease, incarnation) }
+            }
         }
     }
 
@@ -271,7 +283,7 @@ extension GroupHandler {
             // The message may already be stored. Retrying is safe, because the inbox deduplicates
             // it.
             if let incarnation = lease.membership.incarnation {
-                services.retryLater(.transfer(lease, incarnation))
+                services.retryLater { [self] in transfer(lease, incarnation) }
             }
             return
         }
@@ -288,7 +300,14 @@ extension GroupHandler {
         guard stored.refused.first === lease else { return }
         // Each attempt is written to the Raft log, so back off exponentially.
         stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
-        services.retryLater(.refusedTransfers(lease.membership.session, pause: stored.refusedPause))
+        transferRefused(lease.membership.session, after: stored.refusedPause)
+    }
+
+    /// `pause` is a number of further retry intervals.
+    private func transferRefused(_ member: SessionRef, after pause: Int) {
+        services.retryLater { [self] in
+            pause > 0 ? transferRefused(member, after: pause - 1) : transferRefused(member)
+        }
     }
 
     /// Retries the first transfer that the member's full inbox rejected. Leases from groups that
@@ -362,6 +381,6 @@ extension GroupHandler {
             return sendFinalCredit(of: membership)
         }
         membership.acknowledgements = entries + membership.acknowledgements
-        services.retryLater(.acknowledge(membership))
+        services.retryLater { [services] in services.groupAcknowledgements.mark(membership) }
     }
 }

@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import KV
 
 /// Serves the members of shared groups that are connected to this worker: their credit, their
@@ -19,6 +20,8 @@ final class GroupHandler {
     let inserts: InsertBatches
 
     var groupMembers = GroupMemberTable()
+    /// The final credit that was last scheduled, and `PendingOperations.retrySerial` after that.
+    var lastFinalCredit: (message: GroupCreditMessage, serial: UInt64)?
 
     init(
         _ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer,

@@ -196,8 +196,7 @@ extension RetainedReplayer {
             tenant: tenant, filter: task.filter, cursor: task.position.cursor,
             messagesMax: UInt32(messagesMax),
             bytesMax: UInt32(WorkerLimits.retainedPageBytes), into: &query)
-        guard services.sendQuery(.retain, task.position.key, .retainedMatch(task), query.array)
-        else {
+        guard send(query.array, to: task.position.key, for: task) else {
             replayFailed(task, session)
             return
         }
@@ -309,9 +308,16 @@ extension RetainedReplayer {
             tenant: services.tenants.name(of: session.pointee.tenant), filter: task.filter,
             messagesMax: 1,
             into: &query)
-        if !services.sendQuery(.retain, key, .retainedMatch(task), query.array) {
-            replayFailed(task, session)
-        }
+        if !send(query.array, to: key, for: task) { replayFailed(task, session) }
+    }
+
+    private func send(_ query: [UInt8], to key: [UInt8], for task: ReplayTask) -> Bool {
+        services.sendQuery(.retain, key, query) { [self] in retainedPage(task, $0, $1) }
+    }
+
+    private func isRetried(_ task: ReplayTask) -> Bool {
+        services.operations.hasRoomForOptionalRetry
+            && services.isRetried { [self] in replayAgain(task) }
     }
 
     /// The number of messages that can be sent or queued now without reaching a limit.
@@ -343,7 +349,7 @@ extension RetainedReplayer {
         }
     }
 
-    func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
+    private func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
         pageQueries.release(&task.charge)
         guard !task.isCancelled, let session = services.find(task.session),
             session.pointee.phase == .live
@@ -373,7 +379,7 @@ extension RetainedReplayer {
         }
         let snapshot = task.snapshot(response.lastVersion)
         if awaitsLiveCopy(in: response, result, through: snapshot, task, session),
-            services.operations.hasRoomForOptionalRetry, services.isRetried(.replay(task))
+            isRetried(task)
         {
             task.recordLiveCopyWait()
             // While a page counts as in flight, every live copy is recorded.
@@ -477,9 +483,7 @@ extension RetainedReplayer {
     /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
     private func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
         keepLater(task, session)
-        if !services.operations.hasRoomForOptionalRetry || !services.isRetried(.replay(task)) {
-            services.replays.finish(task, session)
-        }
+        if !isRetried(task) { services.replays.finish(task, session) }
         settle(task, session)
         if task.isFailing { return }
         task.isFailing = true

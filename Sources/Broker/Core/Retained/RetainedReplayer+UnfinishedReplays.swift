@@ -66,8 +66,7 @@ extension RetainedReplayer {
         }
         let name = services.sessionName(session)
         let command = InboxCommand.keepReplays(name, session.pointee.ownerEpoch, kept)
-        let isAccepted = services.propose(
-            .inbox, InboxKeys.routingKey(name), .responseIgnored, command.encode)
+        let isAccepted = services.propose(command, about: name) { _ in }
         if !isAccepted { services.replays.recordChange(of: session.ref) }
         return tasks.dropFirst(isAccepted ? kept.count : 0)
     }

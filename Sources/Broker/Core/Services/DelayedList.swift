@@ -16,8 +16,6 @@ struct DelayedList<Element> {
     }
 
     var count: Int { waiting.count + due.count }
-    /// The newest element that is not due yet.
-    var last: Element? { waiting.last }
 
     mutating func append(_ element: Element, _ timers: inout TimerWheel, now: Instant) {
         if count == 0 { _ = timers.schedule(at: now + delay, token: 0, kind: kind.rawValue) }

@@ -70,6 +70,9 @@ package final class Worker {
         startBalancer()
     }
 
+    /// A waiting closure holds its layer, which holds the closure.
+    deinit { services.operations = PendingOperations() }
+
     // MARK: Turn
 
     /// Sets the time that the worker uses until the next call, and brings its routes up to date.

@@ -94,21 +94,23 @@ extension ConnectionHandler {
     func awaitHandOver(_ attachment: AttachResult, _ session: SessionHandle) {
         guard session.pointee.phase == .attaching else { return }
         let name = services.sessionName(session)
-        let isSent = services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), .handOverCheck(session.ref, attachment),
-            InboxQuery.show(name).encoded)
-        if !isSent { services.retryLater(.handOverCheck(session.ref, attachment)) }
-    }
-
-    func handOverChecked(_ attachment: AttachResult, _ response: [UInt8], _ session: SessionHandle)
-    {
-        guard session.pointee.phase == .attaching else { return }
-        if InboxResult.status(of: response) == .noSession
-            || SessionSummary.decode(response)?.isLeavingGroups == false
-        {
-            return sessionOpened(attachment, session)
+        let ref = session.ref
+        let retry = { [self] in
+            services.retryLater { [self] in
+                services.withSession(ref) { awaitHandOver(attachment, $0) }
+            }
         }
-        services.retryLater(.handOverCheck(session.ref, attachment))
+        let isSent = services.query(.show(name), about: name) { [self] response in
+            guard let session = services.find(ref), session.pointee.phase == .attaching else {
+                return
+            }
+            let hasLeft = response.map {
+                InboxResult.status(of: $0) == .noSession
+                    || SessionSummary.decode($0)?.isLeavingGroups == false
+            }
+            hasLeft == true ? sessionOpened(attachment, session) : retry()
+        }
+        if !isSent { retry() }
     }
 
     func handleAttachResponse(
@@ -119,19 +121,6 @@ extension ConnectionHandler {
         }
         router.setAwaitsEarlierWill(result.hasEarlierWill, session)
         attached(result, session)
-    }
-
-    func subscriptionsReceived(_ ref: SessionRef, skip: Int, _ result: RawSpan) {
-        guard let page = SubscriptionsResponse.decode(result.array) else { return }
-        services.withSession(ref) { session in
-            if session.pointee.phase == .subscribing {
-                subscriptionHandler.keepSubscriptions(
-                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
-            } else {
-                groupHandler.restoreMemberships(
-                    page.subscriptions, skip: skip, hasMore: page.hasMore, session)
-            }
-        }
     }
 
     private func attachFailed(

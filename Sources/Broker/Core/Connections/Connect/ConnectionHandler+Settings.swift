@@ -91,9 +91,7 @@ extension ConnectionHandler {
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
         if services.sweep.renewsLogins { command.login = accessChecker.sessionLogin(session) }
-        let isAccepted = services.propose(.inbox, InboxKeys.routingKey(name), .limits) {
-            InboxCommand.limits(command).encode(into: &$0)
-        }
+        let isAccepted = services.propose(.limits(command), about: name) { _ in }
         if isAccepted { stored.limits = limits }
         return isAccepted
     }

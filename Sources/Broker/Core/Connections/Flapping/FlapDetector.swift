@@ -76,13 +76,14 @@ final class FlapDetector {
             let growth = try? store.admit([change], isTenantKey: true)
         else { return }
         store.finish(growth)
-        _ = services.propose(.system, NodeRegistryCommand.key, .flappingBan(report)) {
-            SystemMachine.encode([change], into: &$0)
+        let write = { SystemMachine.encode([change], into: &$0) }
+        services.propose(.system, NodeRegistryCommand.key, write) { [self] completion, result in
+            if completion.status == .done { banProposed(report, result) }
         }
     }
 
     /// A ban that has failed is not retried: a client that keeps flapping causes the next one.
-    func banProposed(_ report: FlapReport, _ result: RawSpan) {
+    private func banProposed(_ report: FlapReport, _ result: RawSpan) {
         var reader = ByteReader(result)
         guard case .applied? = try? StoredOutcome(result, reader: &reader),
             services.tenants.hasRoom(for: report.tenant),

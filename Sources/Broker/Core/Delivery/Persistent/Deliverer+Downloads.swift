@@ -170,18 +170,16 @@ extension Deliverer {
             name, sequence: download.sequence, offset: UInt32(part.lowerBound),
             count: UInt32(part.count))
         download.isReading = true
-        if !services.sendQuery(.inbox, InboxKeys.routingKey(name), .slice(download), query.encoded)
-        {
-            sliceRead(download, [])
-        }
+        let isSent = services.query(query, about: name) { [self] in sliceRead(download, $0 ?? []) }
+        if !isSent { sliceRead(download, []) }
     }
 
-    func sliceRead(_ download: Download, _ response: [UInt8]) {
+    private func sliceRead(_ download: Download, _ response: [UInt8]) {
         guard let session = services.find(download.session) else { return }
         services.storageReads.end(session)
         let page = RecordsResponse.decode(response)
         guard page != nil || InboxResult.status(of: response) == .noSession else {
-            return services.retryLater(.slice(download))
+            return services.retryLater { [self] in resume(download) }
         }
         guard let (sequence, bytes) = page?.entries.first, sequence == download.sequence else {
             return messageLeftQueue(download, session)

@@ -96,25 +96,24 @@ extension Deliverer {
     private func sendQuery(for check: RetainedCheck, _ session: SessionHandle) -> Bool {
         guard client.canRetryQuery else { return false }
         let name = services.sessionName(session)
+        let handle: ResponseHandler = { [self] in
+            retainedChecked(check, $1, isDone: $0.status == .done)
+        }
+        let query: InboxQuery
         switch check.subject {
         case .replayedCopy:
-            var query = ByteWriter(capacity: 64)
+            var match = ByteWriter(capacity: 64)
             RetainQuery.writeMatch(
-                tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &query)
+                tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &match)
             let key = RetainKeys.routingKey(tenant: name.tenant, topic: check.topic)
-            return services.sendQuery(.retain, key, .retainedCheck(check), query.array)
-        case .replacedCopy:
-            let query = InboxQuery.droppedRetained(name)
-            return services.sendQuery(
-                .inbox, InboxKeys.routingKey(name), .retainedCheck(check), query.encoded)
-        case .live:
-            let query = InboxQuery.subscriptions(name, skip: 0)
-            return services.sendQuery(
-                .inbox, InboxKeys.routingKey(name), .retainedCheck(check), query.encoded)
+            return services.sendQuery(.retain, key, match.array, then: handle)
+        case .replacedCopy: query = .droppedRetained(name)
+        case .live: query = .subscriptions(name, skip: 0)
         }
+        return services.sendQuery(.inbox, InboxKeys.routingKey(name), query.encoded, then: handle)
     }
 
-    func retainedChecked(_ check: RetainedCheck, _ result: RawSpan, isDone: Bool) {
+    private func retainedChecked(_ check: RetainedCheck, _ result: RawSpan, isDone: Bool) {
         check.verdict = isDone ? judge(check, result) : .send
         services.withSession(check.session) { session in
             if check.verdict == .pending {

@@ -44,13 +44,16 @@ extension PublishRouter {
             let serial = stored.outcomes.oldestSerial,
             let packetID = session.pointee.windows.inbound.packetID(of: serial)
         else { return }
-        let name = services.sessionName(session)
-        stored.outcomes.isQueryInFlight = services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), .outboxOutcome(session.ref, serial: serial),
-            InboxQuery.outboxOutcome(name, packetID: packetID).encoded)
+        let (name, ref) = (services.sessionName(session), session.ref)
+        let query = InboxQuery.outboxOutcome(name, packetID: packetID)
+        stored.outcomes.isQueryInFlight = services.query(query, about: name) { [self] response in
+            services.withSession(ref) {
+                handleOutcomeResponse(serial, .decode(response: response ?? []), $0)
+            }
+        }
     }
 
-    func handleOutcomeResponse(
+    private func handleOutcomeResponse(
         _ serial: UInt32, _ outcome: OutboxOutcome?, _ session: SessionHandle
     ) {
         guard let stored = session.pointee.stored else { return }

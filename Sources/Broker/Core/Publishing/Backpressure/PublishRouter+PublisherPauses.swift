@@ -30,7 +30,7 @@ extension PublishRouter {
             switch PausedPublishers.step(for: session, timeoutSeconds: timeout, now: services.now) {
             case .readAhead: readAhead(session)
             case .queryQueue where queried.count < WorkerLimits.ownQueueQueriesMax:
-                queryProgress(services.sessionName(session), .ownQueueProgress(ref))
+                queryOwnQueue(session)
                 queried.append(ref)
             case .queryQueue, .wait: paused.append(ref)
             }
@@ -38,8 +38,12 @@ extension PublishRouter {
         pausedPublishers.keep(paused + queried, &services.timers, now: services.now)
     }
 
-    func handleOwnQueueResponse(_ progress: QueueProgress?, _ session: SessionHandle) {
-        if progress?.state == .congested, session.pointee.isPausedAtWindow { readAhead(session) }
+    /// Finds out whether a paused publisher's own queue is delaying other publishers.
+    private func queryOwnQueue(_ session: SessionHandle) {
+        queryProgress(services.sessionName(session)) { [self, ref = session.ref] progress in
+            guard progress?.state == .congested, let session = services.find(ref) else { return }
+            if session.pointee.isPausedAtWindow { readAhead(session) }
+        }
     }
 
     /// Raises a client's window to the whole packet ID space. A client cannot have more publishes

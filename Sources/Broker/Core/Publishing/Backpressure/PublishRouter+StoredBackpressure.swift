@@ -107,10 +107,10 @@ extension PublishRouter {
         let releasesAll = services.isDraining || delays.isStopped
         let (expired, missed) = delays.expire(at: releasesAll ? .distantFuture : services.now)
         if let missed, !releasesAll {
-            queryProgress(delays.name, timeout: missed, .responseIgnored)
+            queryProgress(delays.name, timeout: missed) { _ in }
         }
         if delays.deadline != nil, !delays.isQueryInFlight,
-            queryProgress(delays.name, .queueProgress(delays))
+            queryProgress(delays.name, then: { [self] in handleProgressResponse(delays, $0) })
         {
             delays.beginQuery()
         }
@@ -118,20 +118,21 @@ extension PublishRouter {
         for tracker in expired { fanOutLegDone(tracker) }
     }
 
+    /// Queries how far a queue has been consumed.
     @discardableResult
     func queryProgress(
-        _ name: SessionName, timeout: ProgressQuery.Timeout? = nil, _ operation: Operation
+        _ name: SessionName, timeout: ProgressQuery.Timeout? = nil,
+        then handle: @escaping (QueueProgress?) -> Void
     ) -> Bool {
         let tenant = name.tenant.withRawSpan { TenantName(bytes: $0) }
         let allowance = services.backlogAllowance(tenant.flatMap { services.tenants.slot(of: $0) })
         let query = ProgressQuery(
             session: name, backlogBytesMax: allowance.queueBytesMax,
             tenantLevel: allowance.level, timeout: timeout)
-        return services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), operation, InboxQuery.progress(query).encoded)
+        return services.query(.progress(query), about: name) { handle(.decode($0 ?? [])) }
     }
 
-    func handleProgressResponse(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
+    private func handleProgressResponse(_ delays: StoredQueueDelays, _ progress: QueueProgress?) {
         let deadline = services.tenants.queuePolicy(delays.tenant).acknowledgementDeadline(
             from: services.now)
         let released = storedBackpressure.endQuery(

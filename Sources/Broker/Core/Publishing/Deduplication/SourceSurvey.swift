@@ -52,16 +52,17 @@ final class SourceSurvey {
         }
         let key = InboxKeys.bucketStart(bucket)
         let query = InboxQuery.pendingSources.encoded
-        if services.isDraining || !services.sendQuery(.inbox, key, .sourceSurvey, query) {
-            receive([])
-        }
+        let isSent =
+            !services.isDraining
+            && services.sendQuery(.inbox, key, query) { [self] in receive($1.array) }
+        if !isSent { receive([]) }
     }
 
     /// The pause after a failed query. A survey only frees space, so it can wait for an election.
     private static var retryDelay: Duration { .seconds(1) }
 
     /// `response` is empty if the query has failed.
-    func receive(_ response: [UInt8]) {
+    private func receive(_ response: [UInt8]) {
         guard let (sources, endBucket) = PendingSources.decode(response: response) else {
             return wake(after: Self.retryDelay)
         }

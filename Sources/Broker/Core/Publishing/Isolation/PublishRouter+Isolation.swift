@@ -46,9 +46,11 @@ extension PublishRouter {
                 tenant: services.tenants.name(of: entry.tenant), clientID: clientID)
             let isGroup = QueueRole(clientID).hasMembers
             let query: InboxQuery = isGroup ? .progress(ProgressQuery(session: name)) : .show(name)
-            _ = services.sendQuery(
-                .inbox, InboxKeys.routingKey(name),
-                .isolation(.probe(plan: entry.id, place, isGroup: isGroup)), query.encoded)
+            services.query(query, about: name) { [self, id = entry.id] in
+                if let response = $0 {
+                    queueProbed(response, plan: id, at: place, isGroup: isGroup)
+                }
+            }
         }
     }
 
@@ -160,9 +162,9 @@ extension PublishRouter {
             return known
         }
         let waiting = known == nil ? missed : nil
-        let isSent = services.sendQuery(
-            .inbox, InboxKeys.routingKey(name), .isolation(.user(key, missed: waiting)),
-            InboxQuery.show(name).encoded)
+        let isSent = services.query(.show(name), about: name) { [self] in
+            userFetched($0, of: key, missed: waiting)
+        }
         if isSent, let waiting { trackers.addLegs(1, to: waiting) }
         // If the user cannot be found out, the subscriber must not lose the message silently.
         return isSent ? known : known ?? true
@@ -170,45 +172,48 @@ extension PublishRouter {
 
     // MARK: Responses
 
-    /// `result` is nil if the query has failed.
-    func handleIsolationResponse(_ query: IsolationQuery, _ result: [UInt8]?) {
-        switch query {
-        case .probe(let id, let place, let isGroup):
-            guard let entry = services.isolation.plans[id], let result,
-                services.tenants.queuePolicy(entry.tenant).keepsUp(
-                    response: result, isGroup: isGroup)
-            else { return }
-            if isGroup,
-                let probe = entry.memberProbe(
-                    at: place, turn: services.random.below(1 << 30), now: services.now)
-            {
-                return send(probe, for: entry)
-            }
-            // Only the session's worker knows whether the rules discard what its queue receives.
-            guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner
-            else { return recordWitness(id, at: place) }
-            let key = SubscriberKey(entry.tenant, clientID: session.clientID)
-            let topics = entry.topics(at: place, now: services.now)
-            // Its range tells the publisher's worker what the rules keep out of the queue.
-            if services.isolation.isDenied(topics, to: key, now: services.now) { return }
-            IsolationMessage.confirm(
-                plan: id, place: UInt32(clamping: place.position),
-                services.tenants[entry.tenant].pointee.name,
-                subscriber: key.hash, topics: topics
-            ).send(to: owner, sendBuffer)
-        case .user(let key, let missed):
-            let user = result.flatMap { SessionSummary.decode($0) }?.principal
-            let isEssential = user.map {
-                services.tenants.queuePolicy(key.tenant).isEssential(user: $0)
-            }
-            if result != nil {
-                services.isolation.essential.record(
-                    key, isEssential: isEssential == true, now: services.now)
-            }
-            guard let missed else { return }
-            if isEssential ?? (result == nil) { trackers.recordEssentialMiss(of: missed) }
-            fanOutLegDone(missed)
+    /// Judges whether a stored queue keeps up.
+    private func queueProbed(
+        _ result: [UInt8], plan id: UInt32, at place: DelayedPlan.Place, isGroup: Bool
+    ) {
+        guard let entry = services.isolation.plans[id],
+            services.tenants.queuePolicy(entry.tenant).keepsUp(
+                response: result, isGroup: isGroup)
+        else { return }
+        if isGroup,
+            let probe = entry.memberProbe(
+                at: place, turn: services.random.below(1 << 30), now: services.now)
+        {
+            return send(probe, for: entry)
         }
+        // Only the session's worker knows whether the rules discard what its queue receives.
+        guard !isGroup, let session = SessionSummary.decode(result), let owner = session.owner
+        else { return recordWitness(id, at: place) }
+        let key = SubscriberKey(entry.tenant, clientID: session.clientID)
+        let topics = entry.topics(at: place, now: services.now)
+        // Its range tells the publisher's worker what the rules keep out of the queue.
+        if services.isolation.isDenied(topics, to: key, now: services.now) { return }
+        IsolationMessage.confirm(
+            plan: id, place: UInt32(clamping: place.position),
+            services.tenants[entry.tenant].pointee.name,
+            subscriber: key.hash, topics: topics
+        ).send(to: owner, sendBuffer)
+    }
+
+    /// `result` is nil if the query has failed. `missed` is a publish that the full queue has
+    /// refused. It fails if the user is essential.
+    private func userFetched(_ result: [UInt8]?, of key: SubscriberKey, missed: TrackerRef?) {
+        let user = result.flatMap { SessionSummary.decode($0) }?.principal
+        let isEssential = user.map {
+            services.tenants.queuePolicy(key.tenant).isEssential(user: $0)
+        }
+        if result != nil {
+            services.isolation.essential.record(
+                key, isEssential: isEssential == true, now: services.now)
+        }
+        guard let missed else { return }
+        if isEssential ?? (result == nil) { trackers.recordEssentialMiss(of: missed) }
+        fanOutLegDone(missed)
     }
 
     func receiveIsolation(_ body: RawSpan, from sender: WorkerAddress) {

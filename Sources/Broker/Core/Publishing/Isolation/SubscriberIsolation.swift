@@ -122,12 +122,3 @@ struct SubscriberIsolation: ~Copyable {
         essential.reset(tenant)
     }
 }
-
-/// A query about a stored queue, with what its response is for.
-enum IsolationQuery {
-    /// Shows whether the queue keeps up.
-    case probe(plan: UInt32, DelayedPlan.Place, isGroup: Bool)
-    /// Fetches the user of a persistent session. `missed` is a publish that the full queue has
-    /// refused. It fails if the user is essential.
-    case user(SubscriberKey, missed: TrackerRef?)
-}

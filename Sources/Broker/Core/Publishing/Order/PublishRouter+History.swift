@@ -57,7 +57,7 @@ extension PublishRouter {
     /// otherwise the will would never be published and the session would never expire. The inbox
     /// recognizes a duplicate by its owner epoch.
     func departed(_ task: DepartureTask, isDone: Bool) {
-        guard isDone else { return services.retryLater(.departure(task)) }
+        guard isDone else { return services.retryLater { [self] in depart(task) } }
         task.finishStep()
         depart(task)
     }
@@ -108,8 +108,11 @@ extension PublishRouter {
         let query = InboxQuery.outboxOutcome(name, packetID: OutboxOutcome.willPacketID)
         let isSent =
             client.canRetryQuery
-            && services.sendQuery(
-                .inbox, InboxKeys.routingKey(name), .earlierWill(session.ref), query.encoded)
+            && services.query(query, about: name) { [self, ref = session.ref] response in
+                services.withSession(ref) {
+                    handleEarlierWill(.decode(response: response ?? []), $0)
+                }
+            }
         if !isSent { handleEarlierWill(nil, session) }
     }
 

@@ -210,12 +210,12 @@ extension PublishRouter {
         let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }
-        if !isAccepted { services.retryLater(.outboxDone(task)) }
+        if !isAccepted { services.retryLater { [self] in outboxFinished(task) } }
     }
 
     func outboxDoneCompleted(_ task: OutboxTask, _ status: CompletionStatus) {
         // A command that was proposed still reaches its range, so it needs no retry.
-        if status == .unavailable { services.retryLater(.outboxDone(task)) }
+        if status == .unavailable { services.retryLater { [self] in outboxFinished(task) } }
         if status == .done, task.isQueueFull {
             outboxQueues[task.source.identity]?.queueFull.remove(task.source.sequence)
         }

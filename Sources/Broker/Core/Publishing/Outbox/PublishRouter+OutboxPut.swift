@@ -57,7 +57,7 @@ extension PublishRouter {
     /// already pending.
     func acknowledgeLater(_ serial: UInt32, pause: Int, _ ref: SessionRef) {
         if pause > 0, services.operations.hasRoomForOptionalRetry,
-            services.isRetried(.outboxPut(ref, serial: serial, pause: pause - 1))
+            services.isRetried({ [self] in acknowledgeLater(serial, pause: pause - 1, ref) })
         {
             return
         }
@@ -126,14 +126,17 @@ extension PublishRouter {
     /// The release reaches the inbox before the new message with that ID.
     private func releaseAbandoned(_ packetID: UInt16, _ session: SessionHandle) -> Bool {
         _ = session.pointee.windows.releaseInbound(packetID)
-        if proposeRelease(packetID, .resumedRelease(session.ref), session) { return true }
+        let operation = Operation.rare { [self, ref = session.ref] completion, _ in
+            if completion.status != .done { services.withSession(ref, resumedReleaseFailed) }
+        }
+        if proposeRelease(packetID, operation, session) { return true }
         resumedReleaseFailed(session)
         return false
     }
 
     /// Disconnects the client, because the packet ID may still be stored and the next message with
     /// that ID would be mistaken for a duplicate.
-    func resumedReleaseFailed(_ session: SessionHandle) {
+    private func resumedReleaseFailed(_ session: SessionHandle) {
         services.metrics.outcomesUnknown &+= 1
         services.disconnect(
             session, .serverBusy,

@@ -134,17 +134,8 @@ extension PublishRouter {
         }
     }
 
-    /// Handles the result of a task's command, and then those of its `queryReplacedWill`.
+    /// Handles the result of a task's command.
     func retainDone(_ task: RetainTask, _ status: CompletionStatus, _ result: RawSpan) {
-        if task.replacedWill != nil {
-            let isDue = OutboxOutcome.decode(response: result.array) == .willsPublished
-            if isDue {
-                endCommit(task, isRouted: true)
-            } else {
-                services.retryLater(.replacedWill(task))
-            }
-            return
-        }
         task.releaseQuota(&services.tenants)
         switch status {
         case .unknown:
@@ -190,11 +181,14 @@ extension PublishRouter {
         }
         let query = InboxQuery.pendingWills(
             tenant: services.tenants.name(of: task.tenant), bucket: bucket)
+        let retry = { [self] in services.retryLater { [self] in queryReplacedWill(task) } }
         let isSent =
             client.canRetryQuery
-            && services.sendQuery(
-                .inbox, InboxKeys.bucketStart(bucket), .retain(task), query.encoded)
-        if !isSent { services.retryLater(.replacedWill(task)) }
+            && services.sendQuery(.inbox, InboxKeys.bucketStart(bucket), query.encoded) { [self] in
+                let isDue = OutboxOutcome.decode(response: $1.array) == .willsPublished
+                isDue ? endCommit(task, isRouted: true) : retry()
+            }
+        if !isSent { retry() }
     }
 
     /// Handles a will whose topic has a newer retained message. A will that was held back is

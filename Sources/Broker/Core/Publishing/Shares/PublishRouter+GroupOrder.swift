@@ -21,7 +21,10 @@ extension PublishRouter {
 
     func diversionTimerFired(_ key: UInt64) {
         guard !services.isDraining, let diversion = groupOrder.timerFired(key) else { return }
-        if queryProgress(diversion.name, .groupProgress(diversion)) {
+        let isSent = queryProgress(diversion.name) { [self] in
+            groupOrder.endQuery(of: diversion, $0, &services.timers, now: services.now)
+        }
+        if isSent {
             diversion.beginQuery()
         } else {
             groupOrder.scheduleQuery(diversion, &services.timers, now: services.now)
@@ -77,7 +80,4 @@ extension PublishRouter {
         groupOrder.record(RemoteMember(address: sender, token: token), room)
     }
 
-    func handleDiversionResponse(_ diversion: GroupDiversion, _ response: [UInt8]) {
-        groupOrder.endQuery(of: diversion, .decode(response), &services.timers, now: services.now)
-    }
 }

@@ -70,8 +70,14 @@ extension PublishRouter {
             finish(task, of: queue)
         // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
         // and QoS 2 has a source.
-        case .refused, .unknown: if queue.refuse(task) { services.retryLater(.returns(queue)) }
+        case .refused, .unknown: if queue.refuse(task) { retryReturns(queue) }
         }
         sendReturns(queue)
+    }
+
+    private func retryReturns(_ queue: GroupReturnQueue) {
+        services.retryLater { [self] in
+            queue.retry(isUrgent: hasTooManyReturns) ? sendReturns(queue) : retryReturns(queue)
+        }
     }
 }

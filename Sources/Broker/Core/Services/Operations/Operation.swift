@@ -12,14 +12,13 @@ import Policy
 typealias ResponseHandler = (Completion, RawSpan) -> Void
 
 /// A command or query that this worker has sent to a range, with the context needed to handle the
-/// response.
+/// response. Only requests that run for each message, connection or subscription have a case of
+/// their own, which saves them the allocation of a closure.
 ///
-/// Stored in the worker's slab under the token that the range client carries. A class reference is
-/// held only on the control path. A connection is identified by a `SessionRef`, which no longer
-/// resolves once the connection has closed.
+/// Stored in the worker's slab under the token that the range client carries. A connection is
+/// identified by a `SessionRef`, which no longer resolves once the connection has closed.
 enum Operation {
-    /// Any request that is too rare to need a case of its own.
-    case rare(ResponseHandler)
+    case rare(ResponseHandler, hasTenantWindow: Bool = false)
     case claim(SessionRef, SessionName, WindowCharge)
     case attach(SessionRef, WindowCharge)
     case detach
@@ -47,52 +46,18 @@ enum Operation {
     /// PUBREC this command commits. `FinishedEntries` describes the entries that it removes from
     /// the queue.
     case acknowledge(SessionRef, received: [UInt64], FinishedEntries)
-    case slice(Download)
     case outboxPut(SessionRef, serial: UInt32)
     case outboxDone(OutboxTask)
     indirect case delay(DelayCommand, TenantSlot, PublishOrigin, WindowCharge)
     case pubrel(SessionRef, packetID: UInt16)
-    /// Releases a QoS 2 exchange that the client has forgotten. No packet is sent in response.
-    case resumedRelease(SessionRef)
-    /// Queries the outcome of a QoS 2 publish in a session's outbox.
-    case outboxOutcome(SessionRef, serial: UInt32)
-    /// Queries whether the will of an earlier connection has been published.
-    case earlierWill(SessionRef)
-    /// Queries how far a queue has been consumed. Used for delayed acknowledgements and to keep a
-    /// shared group's messages in order.
-    case queueProgress(StoredQueueDelays)
-    case groupProgress(GroupDiversion)
-    /// Queries whether a paused publisher's own queue is delaying other publishers.
-    case ownQueueProgress(SessionRef)
-    /// Queries a stored queue for the `isolate` policy.
-    indirect case isolation(IsolationQuery)
-    /// Proposes a command that an inbox leader on this worker wants appended to its log.
-    indirect case leaderCommand(LeaderCommandMessage)
-    /// Queries one range for the `SourceSurvey`.
-    case sourceSurvey
-    /// A query whose response is ignored.
-    case responseIgnored
-    /// Changes the limits of a persistent session's queue.
-    case limits
     case retain(RetainTask)
-    case retainedMatch(ReplayTask)
-    case retainedCheck(RetainedCheck)
-    /// Adds a session to a shared group. `groupLeave` removes it.
+    /// Adds a session to a shared group.
     case groupJoin(SubscribeTask, entry: Int)
-    case groupLeave(GroupMembership)
-    /// Removes an ended session from one of the groups of its hand-over.
-    indirect case handOverLeave(HandOverStep, group: [UInt8])
-    /// Queries whether that is done, for the client's next connection.
-    indirect case handOverCheck(SessionRef, AttachResult)
     /// Commits a leased QoS 2 message to one member of a shared group.
     case groupTake(GroupLease)
     case groupAcknowledge(GroupMembership, [AcknowledgeCommand.Entry])
-    /// Fetches the next page of a resumed session's subscriptions.
-    case sessionSubscriptions(SessionRef, skip: Int)
-    indirect case stream(StreamOperation)
     /// Part of an admin request.
     case admin(AdminTask)
-    case flappingBan(FlapReport)
     /// A change of cluster membership.
     case nodeRegistry(NodeRegistryTask)
 
@@ -103,7 +68,7 @@ enum Operation {
         if case .route = self { return true }
         if case .storedSubscription = self { return true }
         if case .groupJoin = self { return true }
-        if case .stream(.close) = self { return true }
+        if case .rare(_, let hasTenantWindow) = self { return hasTenantWindow }
         return false
     }
 }
@@ -179,7 +144,7 @@ final class OutboxTask {
     var isQueueFull = false
     /// Whether the publisher's next message must wait until this one has completed.
     var holdsLane = false
-    /// Set for a will, from `ClusterVersion.isolation` on; see `WillCondition`.
+    /// Set for a will; see `WillCondition`.
     var connectionEndedAt: WallTime?
     init(publisher: SessionName, source: OutboxSource) {
         self.publisher = publisher

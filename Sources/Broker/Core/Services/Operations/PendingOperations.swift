@@ -48,7 +48,8 @@ struct PendingOperations: ~Copyable {
 
     // MARK: Retries
 
-    var lastRetry: RetriedWork? { retries.last }
+    /// Changes whenever a retry is scheduled or becomes due.
+    private(set) var retrySerial: UInt64 = 0
 
     /// Whether work that can be skipped may be retried. The second half of the limit is reserved
     /// for messages and wills.
@@ -57,10 +58,12 @@ struct PendingOperations: ~Copyable {
     var hasRoomForRetry: Bool { retries.count < WorkerLimits.retriesMax }
 
     mutating func retryLater(_ work: RetriedWork, _ timers: inout TimerWheel, now: Instant) {
+        retrySerial &+= 1
         retries.append(work, &timers, now: now)
     }
 
     mutating func takeRetries(_ timers: inout TimerWheel, now: Instant) -> ArraySlice<RetriedWork> {
-        retries.takeDue(&timers, now: now)
+        retrySerial &+= 1
+        return retries.takeDue(&timers, now: now)
     }
 }

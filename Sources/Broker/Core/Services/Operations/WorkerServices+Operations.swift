@@ -33,9 +33,9 @@ extension WorkerServices {
     @discardableResult
     func propose(
         _ store: StoreKind, _ key: [UInt8], _ write: (inout ByteWriter) -> Void,
-        then handle: @escaping ResponseHandler
+        hasTenantWindow: Bool = false, then handle: @escaping ResponseHandler
     ) -> Bool {
-        propose(store, key, .rare(handle), write)
+        propose(store, key, .rare(handle, hasTenantWindow: hasTenantWindow), write)
     }
 
     /// Sends a rare query. Returns false if it was rejected; `handle` is then not called.
@@ -44,6 +44,29 @@ extension WorkerServices {
         _ store: StoreKind, _ key: [UInt8], _ query: [UInt8], then handle: @escaping ResponseHandler
     ) -> Bool {
         sendQuery(store, key, .rare(handle), query)
+    }
+
+    /// Sends a rare query to the inbox range of a session. `handle` gets nil if the range has not
+    /// responded. Returns false if the query was rejected; `handle` is then not called.
+    @discardableResult
+    func query(
+        _ query: InboxQuery, about name: SessionName, then handle: @escaping ([UInt8]?) -> Void
+    ) -> Bool {
+        sendQuery(.inbox, InboxKeys.routingKey(name), query.encoded) { completion, result in
+            handle(completion.status == .done ? result.array : nil)
+        }
+    }
+
+    /// Like `query`, for a command.
+    @discardableResult
+    func propose(
+        _ command: InboxCommand, about name: SessionName, hasTenantWindow: Bool = false,
+        then handle: @escaping ([UInt8]?) -> Void
+    ) -> Bool {
+        let key = InboxKeys.routingKey(name)
+        return propose(.inbox, key, command.encode, hasTenantWindow: hasTenantWindow) {
+            handle($0.status == .done ? $1.array : nil)
+        }
     }
 
     /// Opens `operation` and passes its token to `send`. Returns false if either step is refused.
@@ -84,10 +107,12 @@ extension WorkerServices {
         // Drop the command if leadership was lost: the new leader decides for itself which commands
         // it needs.
         guard !isDraining, host.isLeading(.inbox, at: key) else { return }
-        let isAccepted = propose(.inbox, key, .leaderCommand(message)) {
-            $0.append(message.command)
+        // A queue stalls until the command is committed.
+        let retry = { [self] in retryLater { [self] in propose(message) } }
+        let isAccepted = propose(.inbox, key, { $0.append(message.command) }) { completion, _ in
+            if completion.status != .done { retry() }
         }
-        if !isAccepted { retryLater(.leaderCommand(message)) }
+        if !isAccepted { retry() }
     }
 
     /// Whether the message reaches persistent sessions through the Raft log. If not, only connected

@@ -1,6 +1,4 @@
 import Base
-import Dist
-import Inbox
 
 extension WorkerServices {
     /// Schedules a retry that is never dropped, because it completes something that was promised:
@@ -11,9 +9,9 @@ extension WorkerServices {
     func retryLater(_ retry: @escaping () -> Void) { retryLater(.rare(retry)) }
 
     /// Schedules a retry of work that can fail instead. Returns false if the queue is full.
-    func isRetried(_ work: RetriedWork) -> Bool {
+    func isRetried(_ retry: @escaping () -> Void) -> Bool {
         guard hasRoomForRetry else { return false }
-        retryLater(work)
+        retryLater(retry)
         return true
     }
 

@@ -200,11 +200,13 @@ extension StreamReaders {
         let new = subscription.reader.cursor
         propose(
             .advance(from: subscription.stored.cursor, insert: insert),
-            StoredReplay(subscription.stored.subscription, new), session, .feed(subscription, new))
+            StoredReplay(subscription.stored.subscription, new), session
+        ) { [self] in fed(subscription, to: new, $0) }
     }
 
     /// After an unknown outcome, the result of the next feed shows where the stored cursor is.
-    func fed(_ subscription: StreamSubscription, to cursor: StreamCursor, _ bytes: [UInt8]) {
+    private func fed(_ subscription: StreamSubscription, to cursor: StreamCursor, _ bytes: [UInt8])
+    {
         // An operator has deleted the replay.
         if InboxResult.status(of: bytes) == .noSession { return end(subscription) }
         let result = FeedResult.decode(bytes)
@@ -222,16 +224,17 @@ extension StreamReaders {
         delay(subscription, as: .failed)
     }
 
+    /// `handle` gets no bytes if the command was rejected, or if its outcome is unknown.
     func propose(
         _ action: FeedCommand.Action, _ replay: StoredReplay, _ session: SessionHandle,
-        _ operation: StreamOperation
+        hasTenantWindow: Bool = false, then handle: @escaping ([UInt8]) -> Void
     ) {
         let name = services.sessionName(session)
         let command = InboxCommand.feed(
             FeedCommand(name, session.pointee.ownerEpoch, replay, action))
-        if !services.propose(.inbox, InboxKeys.routingKey(name), .stream(operation), command.encode)
-        {
-            complete(operation, [])
+        let isAccepted = services.propose(command, about: name, hasTenantWindow: hasTenantWindow) {
+            handle($0 ?? [])
         }
+        if !isAccepted { handle([]) }
     }
 }

@@ -68,27 +68,39 @@ extension StreamReaders {
         request.openQueries = request.partitions.count + checks.count
         for partition in request.partitions {
             let name = request.bounds.layout.partition(partition, of: tenant)
-            let operation = StreamOperation.state(task, entry: position, partition: partition)
-            if !send(.streamState(name), to: name, operation) { complete(operation, []) }
+            let isSent = send(.streamState(name), to: name) { [self] in
+                let state = PartitionState.decode($0)
+                if let state { task.entries[position].replay?.bounds.record(state, of: partition) }
+                boundReceived(isKnown: state != nil, task, position)
+            }
+            if !isSent { boundReceived(isKnown: false, task, position) }
         }
-        for (partition, read) in checks {
-            let operation = StreamOperation.check(task, entry: position, partition: partition)
-            if !send(.streamRead(read), to: read.partition, operation) { complete(operation, []) }
+        for (partition, read) in checks where !check(read, of: partition, task, position) {
+            boundReceived(isKnown: false, task, position)
         }
     }
 
-    func stateReceived(
-        _ state: PartitionState?, of partition: Int, _ task: SubscribeTask, _ position: Int
-    ) {
-        if let state { task.entries[position].replay?.bounds.record(state, of: partition) }
-        boundReceived(isKnown: state != nil, task, position)
+    /// Returns false if the query was rejected.
+    private func check(
+        _ read: StreamRead, of partition: Int, _ task: SubscribeTask, _ position: Int
+    ) -> Bool {
+        send(.streamRead(read), to: read.partition) { [self] result in
+            if InboxResult.status(of: result) == .crowded,
+                repeatCheck(of: partition, task, position)
+            {
+                return
+            }
+            let page = StreamPage.decode(result)
+            if let page { task.entries[position].replay?.bounds.record(page, of: partition) }
+            boundReceived(isKnown: page != nil, task, position)
+        }
     }
 
     /// A read must be repeated if its rows are trimmed meanwhile. The limit prevents a busy loop.
     private static var repeatedChecksMax: Int { 4 }
 
     /// Returns false if the subscription must be refused instead.
-    func repeatCheck(of partition: Int, _ task: SubscribeTask, _ position: Int) -> Bool {
+    private func repeatCheck(of partition: Int, _ task: SubscribeTask, _ position: Int) -> Bool {
         guard let request = task.entries[position].replay,
             let session = services.find(task.session),
             request.repeatedChecks[partition, default: 0] < Self.repeatedChecksMax
@@ -98,14 +110,7 @@ extension StreamReaders {
         guard let (_, read) = request.bounds.checks(of: [partition], tenant: tenant).first else {
             return false
         }
-        return send(
-            .streamRead(read), to: read.partition,
-            .check(task, entry: position, partition: partition))
-    }
-
-    func checked(_ page: StreamPage?, of partition: Int, _ task: SubscribeTask, _ position: Int) {
-        if let page { task.entries[position].replay?.bounds.record(page, of: partition) }
-        boundReceived(isKnown: page != nil, task, position)
+        return check(read, of: partition, task, position)
     }
 
     private func boundReceived(isKnown: Bool, _ task: SubscribeTask, _ position: Int) {
@@ -125,12 +130,10 @@ extension StreamReaders {
         // The new replay also repeats what a replaced one has sent since its position. Those
         // messages did not match the new filter, so the client may have ignored them.
         for one in replaced(by: request, session) { close(one, session, for: task) }
-        propose(.open, replay, session, .open(task, entry: position))
-    }
-
-    func opened(_ result: [UInt8], _ task: SubscribeTask, _ position: Int) {
-        task.entries[position].replay?.cursor = FeedResult.decode(result)?.cursor
-        closed(result, task)
+        propose(.open, replay, session) { [self] result in
+            task.entries[position].replay?.cursor = FeedResult.decode(result)?.cursor
+            feedChanged(result, task)
+        }
     }
 
     /// Call this after SUBACK.
@@ -172,11 +175,13 @@ extension StreamReaders {
         end(subscription)
         guard session.pointee.windows.isStored else { return }
         task.waiting += 1
-        propose(.close, subscription.stored, session, .close(task))
+        propose(.close, subscription.stored, session, hasTenantWindow: true) { [self] in
+            feedChanged($0, task)
+        }
     }
 
     /// If the outcome is not known, only a new connection can learn what the inbox has.
-    func closed(_ result: [UInt8], _ task: SubscribeTask) {
+    private func feedChanged(_ result: [UInt8], _ task: SubscribeTask) {
         if FeedResult.decode(result) == nil {
             services.withSession(task.session, disconnectForStorage)
         }
@@ -197,10 +202,13 @@ extension StreamReaders {
     /// The client's input stays paused until its replays are known.
     func restore(_ session: SessionHandle) {
         let name = services.sessionName(session)
-        if !send(.replays(name), to: name, .restore(session.ref)) { disconnectForStorage(session) }
+        let isSent = send(.replays(name), to: name) { [self, ref = session.ref] result in
+            services.withSession(ref) { restored(StoredReplay.decodeList(result), $0) }
+        }
+        if !isSent { disconnectForStorage(session) }
     }
 
-    func restored(_ replays: [StoredReplay]?, _ session: SessionHandle) {
+    private func restored(_ replays: [StoredReplay]?, _ session: SessionHandle) {
         guard session.pointee.phase == .live else { return }
         guard let replays else { return disconnectForStorage(session) }
         let losses = earlyLosses.removeValue(forKey: session.ref) ?? []
@@ -229,11 +237,11 @@ extension StreamReaders {
         var cursor = StreamCursor(beginningOf: stream.layout, followsGap: true)
         cursor.hasLongPositions = subscription.stored.cursor.hasLongPositions
         let replay = StoredReplay(subscription.stored.subscription, cursor)
-        propose(.open, replay, session, .rebind(subscription))
+        propose(.open, replay, session) { [self] in rebound(subscription, .decode($0)) }
         return true
     }
 
-    func rebound(_ subscription: StreamSubscription, _ result: FeedResult?) {
+    private func rebound(_ subscription: StreamSubscription, _ result: FeedResult?) {
         guard subscription.phase != .ended, let session = services.find(subscription.session),
             let result,
             let new = add(StoredReplay(subscription.stored.subscription, result.cursor), session)

@@ -38,10 +38,12 @@ extension StreamReaders {
         let query = StreamTail(
             tail.name, offset: tail.offset, worker: services.address,
             serial: UInt32(truncatingIfNeeded: nextSerial()))
-        _ = send(.streamTail(query), to: tail.name, .tail(tail, offset: tail.offset))
+        _ = send(.streamTail(query), to: tail.name) { [self, offset = tail.offset] in
+            tailUpdated(tail, from: offset, $0)
+        }
     }
 
-    func tailUpdated(_ tail: PartitionTail, from offset: UInt64, _ result: [UInt8]) {
+    private func tailUpdated(_ tail: PartitionTail, from offset: UInt64, _ result: [UInt8]) {
         guard offset == tail.offset, !tail.isEmpty, !tail.isReading else { return }
         guard let update = StreamUpdate.decode(result) else {
             if InboxResult.status(of: result) == .noSession { wakeAll(tail) }
@@ -56,10 +58,12 @@ extension StreamReaders {
         if update.tags == nil, tail.isKeyed { return wakeAll(tail) }
         var read = StreamRead(tail.name, offset: offset)
         read.now = services.messageTime
-        tail.isReading = send(.streamRead(read), to: tail.name, .tailPage(tail, offset: offset))
+        tail.isReading = send(.streamRead(read), to: tail.name) { [self] in
+            tailRead(tail, from: offset, .decode($0))
+        }
     }
 
-    func tailRead(_ tail: PartitionTail, from offset: UInt64, _ page: StreamPage?) {
+    private func tailRead(_ tail: PartitionTail, from offset: UInt64, _ page: StreamPage?) {
         tail.isReading = false
         guard let page else { return }
         guard offset == tail.offset else { return watch(tail) }

@@ -182,8 +182,11 @@ final class StreamReaders {
 
     // MARK: Reading
 
-    func send(_ query: InboxQuery, to name: SessionName, _ operation: StreamOperation) -> Bool {
-        services.sendQuery(.inbox, InboxKeys.routingKey(name), .stream(operation), query.encoded)
+    /// `handle` gets no bytes if the range has not responded.
+    func send(_ query: InboxQuery, to name: SessionName, then handle: @escaping ([UInt8]) -> Void)
+        -> Bool
+    {
+        services.query(query, about: name) { handle($0 ?? []) }
     }
 
     private func read(_ subscription: StreamSubscription, as kind: ReadKind) {
@@ -202,33 +205,12 @@ final class StreamReaders {
         }
         var query = read
         query.now = services.messageTime
-        guard reads[read] != nil || send(.streamRead(query), to: read.partition, .read(read)) else {
-            return delay(subscription, as: .failed)
-        }
+        let isSent =
+            reads[read] != nil
+            || send(.streamRead(query), to: read.partition) { [self, read] in readDone(read, $0) }
+        guard isSent else { return delay(subscription, as: .failed) }
         reads[read, default: []].append(
             (subscription, kind, windows[kind.rawValue].charge(1, to: subscription.tenant)))
-    }
-
-    /// `result` is empty if the range has not responded.
-    func complete(_ operation: StreamOperation, _ result: [UInt8]) {
-        switch operation {
-        case .state(let task, let entry, let partition):
-            stateReceived(.decode(result), of: partition, task, entry)
-        case .check(let task, let entry, let partition):
-            if InboxResult.status(of: result) == .crowded, repeatCheck(of: partition, task, entry) {
-                return
-            }
-            checked(.decode(result), of: partition, task, entry)
-        case .rebind(let subscription): rebound(subscription, .decode(result))
-        case .open(let task, let entry): opened(result, task, entry)
-        case .close(let task): closed(result, task)
-        case .restore(let session):
-            services.withSession(session) { restored(StoredReplay.decodeList(result), $0) }
-        case .read(let read): readDone(read, result)
-        case .feed(let subscription, let cursor): fed(subscription, to: cursor, result)
-        case .tail(let tail, let offset): tailUpdated(tail, from: offset, result)
-        case .tailPage(let tail, let offset): tailRead(tail, from: offset, .decode(result))
-        }
     }
 
     private func readDone(_ read: StreamRead, _ result: [UInt8]) {

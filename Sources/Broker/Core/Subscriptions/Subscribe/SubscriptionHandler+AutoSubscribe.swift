@@ -27,9 +27,13 @@ extension SubscriptionHandler {
         session.pointee.cold?.handshake.pending?.keep(page) {
             accessChecker.subscription(meantBy: $0, session)
         }
+        guard hasMore else { return subscribeAutomatically(session) }
         // If the query fails, the connect timeout ends the connection.
-        if hasMore { return groupHandler.querySubscriptions(skip: skip + page.count, session) }
-        subscribeAutomatically(session)
+        let next = skip + page.count
+        groupHandler.querySubscriptions(skip: next, session) { [self] page, session in
+            guard session.pointee.phase == .subscribing else { return }
+            keepSubscriptions(page.subscriptions, skip: next, hasMore: page.hasMore, session)
+        }
     }
 
     /// Called again when the authorizer has responded.

@@ -61,7 +61,8 @@ extension SubscriptionHandler {
     func removeRouteLater(_ vacated: FilterTable.Vacated) {
         // A leftover route points to an unused token. It wastes resources but delivers nothing, and
         // is removed when this node's epoch ends.
-        if !services.isRetried(.routeRemoval(vacated)) { services.metrics.routesLeftBehind &+= 1 }
+        let isRetried = services.isRetried { [self] in removeRoute(vacated) }
+        if !isRetried { services.metrics.routesLeftBehind &+= 1 }
     }
 
     /// Called when a route change has taken effect on all nodes, or was rejected.

@@ -153,7 +153,8 @@ extension SubscriptionHandler {
         }
         if !busy.isEmpty {
             task.waiting += 1
-            if !services.isRetried(.subscription(task, busy)) { failStored(task, busy) }
+            let isRetried = services.isRetried { [self, busy] in retryBusyFilters(task, busy) }
+            if !isRetried { failStored(task, busy) }
         }
         arrived(task)
     }

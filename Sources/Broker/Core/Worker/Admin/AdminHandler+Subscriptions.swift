@@ -158,7 +158,11 @@ extension AdminHandler {
         case .quotaExceeded: return respond(change.ticket, .refused(.sessionFiltersFull))
         case .absent: return respond(change.ticket, .refused(.notFound))
         case .busy:
-            if services.now >= change.deadline || !services.isRetried(.storedChange(change)) {
+            if services.now >= change.deadline
+                || !services.isRetried({ [self] in
+                    changeStored(change.name, change.kind, change.ticket, deadline: change.deadline)
+                })
+            {
                 respond(change.ticket, .refused(.busy))
             }
             return

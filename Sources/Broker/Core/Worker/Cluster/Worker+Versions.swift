@@ -12,14 +12,14 @@ extension Worker {
         else { return }
         services.cluster.isRegisteringVersions = true
         let isProposed = services.propose(.system, NodeRegistryCommand.key, command.encode) {
-            [self] _, _ in reviewVersionsLater()
+            [unowned self] _, _ in reviewVersionsLater()
         }
         if !isProposed { reviewVersionsLater() }
     }
 
     /// Retries a command that has failed, or continues with the next one.
     private func reviewVersionsLater() {
-        services.retryLater { [self] in
+        services.retryLater { [unowned self] in
             services.cluster.isRegisteringVersions = false
             registerOwnVersions()
         }
