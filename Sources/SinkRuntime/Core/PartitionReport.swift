@@ -24,7 +24,7 @@ package struct PartitionReport: Equatable, Sendable, WireRecord {
     package var lastConfirmedAt = WallTime.zero
     /// Since the owner's process started.
     package var counts = SinkCounts()
-    /// Whether the owner cannot connect to the other system. From `ClusterVersion.budgets` on.
+    /// Whether the owner cannot connect to the other system.
     var isCutOff = false
 
     package init() {}

@@ -6,8 +6,7 @@ import Queues
 import Sinks
 
 /// Counts the unread messages of a sink as dropped when it can no longer read them: its definition
-/// names another stream, or its stream was deleted. Before `ClusterVersion.retention`, that also
-/// holds if it names none. Used by the supervisor of the owner.
+/// names another stream, or its stream was deleted. Used by the supervisor of the owner.
 struct AbandonedPosition {
     /// The number of a stream that is yet to be created. Real numbers are random.
     static let nextStreamNumber: UInt64 = 0

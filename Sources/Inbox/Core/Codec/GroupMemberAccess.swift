@@ -1,7 +1,7 @@
 import Base
 
 /// What the access rules let a member of a shared group read. A member appends it to its
-/// `GroupCreditMessage` once it has been denied a message, from `ClusterVersion.isolation` on.
+/// `GroupCreditMessage` once it has been denied a message.
 ///
 /// ```
 ///  level u8 | revision u32 | list of refused sequence u64

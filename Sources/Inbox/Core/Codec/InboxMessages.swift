@@ -177,7 +177,7 @@ package struct OwnerEvictMessage: Equatable, Sendable {
         case slowConsumer = 2
         /// The subscriber's queue refused a QoS 1 or 2 message. No response is expected.
         case queueFull = 3
-        /// Like those two, if the limit was the tenant's space. From `ClusterVersion.budgets` on.
+        /// Like those two, if the limit was the tenant's space.
         case overBudget = 4
     }
 
@@ -395,9 +395,9 @@ package struct GroupCreditMessage: Equatable, Sendable {
     package var access: GroupMemberAccess?
     /// Set only for a member of an ordered group.
     package var tag = MemberTag.none
-    /// The leases that the member has. Sent to a new leader, from `ClusterVersion.budgets` on.
+    /// The leases that the member has. Sent to a new leader.
     package var held: [UInt64] = []
-    /// Sent while the member has leases, from `ClusterVersion.retention` on. It is only reported.
+    /// Sent while the member has leases. It is only reported.
     package var clientID: [UInt8] = []
 
     package init(
@@ -448,7 +448,7 @@ package struct GroupPushMessage: Equatable, Sendable {
     package var incarnation: UInt64
     package var connectionToken: UInt64
     package var entries: [PushMessage.Entry]
-    /// The term of the leader, from `ClusterVersion.isolation` on.
+    /// The term of the leader.
     package var term: UInt64?
 
     /// Sends a push. `writeEntries` appends the number of entries, and the entries.

@@ -21,41 +21,40 @@ package enum InboxQuery: Equatable, Sendable {
     case search(ListQuery, SessionCriteria)
     /// Lists the shared groups of a tenant in key order.
     case groups(ListQuery)
-    /// Returns a `BacklogPage`. From `ClusterVersion.definitions` on.
+    /// Returns a `BacklogPage`.
     case backlogs(BacklogQuery)
     /// Returns the messages of a session's or a group's queue, from a sequence number on.
     case peek(SessionName, from: UInt64, limit: UInt32)
     /// Returns the state of the publish with this idempotency key.
     case keyedPublish(SessionName, key: [UInt8])
     /// Returns whether a client of the tenant in this bucket has a will in its outbox, as an
-    /// `OutboxOutcome`. From `ClusterVersion.isolation` on.
+    /// `OutboxOutcome`.
     case pendingWills(tenant: [UInt8], bucket: UInt16)
-    /// Returns the range's `PendingSources`. From `ClusterVersion.budgets` on.
+    /// Returns the range's `PendingSources`.
     case pendingSources
-    /// Like `peek`, but returns whole messages. From `ClusterVersion.budgets` on.
+    /// Like `peek`, but returns whole messages.
     case records(SessionName, from: UInt64, limit: UInt32)
     /// Returns the command's result if it would change nothing, and an empty `SubscriptionResult`
-    /// otherwise. From `ClusterVersion.budgets` on.
+    /// otherwise.
     case resubscribe(SubscribeCommand)
-    /// The queries of streams, from `ClusterVersion.budgets` on. The last lists `StoredReplay`s.
+    /// The queries of streams. The last lists `StoredReplay`s.
     case streamState(SessionName)
     indirect case streamRead(StreamRead)
     indirect case streamTail(StreamTail)
     case replays(SessionName)
-    /// These also exist from `ClusterVersion.budgets` on.
     case declaration(SessionName)
     indirect case delayed(DelayedQuery)
-    /// Asks for `AttachCommand.login`. Exists from `ClusterVersion.definitions` on.
+    /// Asks for `AttachCommand.login`.
     case login(SessionName)
-    /// Like `records`, for some bytes of one message. From `ClusterVersion.definitions` on.
+    /// Like `records`, for some bytes of one message.
     case slice(SessionName, sequence: UInt64, offset: UInt32, count: UInt32)
-    /// Returns a `GroupState`. From `ClusterVersion.definitions` on.
+    /// Returns a `GroupState`.
     case groupState(SessionName)
-    /// Returns a `StreamReaderPage`. From `ClusterVersion.definitions` on.
+    /// Returns a `StreamReaderPage`.
     case streamReaders(ListQuery)
     /// Returns a partition's next offset, also after its deletion. From the same version on.
     case streamEnd(SessionName)
-    /// Returns `Session.hasDroppedRetained`. From `ClusterVersion.retention` on.
+    /// Returns `Session.hasDroppedRetained`.
     case droppedRetained(SessionName)
 
     enum Kind: UInt8 {
@@ -201,7 +200,6 @@ package struct ClaimQuery: Equatable, Sendable {
     /// If true, the claim is rejected when the client ID belongs to a different principal.
     package var bindsPrincipal: Bool
     /// If true, a client ID that has an owner is not taken over, and the response is `repeated`.
-    /// From `ClusterVersion.isolation` on.
     package var sparesOwner: Bool
 
     package init(

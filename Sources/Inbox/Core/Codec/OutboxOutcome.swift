@@ -15,8 +15,8 @@ package struct OutboxOutcome: Equatable, Sendable {
         case refused = 2
     }
 
-    /// From `ClusterVersion.isolation` on, a query for this packet ID is about the wills in the
-    /// outbox, and `willsPublished` reports that none is left.
+    /// A query for this packet ID is about the wills in the outbox, and `willsPublished` reports
+    /// that none is left.
     package static let willPacketID: UInt16 = 0
     package static let willsPublished = OutboxOutcome(sequence: 0, state: .accepted)
 

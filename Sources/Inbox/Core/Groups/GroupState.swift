@@ -53,8 +53,7 @@ package struct GroupState: Equatable, Sendable, InboxResponse {
     package var blocker: Message?
     /// The messages that must become dead letters, oldest first.
     package var failed: [Message] = []
-    /// The client ID of the member that holds an `unacknowledged` blocker. It is known, and
-    /// encoded, from `ClusterVersion.retention` on.
+    /// The client ID of the member that holds an `unacknowledged` blocker.
     package var hungMember: [UInt8] = []
 
     package init() {}

@@ -1,6 +1,6 @@
 import Base
 
-/// A query for the longest queues in one part of a range. From `ClusterVersion.definitions` on.
+/// A query for the longest queues in one part of a range.
 ///
 /// ```
 ///   tenant s16 | of groups u8 | first bucket u16 | limit u16

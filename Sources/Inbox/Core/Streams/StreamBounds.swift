@@ -69,7 +69,7 @@ package struct StreamBounds {
         return cursor
     }
 
-    /// Like `cursor`, for a reader that may resume later. It needs `ClusterVersion.retention`.
+    /// Like `cursor`, for a reader that may resume later.
     package func cursor(beginningAt now: WallTime) -> StreamCursor? {
         guard var result = cursor else { return nil }
         let hasErasedAhead = states.contains { partition, state in

@@ -56,8 +56,7 @@ package struct StreamRead: Hashable, Sendable, WireRecord {
 package struct StreamPage: Sendable {
     /// Wanted messages between two items that were purged by their topic.
     package struct Erasure: Sendable {
-        /// Of the last of them. Before `ClusterVersion.retention`, one erasure with the offset 0
-        /// stands for all of a page.
+        /// Of the last of them.
         let offset: UInt64
         /// The range time of the latest purge.
         let time: WallTime
@@ -179,7 +178,7 @@ package struct PartitionState: Equatable, Sendable {
     /// The oldest trimmed message that is not deleted yet, or `UInt64.max`.
     package let deletingAt: UInt64
     /// The earliest wall time of any message that it has had, trimmed ones too. `UInt64.max` if
-    /// there was none, and before `ClusterVersion.retention`.
+    /// there was none.
     let earliestWall: UInt64
 
     /// Decodes the response to `InboxQuery.streamEnd`.

@@ -1,7 +1,7 @@
 import Base
 
 /// One page of the readers of a tenant's streams: those that a range stores, or those that are
-/// connected to a worker. It exists from `ClusterVersion.definitions`.
+/// connected to a worker.
 ///
 /// ```
 ///   status | workers u16 | cursor s16 | count u16 | readers

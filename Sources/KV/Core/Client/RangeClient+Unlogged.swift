@@ -1,7 +1,6 @@
 import Base
 
-/// Unlogged messages to the inbox ranges, from `ClusterVersion.isolation` on; see
-/// `UnloggedMessages`.
+/// Unlogged messages to the inbox ranges; see `UnloggedMessages`.
 extension RangeClient {
     /// The stream to the inbox range that holds `key`, or nil if no such range is known.
     package func stream(at key: RawSpan, _ sendBuffer: SendBuffer, now: Instant) -> MessageStream? {

@@ -1,7 +1,7 @@
 import Base
 
-/// What a node tells the others about its links and replicas. From `ClusterVersion.isolation` on,
-/// reports follow the fields of a node heartbeat.
+/// What a node tells the others about its links and replicas. Reports follow
+/// the fields of a node heartbeat.
 ///
 /// ```
 ///   node u64 | epoch u64 | number u64 | flags u8 | count u16, heard node u64 each

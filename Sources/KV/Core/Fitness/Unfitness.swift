@@ -3,7 +3,7 @@
 package struct Unfitness: Equatable, Sendable {
     /// Of several reasons, the one with the lowest number is reported.
     package enum Reason: UInt8, Sendable, CaseIterable {
-        /// Below `ClusterVersion.definitions`, heartbeats carry no reason.
+        /// The heartbeat gives no reason, or one that this release does not know.
         case unknown = 1
         case stopping, excluded, hungDisk, unreachablePeer, fullDisk, slowDisk, drained, crashLoop
 

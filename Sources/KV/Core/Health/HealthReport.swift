@@ -1,7 +1,7 @@
 import Base
 
 /// What a node tells a peer about its machine, once a second and when their link opens
-/// (`nodeHealth`, from `ClusterVersion.budgets` on).
+/// (`nodeHealth`).
 ///
 /// ```
 ///   wall time u64 | certain time u64 | sync time in microseconds u32
@@ -15,7 +15,7 @@ package struct HealthReport: Equatable, WireRecord {
     var syncTime = Duration.zero
     var ownLog = LogWitness.Sighting()
     var peerLog = LogWitness.Sighting()
-    /// The sender's `DowntimeClaim`. There is none before `ClusterVersion.definitions`.
+    /// The sender's `DowntimeClaim`.
     package var claim: Claim?
 
     /// A `DowntimeClaim` that does not depend on the sender's steady time.

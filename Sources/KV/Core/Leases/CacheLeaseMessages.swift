@@ -5,7 +5,7 @@ import Base
 /// ```
 ///  version u8 = 1 | range id | boundary version u64 | term u64 | log index u64
 ///  holder's epoch u64 | end of the lease by the holder's boot clock, in nanoseconds u64
-///  empty entries u64 (from `ClusterVersion.definitions` on, and only if it is not 0)
+///  empty entries u64 (only if it is not 0)
 /// ```
 package struct CacheLeaseGrant: Equatable, Sendable, WireRecord {
     package static let formatVersion: UInt8 = 1

@@ -43,8 +43,7 @@ package enum NodeRequest: Equatable, Sendable {
     /// Adds a subscription to a transient session. Sent to the session's worker.
     case subscribeConnection(AdminConnectionName, AdminSubscription)
     case unsubscribeConnection(AdminConnectionName, filter: [UInt8])
-    /// Sends a connection the retained messages of a subscription that it has just been given. It
-    /// goes to another node from `ClusterVersion.fingerprints` on.
+    /// Sends a connection the retained messages of a subscription that it has just been given.
     case sendRetained(AdminConnectionName, AdminSubscription)
     /// Applies a batch of changes to the replicated configuration, completely or not at all. The
     /// response is `configurationChanged`, or a refusal such as `unavailable` or `tooLarge`.

@@ -6,7 +6,7 @@ import Policy
 
 /// A request about an inbox record without a client: the queue of a sink or source, the partition
 /// of a stream, a declared group, or delayed messages. The worker only passes it on to the record's
-/// range; the caller's own thread decides. Sent from `ClusterVersion.isolation`.
+/// range; the caller's own thread decides.
 ///
 /// ```
 ///   tenant s16 | queue ID s16 | kind u8 | fields
@@ -30,10 +30,10 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         /// Returns `limits.streamBytes` as `bytes`, in decimal digits.
         case streamBudget
         /// Returns as `bytes` a `StreamReaderPage` of the queue's tenant, from that worker of the
-        /// target node. From `ClusterVersion.definitions`.
+        /// target node.
         case streamReaders(WorkerIndex, after: UInt64)
         /// Returns as `bytes` the `InsertState` of that worker of the target node, for the messages
-        /// that it routed at least this long ago. From `ClusterVersion.retention`.
+        /// that it routed at least this long ago.
         case insertState(WorkerIndex, ageNanoseconds: UInt64)
     }
 

@@ -36,8 +36,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case nodeAlive = 15
     /// Cluster loop to every worker of its node: see `ClusterView`.
     case clusterView = 75
-    /// Cluster loop to cluster loop: see `ConsensusMachine+Detours`. It needs
-    /// `ClusterVersion.isolation`.
+    /// Cluster loop to cluster loop: see `ConsensusMachine+Detours`.
     case relayed = 76
 
     /// Dist replica to every worker of its own node, without a body: many patches are unread.
@@ -85,7 +84,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to inbox leader: QoS 0 messages for persistent sessions, which bypass the log. The
     /// body is that of an insert command.
     case inboxUnlogged = 38
-    /// Range host to that worker, from `ClusterVersion.isolation` on: see `MessageStream`.
+    /// Range host to that worker: see `MessageStream`.
     case streamResponse = 82
     /// Inbox leader to a worker of its node: route changes to apply in dist.
     case intentReady = 39
@@ -131,7 +130,7 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case memberRoom = 57
     /// Inbox leader to the publisher's worker: the outcome of an outbox entry's fan-out.
     case outboxOutcome = 58
-    /// Worker to worker: see `IsolationMessage`. Between nodes it needs `ClusterVersion.isolation`.
+    /// Worker to worker: see `IsolationMessage`.
     case isolation = 59
 
     /// Range leader to the first worker of other nodes: see `RangeReport`.
@@ -176,14 +175,14 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Between the loops of one node: see `HomeMoveMessage`.
     case homeMove = 125
 
-    /// Worker to worker, from `ClusterVersion.isolation` on: `RebalanceMessage` and `FlapReport`.
+    /// Worker to worker: `RebalanceMessage` and `FlapReport`.
     case rebalance = 160
     case flapping = 161
 
     /// Between cluster loops: a `HealthReport`.
     case nodeHealth = 162
 
-    /// Worker to worker, from `ClusterVersion.fingerprints` on: a `GatheringNotice`.
+    /// Worker to worker: a `GatheringNotice`.
     case gathering = 163
 
     /// Whether only the leader handles this kind. Any other replica forwards it.

@@ -4,7 +4,6 @@ import Policy
 
 /// Reads what only its range knows about an offline session.
 extension AdminSessionName {
-    /// Exists from `ClusterVersion.definitions`.
     package var loginRequest: NodeRequest { request(InboxQuery.login) }
     package var replaysRequest: NodeRequest { request(InboxQuery.replays) }
 
