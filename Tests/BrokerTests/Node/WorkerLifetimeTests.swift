@@ -13,8 +13,8 @@ struct WorkerLifetimeTests {
         // The query for retained messages holds the layers, and they hold the range client.
         _ = client.subscribe(["state/#"], qos: .atLeastOnce)
         stage.pass([client], turns: turns)
-        weak var first = stage.rig.rigWorkers[0].worker.client
-        weak var second = stage.rig.rigWorkers[1].worker.client
+        weak let first = stage.rig.rigWorkers[0].worker.client
+        weak let second = stage.rig.rigWorkers[1].worker.client
         stage.rig.kill(0, losesPower: false)
         stage.rig.revive(0)
         #expect(first == nil && second == nil)
