@@ -14,9 +14,9 @@ QUEUED = 50
 
 class OldClusterTest(unittest.TestCase):
     def unpack(self, version: int, binary: Path, kind: str = "cluster") -> Cluster:
-        """From format 2 on, the former addresses of the nodes are Unix sockets in a folder that no longer exists."""
+        """`version` is at least 2. The former addresses of those nodes are Unix sockets, so they need no isolation."""
         file = released.HERE / f"format-{version}" / f"{kind}.tar.xz"
-        return self.enterContext(released.unpacked(file, binary, is_isolated=version >= 2))
+        return self.enterContext(released.unpacked(file, binary, is_isolated=True))
 
     def start(self, *nodes: Node) -> None:
         for node in nodes:

@@ -28,7 +28,8 @@ class StartTests(OldClusterTest):
 
     def waiting_front(self, seed: Node) -> Node:
         front = self.launch_front(seed)
-        wait_until(lambda: "front nodes need" in front.log, "the front node logs why it waits")
+        wait_until(lambda: "no room for another node" in front.log, "the seed has declined the front node")
+        self.assertFalse(front.is_ready())
         return front
 
     def test_a_stopped_cluster_raises_its_registry_without_a_command(self):
