@@ -431,7 +431,7 @@ power-cuts: deps ## discard the unsynced writes of a node under random clients [
 	Tests/PowerCut/run.sh $(ROUNDS)
 
 .PHONY: manual-check slow-examples
-manual-check: ## check the links, size and markup of the manual
+manual-check: ## check the links and markup of the manual
 	python3 -B -m unittest discover --start-directory Tests/System/Examples
 
 examples: manual-check ## as root: run the shell examples of README.md and the manual; skipped otherwise
