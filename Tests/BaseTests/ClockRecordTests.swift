@@ -92,14 +92,33 @@ struct ClockRecordTests {
     }
 
     @Test("a record without the kernel's status is not trusted", arguments: [false, true])
-    func layout(hasStatus: Bool) throws {
-        var writer = ByteWriter()
-        record(isSynchronized: true).encode(into: &writer)
-        let bytes = Array(writer.array.dropLast(hasStatus ? 0 : 1))
-        var reader = ByteReader(bytes.span.bytes)
-        let decoded = try ClockRecord(bytes.span.bytes, reader: &reader, hasStatus: hasStatus)
+    func layout(hasStatus: Bool) {
+        let bytes = Array(record(isSynchronized: true).encoded.dropLast(hasStatus ? 0 : 1))
+        var decoded = ClockRecord.blank
+        let end = Wire.decode(bytes) { wire in
+            decoded.code(&wire, hasStatus: hasStatus)
+            return wire.unread.count
+        }
+        #expect(end == 0)
         #expect(bytes.count == (hasStatus ? 49 : 48))
         #expect(decoded == record(isSynchronized: hasStatus))
+    }
+
+    @Test("each field of a stored record has its place")
+    func storedFields() throws {
+        let stored = Wire.encode { wire in
+            for number: UInt64 in [11, 12, 13, 14, 15, .max] { wire.put(number) }
+            wire.put(true)
+        }
+        let record = try #require(Wire.decode(stored, ClockRecord.read))
+        let fields = Mirror(reflecting: record).children.map(\.value)
+        let times = [13, 14, 15].map { WallTime(milliseconds: $0) }
+        let reading = ClockRecord.Reading(
+            boot: 11, now: Instant(nanoseconds: 12), wallTime: times[0], isSynchronized: true)
+        #expect(fields.compactMap { $0 as? ClockRecord.Reading } == [reading])
+        #expect(fields.compactMap { $0 as? WallTime } == [times[1], times[2]])
+        #expect(fields.compactMap { $0 as? Int64 } == [-1])
+        #expect(record.encoded == stored)
     }
 
     @Test("ranges from the future continue there, and messages keep the wall time")

@@ -165,7 +165,7 @@ struct SettingTests {
         let bytes = writer.array
         var random = seed.random()
         for cut in 0..<bytes.count {
-            #expect(throws: SettingError.self) { try decode(Array(bytes[..<cut])) }
+            #expect(throws: ByteShortage.self) { try decode(Array(bytes[..<cut])) }
         }
         for _ in 0..<200 {
             var damaged = bytes
@@ -175,9 +175,6 @@ struct SettingTests {
     }
 
     private func decode(_ bytes: [UInt8]) throws -> TenantOverrides {
-        let result = bytes.withRawSpan { span in
-            Result { () throws(SettingError) in try TenantOverrides(decoding: span) }
-        }
-        return try result.get()
+        try TenantOverrides(bytes.span.bytes)
     }
 }

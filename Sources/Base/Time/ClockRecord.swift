@@ -9,7 +9,7 @@
 ///
 /// Only differences count. The cluster time never catches up with the wall time otherwise, because
 /// that would age the data that was stored since the two parted.
-package struct ClockRecord: Equatable, Sendable {
+package struct ClockRecord: Equatable, Sendable, WireRecord {
     /// The machine's clocks at one moment.
     package struct Reading: Equatable, Sendable {
         /// Identifies the boot to which `now` refers. 0 if it is unknown.
@@ -142,24 +142,22 @@ package struct ClockRecord: Equatable, Sendable {
             || newer.reading.boot != 0 && uncounted(until: newer.reading).magnitude > Self.driftMax
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        let fields = [
-            reading.boot, reading.now.nanoseconds, reading.wallTime.milliseconds, time.milliseconds,
-            confirmed.milliseconds, UInt64(bitPattern: messageLead),
-        ]
-        for field in fields { writer.append(bigEndian: field) }
-        writer.append(reading.isSynchronized ? 1 : 0)
-    }
+    package static var blank: Self { Self(restoring: .zero, at: .zero) }
+
+    package mutating func code(_ wire: inout Wire) { code(&wire, hasStatus: true) }
 
     /// `hasStatus` says whether the record has the byte for `Reading.isSynchronized`.
-    package init(_ bytes: RawSpan, reader: inout ByteReader, hasStatus: Bool) throws(ByteShortage) {
-        reading = Reading(
-            boot: try reader.readUInt64(bytes),
-            now: Instant(nanoseconds: try reader.readUInt64(bytes)),
-            wallTime: WallTime(milliseconds: try reader.readUInt64(bytes)))
-        time = WallTime(milliseconds: try reader.readUInt64(bytes))
-        confirmed = WallTime(milliseconds: try reader.readUInt64(bytes))
-        messageLead = Int64(bitPattern: try reader.readUInt64(bytes))
-        if hasStatus { reading.isSynchronized = try reader.readUInt8(bytes) == 1 }
+    package mutating func code(_ wire: inout Wire, hasStatus: Bool) {
+        wire.field(&reading.boot)
+        wire.field(&reading.now)
+        wire.field(&reading.wallTime)
+        wire.field(&time)
+        wire.field(&confirmed)
+        var lead = UInt64(bitPattern: messageLead)
+        wire.field(&lead)
+        messageLead = Int64(bitPattern: lead)
+        var status: UInt8 = reading.isSynchronized ? 1 : 0
+        if hasStatus { wire.field(&status) }
+        reading.isSynchronized = hasStatus && status == 1
     }
 }

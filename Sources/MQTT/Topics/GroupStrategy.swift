@@ -1,5 +1,7 @@
+import Base
+
 /// How a declared shared group divides its messages among its members.
-package enum GroupStrategy: Hashable, Sendable, CustomStringConvertible {
+package enum GroupStrategy: Hashable, Sendable, CustomStringConvertible, WireValue {
     case balanced
     /// These keep the messages of one key at one member at a time, and in order.
     case publisher, topic
@@ -18,6 +20,9 @@ package enum GroupStrategy: Hashable, Sendable, CustomStringConvertible {
     package init(code: UInt8) { self = Self.all.dropFirst(Int(code)).first ?? .balanced }
 
     package var code: UInt8 { UInt8(Self.all.firstIndex(of: self) ?? 0) }
+
+    package static func read(from wire: inout Wire) -> Self { Self(code: wire.read()) }
+    package func write(to wire: inout Wire) { code.write(to: &wire) }
 
     package var description: String {
         switch self {

@@ -128,7 +128,6 @@ package enum InboxCommand: Equatable, Sendable {
         case .declareGroup(let group, let declaration):
             group.encode(into: &writer)
             declaration.encode(into: &writer)
-            declaration.encodeEnd(into: &writer)
         case .groupRemove(let command): command.encode(into: &writer)
         case .eraseStream(let command): command.encode(into: &writer)
         case .handOver(let command): command.encode(into: &writer)
@@ -184,10 +183,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .defineStream: .defineStream(DefineStreamCommand(&fields))
             case .purgeStream: .purgeStream(PurgeStreamCommand(&fields))
             case .feed: .feed(FeedCommand(&fields))
-            case .declareGroup:
-                .declareGroup(
-                    SessionName(&fields),
-                    GroupDeclaration(&fields).readingEnd(&fields))
+            case .declareGroup: .declareGroup(SessionName(&fields), GroupDeclaration(&fields))
             case .groupRemove: .groupRemove(GroupRemoveCommand(&fields))
             case .eraseStream: .eraseStream(EraseStreamCommand(&fields))
             case .handOver: .handOver(HandOverCommand(&fields))

@@ -1,9 +1,9 @@
 import Base
 
 /// A query from a publisher's worker for how far a subscriber has consumed its queue.
-package struct ProgressQuery: Equatable, Sendable {
+package struct ProgressQuery: Equatable, Sendable, WireRecord {
     /// A subscriber that has not reached a target in time.
-    package struct Timeout: Equatable, Sendable {
+    package struct Timeout: Equatable, Sendable, WireRecord {
         /// The values from the earlier `QueueProgress` response.
         package var ownerEpoch: OwnerEpoch
         package var target: UInt64
@@ -11,6 +11,13 @@ package struct ProgressQuery: Equatable, Sendable {
         package init(ownerEpoch: OwnerEpoch, target: UInt64) {
             self.ownerEpoch = ownerEpoch
             self.target = target
+        }
+
+        package static var blank: Self { Self(ownerEpoch: .none, target: 0) }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&ownerEpoch)
+            wire.field(&target)
         }
     }
 
@@ -31,30 +38,22 @@ package struct ProgressQuery: Equatable, Sendable {
         self.timeout = timeout
     }
 
-    func encode(into writer: inout ByteWriter) {
-        session.encode(into: &writer)
-        writer.append(bigEndian: backlogBytesMax)
-        writer.append((timeout == nil ? 0 : 1) | tenantLevel.rawValue << 1)
-        guard let timeout else { return }
-        writer.append(bigEndian: timeout.ownerEpoch.rawValue)
-        writer.append(bigEndian: timeout.target)
-    }
+    package static var blank: Self { Self(session: .blank) }
 
-    init(_ fields: inout FieldReader) {
-        session = SessionName(&fields)
-        backlogBytesMax = fields.u64()
-        let flags = fields.u8()
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&session)
+        wire.field(&backlogBytesMax)
+        var flags: UInt8 = (timeout == nil ? 0 : 1) | tenantLevel.rawValue << 1
+        wire.field(&flags)
         tenantLevel = TenantStorageLevel(bits: flags >> 1)
-        if flags & 1 != 0 {
-            timeout = Timeout(ownerEpoch: OwnerEpoch(fields.u64()), target: fields.u64())
-        }
+        wire.field(&timeout, if: flags & 1 != 0)
     }
 }
 
 /// The response to a `ProgressQuery`.
-package struct QueueProgress: Equatable, Sendable {
+package struct QueueProgress: Equatable, Sendable, WireRecord {
     /// Whether publishers have to wait for the queue.
-    package enum State: UInt8, Sendable {
+    package enum State: UInt8, Sendable, WireValue {
         /// The queue is empty, does not exist, or has room and no connected subscriber.
         case open = 0
         /// The queue is nearly full, and a subscriber is connected.
@@ -81,28 +80,17 @@ package struct QueueProgress: Equatable, Sendable {
     package init() {}
 
     package static func decode(_ bytes: [UInt8]) -> QueueProgress? {
-        InboxResult.decode(bytes) { fields in
-            var progress = QueueProgress()
-            if let state = State(rawValue: fields.u8()) {
-                progress.state = state
-            } else {
-                fields.fail()
-            }
-            progress.ownerEpoch = OwnerEpoch(fields.u64())
-            progress.consumed = fields.u64()
-            progress.target = fields.u64()
-            progress.oldestSequence = fields.u64()
-            progress.newestSequence = fields.u64()
-            return progress
-        }
+        InboxResult.decode(bytes) { Self(&$0) }
     }
 
-    func encode(into writer: inout ByteWriter) {
-        writer.append(state.rawValue)
-        writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append(bigEndian: consumed)
-        writer.append(bigEndian: target)
-        writer.append(bigEndian: oldestSequence)
-        writer.append(bigEndian: newestSequence)
+    package static var blank: Self { Self() }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&state)
+        wire.field(&ownerEpoch)
+        wire.field(&consumed)
+        wire.field(&target)
+        wire.field(&oldestSequence)
+        wire.field(&newestSequence)
     }
 }

@@ -34,18 +34,15 @@ package final class DeclaredGroup {
     /// Lets any revision of the definition apply.
     func forgetRevision() { declaration.revision = 0 }
 
-    package func encode(into writer: inout ByteWriter) {
-        declaration.encode(into: &writer)
-        writer.append(bigEndian: removalTime)
-        writer.append(list16: barriers) { $0.append(bigEndian: $1) }
-        declaration.encodeEnd(into: &writer)
-    }
+    package func encode(into writer: inout ByteWriter) { Wire.write(into: &writer, code) }
 
-    package init(_ row: inout FieldReader) {
-        declaration = GroupDeclaration(&row)
-        removalTime = row.u64()
-        barriers = row.list16 { $0.u64() }
-        declaration = declaration.readingEnd(&row)
+    package init(_ row: inout FieldReader) { row.read(code) }
+
+    private func code(_ wire: inout Wire) {
+        declaration.code(&wire) {
+            $0.field(&removalTime)
+            $0.list(&barriers, .u16)
+        }
     }
 }
 

@@ -2,7 +2,7 @@ import Base
 import MQTT
 
 /// What an operator has declared about a shared group. Exists from `ClusterVersion.budgets`.
-package struct GroupDeclaration: Equatable, Sendable {
+package struct GroupDeclaration: Equatable, Sendable, WireRecord {
     /// The revision of the definition. Only a newer one replaces it.
     package internal(set) var revision: UInt64
     package var strategy = GroupStrategy.balanced
@@ -44,29 +44,21 @@ package struct GroupDeclaration: Equatable, Sendable {
         ageMilliseconds == 0 ? own : min(own == 0 ? .max : own, time.milliseconds + ageMilliseconds)
     }
 
-    func encode(into writer: inout ByteWriter) {
-        for field in [revision, ageMilliseconds, queueBytes] { writer.append(bigEndian: field) }
-        writer.append([strategy.code, keepsWithoutMembers ? 1 : 0, isWithdrawn ? 1 : 0])
-    }
+    package static var blank: Self { Self(revision: 0) }
 
-    init(_ fields: inout FieldReader) {
-        revision = fields.u64()
-        ageMilliseconds = min(fields.u64(), InboxLimits.durationMax)
-        queueBytes = fields.u64()
-        strategy = GroupStrategy(code: fields.u8())
-        keepsWithoutMembers = fields.flag()
-        isWithdrawn = fields.flag()
-    }
+    package mutating func code(_ wire: inout Wire) { code(&wire) { _ in } }
 
-    /// Writes the optional field with which a command or a row ends.
-    func encodeEnd(into writer: inout ByteWriter) {
-        if deliveriesMax > 0 { writer.append(bigEndian: deliveriesMax) }
-    }
-
-    func readingEnd(_ fields: inout FieldReader) -> GroupDeclaration {
-        var whole = self
-        if fields.remaining > 0 { whole.deliveriesMax = fields.u16() }
-        return whole
+    /// A row has fields of its own before the optional field with which the declaration ends.
+    mutating func code(_ wire: inout Wire, rowFields: (inout Wire) -> Void) {
+        wire.field(&revision)
+        wire.field(&ageMilliseconds)
+        wire.clamp(&ageMilliseconds, to: 0...InboxLimits.durationMax)
+        wire.field(&queueBytes)
+        wire.field(&strategy)
+        wire.lenientFlag(&keepsWithoutMembers)
+        wire.lenientFlag(&isWithdrawn)
+        rowFields(&wire)
+        if wire.continues(if: deliveriesMax > 0) { wire.field(&deliveriesMax) }
     }
 
     /// Decodes the response to `InboxQuery.declaration`: the revision that is in force with its

@@ -43,19 +43,17 @@ package struct ErasedTopic: Equatable, Sendable, WireRecord {
 
     /// Writes what takes the place of the record in its row.
     package func encodeRow(erasedAt time: WallTime, into writer: inout ByteWriter) {
-        writer.append(Self.marker)
-        writer.append(bigEndian: time.milliseconds)
-        encode(into: &writer)
+        Wire.write(into: &writer) { $0.put(Self.marker, time, self) }
     }
 
     /// Returns nil for the bytes of a message record.
     package static func decodeRow(_ bytes: UnsafeRawBufferPointer) -> (
         topic: Self, erasedAt: WallTime
     )? {
-        var fields = FieldReader(bytes)
-        guard fields.u8() == marker else { return nil }
-        let time = fields.time()
-        return (ErasedTopic(&fields), time)
+        guard bytes.first == marker else { return nil }
+        var wire = Wire(reading: UnsafeRawBufferPointer(rebasing: bytes.dropFirst()))
+        let time: WallTime = wire.read()
+        return (wire.read(), time)
     }
 
     package static var blank: Self { Self([]) }

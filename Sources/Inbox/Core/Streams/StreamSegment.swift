@@ -1,7 +1,7 @@
 import Base
 
 /// The summary of consecutive messages of a partition, which are indexed and trimmed together.
-package struct StreamSegment {
+package struct StreamSegment: WireRecord {
     var first: UInt64
     var count: UInt32 = 0
     var bytes: UInt64 = 0
@@ -53,22 +53,22 @@ package struct StreamSegment {
             ?? 0
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        writer.append(bigEndian: count)
-        for field in [bytes, firstTime, lastTime, wallMin, wallMax] {
-            writer.append(bigEndian: field)
-        }
-        for word in erased { writer.append(bigEndian: word) }
+    /// `first` is in the key of the row.
+    package init(first: UInt64, _ row: inout FieldReader) {
+        self.init(&row)
+        self.first = first
     }
 
-    package init(first: UInt64, _ row: inout FieldReader) {
-        self.first = first
-        count = row.u32()
-        bytes = row.u64()
-        firstTime = row.u64()
-        lastTime = row.u64()
-        wallMin = row.u64()
-        wallMax = row.u64()
-        while row.isValid, row.remaining > 0 { erased.append(row.u64()) }
+    package static var blank: Self { Self(first: 0) }
+
+    package mutating func code(_ wire: inout Wire) {
+        wire.field(&count)
+        wire.field(&bytes)
+        wire.field(&firstTime)
+        wire.field(&lastTime)
+        wire.field(&wallMin)
+        wire.field(&wallMax)
+        for word in erased { wire.put(word) }
+        while !wire.unread.isEmpty { erased.append(wire.read()) }
     }
 }

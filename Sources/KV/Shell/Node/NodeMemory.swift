@@ -15,9 +15,19 @@ package final class NodeMemory: Sendable {
     /// whether that proves that the clock was set.
     package typealias Uncounted = (milliseconds: Int64, isJump: Bool)
 
-    private struct Contents {
+    private struct Contents: WireRecord {
         var record: ClockRecord
         var witness = LogWitness()
+
+        static var blank: Self { Self(record: .blank) }
+
+        mutating func code(_ wire: inout Wire) {
+            var version: UInt8 = 2
+            wire.field(&version)
+            wire.require(version == 1 || version == 2)
+            record.code(&wire, hasStatus: version == 2)
+            wire.field(&witness)
+        }
     }
 
     static let name = "memory"
@@ -41,7 +51,7 @@ package final class NodeMemory: Sendable {
 
     init(_ directory: DataDirectory, _ states: [AppliedState], _ recovery: LogRecovery) {
         path = directory.path + "/" + Self.name
-        let stored = (try? FileBytes.read(path, limit: 1 << 20)).flatMap { try? Self.decode($0) }
+        let stored = (try? FileBytes.read(path, limit: 1 << 20)).flatMap(Self.decode)
         let reading = Self.awaitSynchronization(since: stored?.record)
         let times = recovery.lastTimes(after: states)
         // A member of a cluster learns the time from the others.
@@ -124,25 +134,16 @@ package final class NodeMemory: Sendable {
     }
 
     private static func write(_ contents: Contents, to path: String) {
-        var bytes = ByteWriter(capacity: 256)
-        bytes.append(2)
-        contents.record.encode(into: &bytes)
-        contents.witness.encode(into: &bytes)
-        bytes.append(bigEndian: Checksum.crc32c(bytes.array))
-        try? FileBytes.replace(path, with: bytes.array)
+        let bytes = contents.encoded
+        try? FileBytes.replace(path, with: bytes + Wire.encode(Checksum.crc32c(bytes).write))
     }
 
-    private static func decode(_ stored: [UInt8]) throws(ByteShortage) -> Contents {
-        let bytes = stored.span.bytes
-        var reader = ByteReader(bytes)
-        let version = try reader.readUInt8(bytes)
-        guard version == 1 || version == 2 else { throw ByteShortage() }
-        let contents = Contents(
-            record: try ClockRecord(bytes, reader: &reader, hasStatus: version == 2),
-            witness: try LogWitness(bytes, reader: &reader))
-        guard try reader.readUInt32(bytes) == Checksum.crc32c(Array(stored.dropLast(4))) else {
-            throw ByteShortage()
+    private static func decode(_ stored: [UInt8]) -> Contents? {
+        Wire.decode(stored) { wire in
+            let contents = Contents.read(from: &wire)
+            let checksum = UInt32.read(from: &wire)
+            wire.require(checksum == Checksum.crc32c(Array(stored.dropLast(4))))
+            return contents
         }
-        return contents
     }
 }

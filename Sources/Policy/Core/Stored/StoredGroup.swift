@@ -17,7 +17,7 @@ package struct StoredGroup: StoredRecord {
 
     package let tenant: TenantName
     package let name: String
-    package let filter: String
+    package private(set) var filter: String
     package var strategy = GroupStrategy.balanced
     package var keepsWithoutMembers = false
     /// Zero for no limit, and for the tenant's limit.
@@ -50,51 +50,31 @@ package struct StoredGroup: StoredRecord {
     }
 
     package var value: [UInt8] {
-        var writer = ByteWriter()
-        writer.append(bigEndian: ageMilliseconds)
-        writer.append(bigEndian: UInt64(queueBytes))
-        writer.append(strategy.code)
-        writer.append(keepsWithoutMembers ? 1 : 0)
-        writer.append(isDeleted ? 1 : 0)
-        writer.append(Array(filter.utf8))
-        guard limitsFailures else { return writer.array }
-        writer.append(UInt8(0))
-        writer.append(bigEndian: UInt16(clamping: deliveriesMax))
-        writer.append(bigEndian: UInt64(acknowledgementTimeout / .milliseconds(1)))
-        return writer.array
+        var copy = self
+        return Wire.encode { copy.code(&$0) }
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
         guard let tenant = key.tenant else { return nil }
-        let name = String(decoding: key.name, as: UTF8.self)
-        let decoded = value.withRawSpan { try? Self(name, in: tenant, decoding: $0) }
-        guard let decoded, decoded.problem == nil else { return nil }
-        self = decoded
+        self.init(String(decoding: key.name, as: UTF8.self), in: tenant, filter: "")
+        guard Wire.decode(value, { code(&$0) }) != nil, problem == nil else { return nil }
     }
 
-    private init(_ name: String, in tenant: TenantName, decoding value: RawSpan)
-        throws(ByteShortage)
-    {
-        self.name = name
-        self.tenant = tenant
-        var reader = ByteReader(value)
-        age = .milliseconds(try reader.readUInt64(value))
-        queueBytes = Int(clamping: try reader.readUInt64(value))
-        strategy = GroupStrategy(code: try reader.readUInt8(value))
-        keepsWithoutMembers = try reader.readUInt8(value) != 0
-        isDeleted = try reader.readUInt8(value) != 0
-        var text: [UInt8] = []
-        while !reader.isAtEnd {
-            let byte = try reader.readUInt8(value)
-            guard byte == 0 else {
-                text.append(byte)
-                continue
-            }
-            deliveriesMax = Int(try reader.readUInt16(value))
-            acknowledgementTimeout = .milliseconds(try reader.readUInt64(value))
-            break
-        }
-        guard !text.isEmpty, reader.isAtEnd else { throw ByteShortage() }
+    private mutating func code(_ wire: inout Wire) {
+        wire.milliseconds(&age)
+        wire.field(&queueBytes)
+        wire.field(&strategy)
+        wire.lenientFlag(&keepsWithoutMembers)
+        wire.lenientFlag(&isDeleted)
+        var text = Array(filter.utf8)
+        wire.bytes(&text, count: wire.unread.firstIndex(of: 0) ?? wire.unread.count)
+        wire.require(!text.isEmpty)
         filter = String(decoding: text, as: UTF8.self)
+        guard wire.continues(if: limitsFailures) else { return }
+        var separator: UInt8 = 0
+        wire.field(&separator)
+        wire.number(&deliveriesMax, .u16)
+        wire.milliseconds(&acknowledgementTimeout)
+        wire.require(wire.unread.isEmpty)
     }
 }

@@ -69,41 +69,29 @@ package struct StoredStream: StoredRecord {
     }
 
     package var value: [UInt8] {
-        var writer = ByteWriter()
-        writer.append(bigEndian: number)
-        writer.append(bigEndian: ageMilliseconds)
-        writer.append(bigEndian: UInt64(bytes))
-        writer.append(UInt8(partitions))
-        writer.append(UInt8(keyLevel ?? Self.wholeTopic))
-        writer.append(isDeleted ? 1 : 0)
-        writer.append(bigEndian: createdAt.milliseconds)
-        return writer.array + topics.joined(separator: "\0").utf8
+        var copy = self
+        return Wire.encode { copy.code(&$0) }
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
         guard let tenant = key.tenant else { return nil }
-        let name = String(decoding: key.name, as: UTF8.self)
-        let decoded = value.withRawSpan { try? Self(name, in: tenant, decoding: $0) }
-        guard let decoded, decoded.problem == nil else { return nil }
-        self = decoded
+        self.init(String(decoding: key.name, as: UTF8.self), in: tenant, number: 0, topics: [])
+        guard Wire.decode(value, { code(&$0) }) != nil, problem == nil else { return nil }
     }
 
-    private init(_ name: String, in tenant: TenantName, decoding value: RawSpan)
-        throws(ByteShortage)
-    {
-        self.name = name
-        self.tenant = tenant
-        var reader = ByteReader(value)
-        number = try reader.readUInt64(value)
-        age = .milliseconds(try reader.readUInt64(value))
-        bytes = Int(clamping: try reader.readUInt64(value))
-        partitions = Int(try reader.readUInt8(value))
-        let level = Int(try reader.readUInt8(value))
+    private mutating func code(_ wire: inout Wire) {
+        wire.field(&number)
+        wire.milliseconds(&age)
+        wire.field(&bytes)
+        wire.number(&partitions, .u8)
+        var level = keyLevel ?? Self.wholeTopic
+        wire.number(&level, .u8)
         keyLevel = level == Self.wholeTopic ? nil : level
-        isDeleted = try reader.readUInt8(value) != 0
-        createdAt = WallTime(milliseconds: try reader.readUInt64(value))
-        guard !reader.isAtEnd else { throw ByteShortage() }
-        let filters = value.array(try reader.take(reader.remaining))
+        wire.lenientFlag(&isDeleted)
+        wire.field(&createdAt)
+        var filters = Array(topics.joined(separator: "\0").utf8)
+        wire.rest(&filters)
+        wire.require(!filters.isEmpty)
         topics = filters.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 }

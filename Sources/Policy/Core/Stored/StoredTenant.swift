@@ -17,16 +17,12 @@ package struct StoredTenant: StoredRecord {
     /// Always nil. Conflicts depend on the node's files: see `ConfigurationStore.problem(with:)`.
     package var problem: String? { nil }
 
-    package var value: [UInt8] {
-        var writer = ByteWriter()
-        settings.encode(into: &writer)
-        return writer.array
-    }
+    package var value: [UInt8] { settings.encoded }
 
     package init?(key: StoredKey, value: [UInt8]) {
-        guard let name = key.tenant,
-            let settings = value.withRawSpan({ try? TenantOverrides(decoding: $0) })
-        else { return nil }
+        guard let name = key.tenant, let settings = Wire.decode(value, TenantOverrides.read) else {
+            return nil
+        }
         self.init(name: name, settings: settings)
     }
 }

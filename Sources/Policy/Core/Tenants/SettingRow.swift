@@ -201,7 +201,6 @@ package enum SettingError: Error, Equatable, CustomStringConvertible {
     case unknown(name: String, suggestion: String?)
     case badValue(setting: String, value: String, valid: String)
     case contradiction(String)
-    case badBytes(String)
 
     package var description: String {
         switch self {
@@ -211,7 +210,6 @@ package enum SettingError: Error, Equatable, CustomStringConvertible {
         case .badValue(let setting, let value, let valid):
             "\(setting): '\(value.escapedForLog)' is not allowed; it must be \(valid)"
         case .contradiction(let text): text
-        case .badBytes(let text): "stored settings are corrupt: \(text)"
         }
     }
 }

@@ -11,7 +11,7 @@ import Base
 ///
 /// Version 2 is written only if a value is text. It puts a kind before each value: `0 | number 8`
 /// or `1 | length 2 | text`.
-package struct TenantOverrides: Equatable, Sendable {
+package struct TenantOverrides: Equatable, Sendable, WireRecord {
     static let formatVersion: UInt8 = 1
     static let formatVersionWithTexts: UInt8 = 2
 
@@ -68,54 +68,33 @@ package struct TenantOverrides: Equatable, Sendable {
         return (applied(to: base).contradictions, warnings)
     }
 
-    package func encode(into writer: inout ByteWriter) {
-        let hasTexts = values.values.contains { if case .text = $0 { true } else { false } }
-        writer.append(hasTexts ? Self.formatVersionWithTexts : Self.formatVersion)
-        writer.append(bigEndian: UInt16(values.count))
-        for (number, value) in values.sorted(by: { $0.key < $1.key }) {
-            writer.append(bigEndian: number)
-            switch value {
-            case .number(let value):
-                if hasTexts { writer.append(UInt8(0)) }
-                writer.append(bigEndian: Int64(value))
-            case .text(let text):
-                writer.append(UInt8(1))
-                writer.append(bigEndian: UInt16(text.utf8.count))
-                writer.append(Array(text.utf8))
-            }
-        }
-    }
+    package static var blank: Self { Self() }
 
-    package init(decoding bytes: RawSpan) throws(SettingError) {
-        do {
-            var reader = ByteReader(bytes)
-            let version = try reader.readUInt8(bytes)
-            guard version == Self.formatVersion || version == Self.formatVersionWithTexts else {
-                throw SettingError.badBytes("unknown format version \(version)")
-            }
-            values = [:]
-            for _ in 0..<(try reader.readUInt16(bytes)) {
-                let number = try reader.readUInt16(bytes)
-                let kind = version == Self.formatVersion ? 0 : try reader.readUInt8(bytes)
-                if kind == 0 {
-                    values[number] = .number(Int(try reader.read(bytes, as: Int64.self)))
-                    continue
-                }
-                let range = try reader.takeLengthPrefixed16(bytes).range
-                let text = bytes.withUnsafeBytes { String(validating: $0[range], as: UTF8.self) }
-                guard kind == 1, let text else {
-                    throw SettingError.badBytes(
-                        "the value of row \(number) is neither a number nor valid text")
-                }
-                values[number] = .text(text)
-            }
-            guard reader.isAtEnd else {
-                throw SettingError.badBytes("\(reader.remaining) bytes follow the last value")
-            }
-        } catch let error as SettingError {
-            throw error
-        } catch {
-            throw .badBytes("the data is truncated")
+    package mutating func code(_ wire: inout Wire) {
+        let hasTexts = values.values.contains { if case .text = $0 { true } else { false } }
+        var version = hasTexts ? Self.formatVersionWithTexts : Self.formatVersion
+        wire.field(&version)
+        let hasKinds = version == Self.formatVersionWithTexts
+        wire.require(hasKinds || version == Self.formatVersion)
+        var rows = values.sorted { $0.key < $1.key }
+        wire.list(&rows, .u16, blank: (key: 0, value: .number(0))) { wire, row in
+            wire.field(&row.key)
+            row.value.code(&wire, hasKind: hasKinds)
         }
+        for row in rows { values[row.key] = row.value }
+        wire.require(wire.unread.isEmpty)
+    }
+}
+
+extension SettingValue {
+    fileprivate mutating func code(_ wire: inout Wire, hasKind: Bool) {
+        var (isText, text, bits) = (false, "", UInt64(0))
+        switch self {
+        case .number(let number): bits = UInt64(truncatingIfNeeded: number)
+        case .text(let value): (isText, text) = (true, value)
+        }
+        if hasKind { wire.field(&isText) }
+        if isText { wire.field(&text) } else { wire.field(&bits) }
+        self = isText ? .text(text) : .number(Int(truncatingIfNeeded: bits))
     }
 }

@@ -48,7 +48,7 @@ package final class UsageLedger {
 
     /// One tenant's usage in one range.
     package struct Holding: Equatable {
-        package let tenant: [UInt8]
+        package var tenant: [UInt8]
         package var amounts: Amounts
 
         package init(tenant: [UInt8], amounts: Amounts = .zero) {
