@@ -96,6 +96,8 @@ struct CryptoTests {
         "malformed or non-canonical base64 is refused",
         arguments: [
             "Z", "Zg", "Zg=", "Zh==", "Zm9=", "Z===", "====", "Zm9v=", "Zm 9", "Zm9_", "=Zm9",
+            "    ", "    Zm9v", "Zm9v\n\n\n\n", "Zm9v\n", "Zg==Zg==", "Zg=A", "=", "Zm9v----",
+            "Zm9\0", "Zmé",
         ])
     func base64Strict(text: String) {
         #expect(Base64.decode(Array(text.utf8)) == nil)

@@ -5,6 +5,7 @@
 // errno before it is read. The shims contain no policy.
 
 #include <stddef.h>
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>

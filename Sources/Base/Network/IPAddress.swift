@@ -1,3 +1,5 @@
+import CLinux
+
 /// An IPv4 or IPv6 address, stored in 128 bits. IPv4 is mapped to `::ffff:a.b.c.d`.
 ///
 /// A dual-stack socket and an IPv4 socket therefore yield equal values for the same peer, and one
@@ -52,89 +54,23 @@ extension IPAddress {
     /// (which some parsers read as octal), zones, ports or spaces.
     @usableFromInline
     package init?(_ text: some StringProtocol) {
-        let bytes = Array(text.utf8)
-        guard
-            let address = bytes.contains(UInt8(ascii: ":"))
-                ? Self.parseV6(bytes[...]) : Self.parseV4(bytes[...])
-        else { return nil }
-        self = address
-    }
-
-    private static func parseV4(_ text: ArraySlice<UInt8>) -> IPAddress? {
-        let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-        guard parts.count == 4 else { return nil }
-        var value: UInt32 = 0
-        for part in parts {
-            guard let number = number(part, radix: 10, digitsMax: 3), number <= 255,
-                part.count == 1 || part.first != UInt8(ascii: "0")
-            else { return nil }
-            value = value << 8 | number
+        // C would read the text only up to a NUL.
+        guard !text.utf8.contains(0) else { return nil }
+        var v4: UInt32 = 0
+        var v6: (high: UInt64, low: UInt64) = (0, 0)
+        if inet_pton(AF_INET, String(text), &v4) == 1 {
+            self.init(v4: UInt32(bigEndian: v4))
+        } else if inet_pton(AF_INET6, String(text), &v6) == 1 {
+            self.init(high: UInt64(bigEndian: v6.high), low: UInt64(bigEndian: v6.low))
+        } else {
+            return nil
         }
-        return IPAddress(v4: value)
-    }
-
-    private static func parseV6(_ text: ArraySlice<UInt8>) -> IPAddress? {
-        let colon = UInt8(ascii: ":")
-        guard
-            let gap = text.indices.dropLast().first(where: {
-                text[$0] == colon && text[$0 + 1] == colon
-            })
-        else {
-            guard let groups = groups(text), groups.count == 8 else { return nil }
-            return IPAddress(groups: groups)
-        }
-        // "::" stands for one or more groups of zeros and may appear only once.
-        guard let front = gap == text.startIndex ? [] : groups(text[..<gap], isEnd: false),
-            let back = gap + 2 == text.endIndex ? [] : groups(text[(gap + 2)...]),
-            front.count + back.count <= 7
-        else { return nil }
-        let zeros = [UInt16](repeating: 0, count: 8 - front.count - back.count)
-        return IPAddress(groups: front + zeros + back)
-    }
-
-    /// Parses groups of up to four hexadecimal digits. The last part may be an IPv4 address, which
-    /// counts as two groups.
-    private static func groups(_ text: ArraySlice<UInt8>, isEnd: Bool = true) -> [UInt16]? {
-        let parts = text.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
-        var groups: [UInt16] = []
-        for (index, part) in parts.enumerated() {
-            if isEnd, index == parts.count - 1, part.contains(UInt8(ascii: ".")) {
-                guard let tail = parseV4(part) else { return nil }
-                groups += [UInt16(tail.v4 >> 16), UInt16(tail.v4 & 0xFFFF)]
-            } else {
-                guard let group = number(part, radix: 16, digitsMax: 4) else { return nil }
-                groups.append(UInt16(group))
-            }
-        }
-        return groups
-    }
-
-    private static func number(
-        _ digits: ArraySlice<UInt8>, radix: UInt32, digitsMax: Int
-    ) -> UInt32? {
-        guard digits.count >= 1, digits.count <= digitsMax else { return nil }
-        var value: UInt32 = 0
-        for digit in digits {
-            switch digit {
-            case UInt8(ascii: "0")...UInt8(ascii: "9"): value = value * radix + UInt32(digit - 48)
-            case UInt8(ascii: "a")...UInt8(ascii: "f") where radix == 16:
-                value = value * radix + UInt32(digit - 87)
-            case UInt8(ascii: "A")...UInt8(ascii: "F") where radix == 16:
-                value = value * radix + UInt32(digit - 55)
-            default: return nil
-            }
-        }
-        return value
-    }
-
-    private init(groups: [UInt16]) {
-        high = groups[..<4].reduce(0) { $0 << 16 | UInt64($1) }
-        low = groups[4...].reduce(0) { $0 << 16 | UInt64($1) }
     }
 }
 
 extension IPAddress: CustomStringConvertible {
-    /// Dotted decimal, or IPv6 in the form of RFC 5952.
+    /// Dotted decimal, or IPv6 in the form of RFC 5952. `inet_ntop` would end some IPv6 addresses
+    /// in dotted decimal, such as `::1.2.3.4`.
     @usableFromInline
     package var description: String {
         if isV4 {
