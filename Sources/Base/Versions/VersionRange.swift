@@ -28,7 +28,8 @@ package struct VersionRange: Equatable, Sendable, WireRecord {
     package func conflict(with peer: VersionRange) -> String {
         guard peer.oldest >= Self.supported.oldest else {
             return "the peer is at cluster version \(peer.oldest), and this release needs "
-                + "\(Self.supported.oldest); finalize with 0.10.0, or stop all nodes and upgrade them"
+                + "\(Self.supported.oldest); finalize with 0.10.0, or stop all nodes and "
+                + "upgrade them"
         }
         let older = peer.newest < oldest ? "the peer is too old" : "this node is too old"
         return "this node works with cluster \(self) and the peer with \(peer), so \(older); "

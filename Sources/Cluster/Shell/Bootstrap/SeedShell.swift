@@ -160,7 +160,9 @@ package final class SeedShell: LoopHandler, LinkOwner {
 
     private func receive(_ welcome: LinkWelcome, from seed: NodeID) {
         guard let admission = welcome.admission, !isOver else {
-            problems[seed] = "its cluster has no majority, or no room for another node"
+            problems[seed] =
+                "its cluster has no majority, has no room for another node, or needs a member that "
+                + "is down to finish its upgrade"
             return
         }
         result.responses = [
