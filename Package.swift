@@ -258,7 +258,7 @@ if !coreOnly {
         .target(
             name: "APIModel",
             dependencies: [
-                "Base", "KV", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding",
+                "Base", "KV", "Inbox", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding",
             ], path: "Sources/APIModel", swiftSettings: sizeSettings),
         .target(
             name: "Admin",
@@ -274,7 +274,7 @@ if !coreOnly {
             dependencies: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup",
                 "Backups", "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding",
-                "APIModel", "HTTP", "Admin", "CResources",
+                "APIModel", "HTTP", "Admin", "CResources", "Inbox",
             ], path: "Sources/AdminEndpoints", swiftSettings: sizeSettings),
         tests(
             "AdminTests",

@@ -14,13 +14,46 @@ package struct AdminClient: Sendable {
     package func ask(
         _ request: NodeRequest, _ target: AdminGateway.Target, within limit: Duration? = nil
     ) async -> AdminResponse {
-        let first = FirstValue<AdminResponse?>()
+        await wait(within: limit, or: .refused(.unknown)) {
+            adminGateway.ask(request, target, series: adminGateway.makeSeries(of: [request]), $0)
+        }
+    }
+
+    /// Calls a worker and returns the result, which is `unknown` on a timeout.
+    package func result<Value: Sendable>(
+        worker: UInt64 = 0, within limit: Duration? = nil, of body: @escaping NodeCall<Value>
+    ) async -> Result<Value, AdminFailure> {
+        await wait(within: limit, or: .failure(.unknown)) {
+            adminGateway.call(worker: worker, body, $0)
+        }
+    }
+
+    /// Calls a worker, and throws a `Problem` if that fails. `subject` is what may not be found.
+    package func call<Value: Sendable>(
+        about subject: String? = nil, _ body: @escaping NodeCall<Value>
+    ) async throws(Problem) -> Value {
+        try await result(of: body).mapError { Problem($0, about: subject) }.get()
+    }
+
+    /// See `AdminGateway.clusterInit`.
+    package func clusterInit() async throws(Problem) {
+        let response = await wait(or: AdminResponse.refused(.unknown)) {
+            adminGateway.clusterInit($0)
+        }
+        if case .refused(let refusal) = response { throw Problem(refusal) }
+    }
+
+    /// `send` gets the completion handler, and returns the request's ticket.
+    private func wait<Value: Sendable>(
+        within limit: Duration? = nil, or timeout: Value,
+        _ send: (@escaping @Sendable (Value) -> Void) -> UInt64?
+    ) async -> Value {
+        let first = FirstValue<Value?>()
         let end = limit.map { min(.current + $0, deadline) } ?? deadline
-        let series = adminGateway.makeSeries(of: [request])
-        let ticket = adminGateway.ask(request, target, series: series) { first.set($0) }
-        if let response = await first.wait(until: end, fallback: nil) { return response }
+        let ticket = send { first.set($0) }
+        if let value = await first.wait(until: end, fallback: nil) { return value }
         if let ticket { adminGateway.giveUp(ticket) }
-        return .refused(.unknown)
+        return timeout
     }
 
     /// Sends a request, and throws a `Problem` if it is rejected.
@@ -32,13 +65,12 @@ package struct AdminClient: Sendable {
         return response
     }
 
-    /// The members of the cluster, as this node knows them.
-    package func nodes() async throws(Problem) -> [AdminNode] {
-        guard case .nodes(let nodes) = try await queryOrThrow(.nodes) else {
-            throw Problem(.unavailable)
-        }
-        return nodes
+    package func status() async throws(Problem) -> ClusterStatus {
+        try await call { $0.status($1) }
     }
+
+    /// The members of the cluster, as this node knows them.
+    package func nodes() async throws(Problem) -> [AdminNode] { try await status().nodes }
 
     package func pause(_ span: Duration = AdminLimits.pollInterval) async {
         await FirstValue().wait(until: .current + span, fallback: ())
@@ -59,24 +91,28 @@ package struct AdminClient: Sendable {
     }
 
     package func activeVersion() async throws(Problem) -> ClusterVersion {
-        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
-        return versions.active
+        try await status().activeVersion
     }
 
-    /// Sends a status request to all workers concurrently. Returns the responses in worker order.
+    /// Runs `query` for all workers concurrently. Returns the responses in worker order.
+    package func queryAll<Value: Sendable>(
+        _ query: @escaping @Sendable (WorkerAddress) async -> Value
+    ) async -> [(address: WorkerAddress, response: Value)] {
+        await withTaskGroup(of: (address: WorkerAddress, response: Value).self) { group in
+            for address in adminGateway.addresses {
+                group.addTask { (address, await query(address)) }
+            }
+            var responses: [(address: WorkerAddress, response: Value)] = []
+            for await response in group { responses.append(response) }
+            return responses.sorted { $0.address.worker < $1.address.worker }
+        }
+    }
+
+    /// Sends a status request to all workers concurrently.
     package func queryAll(_ request: NodeRequest) async -> [(
         address: WorkerAddress, response: AdminResponse
     )] {
-        let addresses = adminGateway.addresses
-        let responses = await withTaskGroup(of: (Int, AdminResponse).self) { group in
-            for (index, address) in addresses.enumerated() {
-                group.addTask { (index, await ask(request, .address(address), within: healthTime)) }
-            }
-            var responses = [AdminResponse](repeating: .refused(.unknown), count: addresses.count)
-            for await (index, response) in group { responses[index] = response }
-            return responses
-        }
-        return Array(zip(addresses, responses)).map { ($0, $1) }
+        await queryAll { await ask(request, .address($0), within: healthTime) }
     }
 }
 

@@ -7,12 +7,7 @@ import NodeServices
 /// Lists ranges, and sends a change to a range's leader on whichever node and loop it is.
 extension AdminClient {
     /// The ranges of all stores as this node knows them, ordered by store and key.
-    func ranges() async throws(Problem) -> [AdminRange] {
-        guard case .ranges(let ranges) = try await queryOrThrow(.ranges) else {
-            throw Problem(.unavailable)
-        }
-        return ranges
-    }
+    func ranges() async throws(Problem) -> [AdminRange] { try await status().ranges }
 
     /// Requests a change and follows redirects to the leader. Only `notLeader` is retried, because
     /// it means that nothing was changed. It is returned if no leader is found in time.

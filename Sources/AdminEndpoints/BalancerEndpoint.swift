@@ -13,20 +13,16 @@ enum BalancerEndpoint {
     ]
 
     static func status(_ request: AdminRequest) async throws(Problem) -> Output<BalancerBody> {
-        guard case .balancer(let status) = try await request.client.queryOrThrow(.balancer) else {
-            throw Problem(.unavailable)
-        }
-        return .json(BalancerBody(status))
+        .json(BalancerBody(try await request.client.status()))
     }
 
     static func pause(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(.pauseBalancer(true))
+        try await request.client.call { $0.pauseBalancer(true, $1) }
         return .nothing
     }
 
     static func resume(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(.pauseBalancer(false))
+        try await request.client.call { $0.pauseBalancer(false, $1) }
         return .nothing
     }
-
 }

@@ -15,39 +15,33 @@ enum ClusterEndpoint {
     ]
 
     static func list(_ request: AdminRequest) async throws(Problem) -> Output<NodeListBody> {
-        guard case .nodes(let nodes) = try await request.client.queryOrThrow(.nodes),
-            case .health(let health) = try await request.client.queryOrThrow(.health),
-            case .zones(let zones) = try await request.client.queryOrThrow(.zones)
-        else {
-            throw Problem(.unavailable)
-        }
-        return .json(NodeListBody(nodes, health, zones))
+        let status = try await request.client.status()
+        let health = try await request.client.call { $0.health($1) }
+        return .json(NodeListBody(status.nodes, health, status.zones))
     }
 
     /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join
     /// it.
     static func initialize(_ request: AdminRequest) async throws(Problem) -> Output<BootstrapBody> {
-        _ = try await request.client.queryOrThrow(.clusterInit)
+        try await request.client.clusterInit()
         return .json(
             BootstrapBody(node: request.client.adminGateway.node.rawValue), status: .created)
     }
 
     /// Moves leadership and clients away from the node, which remains a member.
     static func drain(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(
-            .nodeDrain(try await node(of: request), isDrained: true))
+        try await changeNode(request) { $0.drain($1, isDrained: true, $2) }
         return .accepted
     }
 
     static func undrain(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(
-            .nodeDrain(try await node(of: request), isDrained: false))
+        try await changeNode(request) { $0.drain($1, isDrained: false, $2) }
         return .nothing
     }
 
     /// Removes a running node: other nodes take over its data and work, then its process exits.
     static func leave(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(.nodeLeave(try await node(of: request)))
+        try await changeNode(request) { $0.leave($1, $2) }
         return .accepted
     }
 
@@ -55,15 +49,18 @@ enum ClusterEndpoint {
     /// quorum.
     static func remove(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let isForced = try request.flag("force") ?? false
-        let node = try await node(of: request)
-        _ = try await request.client.queryOrThrow(.nodeRemove(node, isForced: isForced))
+        try await changeNode(request) { $0.remove($1, isForced: isForced, $2) }
         return .nothing
     }
 
-    private static func node(of request: AdminRequest) async throws(Problem) -> NodeID {
+    /// Applies a change to the node that the path names.
+    private static func changeNode(
+        _ request: AdminRequest,
+        _ change: @escaping @Sendable (any NodeControl, NodeID, @escaping Responder<Void>) -> Void
+    ) async throws(Problem) {
         guard let id = try await NodeReference(request.parameters[0]).find(request.client) else {
             throw .notFound("node '\(request.parameters[0])'")
         }
-        return id
+        try await request.client.call(about: "node \(id.rawValue)") { change($0, id, $1) }
     }
 }

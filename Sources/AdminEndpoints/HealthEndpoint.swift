@@ -18,19 +18,22 @@ enum HealthEndpoint {
 
     /// Readiness: reports whether clients should be routed to this node, and every reason why not.
     static func ready(_ request: AdminRequest) async throws(Problem) -> Output<ReadinessBody> {
-        let responses = await request.client.queryAll(.health)
-        let reasons = reasons(request.client.adminGateway, responses)
-        let tolerated = responses.compactMap { _, response -> Int? in
-            guard case .health(let health) = response else { return nil }
-            return health.toleratedFailures
+        let client = request.client
+        let responses = await client.queryAll { address in
+            await client.result(worker: UInt64(address.worker.rawValue), within: client.healthTime)
+            {
+                $0.health($1)
+            }
         }
+        let reasons = reasons(client.adminGateway, responses)
+        let tolerated = responses.compactMap { try? $0.response.get().toleratedFailures }
         let body = ReadinessBody(reasons, toleratedFailures: tolerated.min() ?? 0)
         return .json(body, status: reasons.isEmpty ? .ok : .serviceUnavailable)
     }
 
     private static func reasons(
         _ adminGateway: AdminGateway,
-        _ responses: [(address: WorkerAddress, response: AdminResponse)]
+        _ responses: [(address: WorkerAddress, response: Result<WorkerHealth, AdminFailure>)]
     ) -> [(code: String, detail: String)] {
         if responses.isEmpty {
             let obstacle = adminGateway.obstacle
@@ -42,8 +45,8 @@ enum HealthEndpoint {
         var obstacles: Set<String> = []
         for (address, response) in responses {
             let loop = "loop \(address.worker.rawValue)"
-            guard case .health(let health) = response else {
-                if response == .refused(.stopped) {
+            guard case .success(let health) = response else {
+                if response.failure == .stopped {
                     isDraining = true
                 } else {
                     reasons.append(("overloaded", "\(loop) did not respond in time"))

@@ -26,11 +26,7 @@ enum RecoveryEndpoint {
         )
         request.audit.describe(
             (recovery.acceptsDataLoss ? "" : "dry run, ") + "lost nodes \(body.lostNodes ?? [])")
-        guard
-            case .recovery(let response) = try await request.client.queryOrThrow(.recover(recovery))
-        else {
-            throw Problem(.unavailable)
-        }
+        let response = try await request.client.call { $0.recover(recovery, $1) }
         if let problem = problem(response) { throw problem }
         let stores = Set(response.lostSpans.map(\.store))
         let losses = StoreKind.allCases.filter(stores.contains).map {

@@ -12,7 +12,7 @@ enum ReplicaEndpoint {
     ]
 
     static func list(_ request: AdminRequest) async throws(Problem) -> Output<ReplicaCountsBody> {
-        return .json(ReplicaCountsBody(try await counts(request.client)))
+        .json(ReplicaCountsBody(try await request.client.status()))
     }
 
     /// Commits the new number. The leaders then add or remove voters in the background.
@@ -32,22 +32,15 @@ enum ReplicaEndpoint {
                 .unprocessableContent, "votersEven",
                 "\(voters) voters tolerate no more failures than \(voters - 1); use an odd number")
         }
-        let response = await request.client.ask(.setVoters(store, voters), .any(0))
-        if response == .refused(.nodeLast) {
-            let available = try await counts(request.client).availableNodes
+        let result = await request.client.result { $0.setVoters(of: store, to: voters, $1) }
+        if result.failure == .nodeLast {
+            let available = try await request.client.status().availableNodes
             throw Problem(
                 .conflict, "tooFewNodes",
                 "\(voters) voters need \(voters) nodes that are up and not leaving, but the "
                     + "cluster has \(available); add nodes first")
         }
-        if case .refused(let refusal) = response { throw Problem(refusal) }
+        if let refusal = result.failure { throw Problem(refusal) }
         return .accepted
-    }
-
-    private static func counts(_ client: AdminClient) async throws(Problem) -> AdminReplicaCounts {
-        guard case .replicaCounts(let counts) = try await client.queryOrThrow(.replicaCounts) else {
-            throw Problem(.unavailable)
-        }
-        return counts
     }
 }

@@ -2,6 +2,7 @@ import APIModel
 import Admin
 import Base
 import NodeAPI
+import Policy
 
 /// Endpoints that list, show and delete retained messages.
 enum RetainedEndpoint {
@@ -30,10 +31,9 @@ enum RetainedEndpoint {
         var (items, bytes) = ([RetainedTopicBody](), 0)
         for _ in 0..<AdminLimits.queriesPerPage {
             list.limit = limit - items.count
-            guard
-                case .retained(let page, let cursor) = try await request.client.data(
-                    .retained(list))
-            else { throw Problem(.unavailable) }
+            let (page, cursor) = try await request.client.call { [list] in
+                $0.retainedPreviews(list, $1)
+            }
             items += page.map { RetainedTopicBody($0, hasPayload: hasPayloads) }
             bytes += page.reduce(0) { $0 + $1.recordBytes }
             list.cursor = cursor
@@ -50,17 +50,22 @@ enum RetainedEndpoint {
     }
 
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<RetainedMessageBody> {
-        let response = try await request.client.queryOrThrow(
-            .retainedShow(try request.tenant(), topic: try topic(request)))
-        guard case .message(let message, let expiresAt) = response else {
-            throw Problem(.unavailable)
+        let (tenant, topic) = (try request.tenant(), try topic(request))
+        let (message, expiresAt) = try await request.client.call(about: subject(topic, tenant)) {
+            $0.retained(tenant, topic: topic, $1)
         }
         return .json(RetainedMessageBody(message, expiresAt: expiresAt))
     }
 
     static func clear(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        _ = try await request.client.queryOrThrow(
-            .retainedClear(try request.tenant(), topic: try topic(request)))
+        let (tenant, topic) = (try request.tenant(), try topic(request))
+        try await request.client.call(about: subject(topic, tenant)) {
+            $0.clearRetained(tenant, topic: topic, $1)
+        }
         return .nothing
+    }
+
+    private static func subject(_ topic: [UInt8], _ tenant: TenantName) -> String {
+        "retained message on '\(topic.text)' of tenant '\(tenant)'"
     }
 }

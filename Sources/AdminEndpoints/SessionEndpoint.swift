@@ -81,10 +81,7 @@ enum SessionEndpoint {
     static func find(
         _ name: AdminSessionName, _ client: AdminClient
     ) async throws(Problem) -> AdminSession {
-        guard case .session(let session) = try await client.queryOrThrow(.session(name)) else {
-            throw Problem(.unavailable)
-        }
-        return session
+        try await client.call(about: name.subject) { $0.session(name, $1) }
     }
 
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<SessionDetailBody> {
@@ -127,19 +124,8 @@ enum SessionEndpoint {
     ) async -> [AdminSubscription] {
         var found: [AdminSubscription] = []
         for _ in 0..<AdminLimits.queriesPerPage {
-            let skip = UInt32(found.count)
-            let response: AdminResponse
-            if session.isStored {
-                response = await client.ask(.subscriptions(name, skip: skip), .any(0))
-            } else if let owner = session.owner {
-                response = await client.ask(
-                    .connectionSubscriptions(
-                        AdminConnectionName(session: name, token: owner.token), skip: skip),
-                    .address(owner.address))
-            } else {
-                return found
-            }
-            guard case .subscriptionPage(let page, let hasMore) = response else { return found }
+            let result = await client.subscriptions(of: session, name, skip: found.count)
+            guard let (page, hasMore) = try? result.get() else { return found }
             found += page
             if !hasMore || page.isEmpty || found.count >= AdminLimits.pageMax { break }
         }
@@ -153,8 +139,9 @@ enum SessionEndpoint {
         let name = try name(request)
         let publishesWill = try request.flag("will") ?? true
         if try request.flag("discard") == true {
-            _ = try await request.client.queryOrThrow(
-                .terminate(name, publishesWill: publishesWill))
+            try await request.client.call(about: name.subject) {
+                $0.terminate(name, publishesWill: publishesWill, $1)
+            }
             return .nothing
         }
         let session = try await find(name, request.client)

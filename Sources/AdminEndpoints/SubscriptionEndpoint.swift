@@ -22,22 +22,25 @@ enum SubscriptionEndpoint {
         let wanted = try AdminSubscription(try input.decode())
         request.audit.describe("filter \(wanted.filter.text)")
         let session = try await SessionEndpoint.find(name, request.client)
-        let response: AdminResponse
+        let grant: AdminGrant
         if session.isStored {
-            response = try await request.client.queryOrThrow(.subscribe(name, wanted))
+            grant = try await request.client.subscribe(name, wanted)
         } else if let owner = session.owner {
-            response = try await request.client.queryOrThrow(
+            let response = try await request.client.queryOrThrow(
                 .subscribeConnection(
                     AdminConnectionName(session: name, token: owner.token), wanted),
                 .address(owner.address))
+            guard case .subscribed(let qos, let isNew) = response else {
+                throw Problem(.unavailable)
+            }
+            grant = (qos, isNew)
         } else {
             throw .notFound(session: name)
         }
-        guard case .subscribed(let qos, let isNew) = response else { throw Problem(.unavailable) }
         var granted = wanted
         granted.options = SubscriptionOptions(
-            rawValue: wanted.options.rawValue & 0xFC | qos.rawValue)
-        return .json(SubscriptionBody(granted), status: isNew ? .created : .ok)
+            rawValue: wanted.options.rawValue & 0xFC | grant.maximumQoS.rawValue)
+        return .json(SubscriptionBody(granted), status: grant.isNew ? .created : .ok)
     }
 
     static func unsubscribe(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
@@ -55,7 +58,8 @@ enum SubscriptionEndpoint {
                     .unsubscribeConnection(connection, filter: filter), .address(owner.address))
                 if response == .done { return .nothing }
             }
-            _ = try await request.client.queryOrThrow(.unsubscribe(name, filter: filter))
+            try await request.client.result { $0.unsubscribe(name, filter: filter, $1) }
+                .mapError { Problem($0, changing: name.subject(filter: filter)) }.get()
         } else if let owner = session.owner {
             _ = try await request.client.queryOrThrow(
                 .unsubscribeConnection(

@@ -11,20 +11,20 @@ enum VersionEndpoint {
     ]
 
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<ClusterVersionBody> {
-        return .json(ClusterVersionBody(try await versions(request.client)))
+        return .json(ClusterVersionBody(try await request.client.status().versions))
     }
 
     static func finalize(_ request: AdminRequest) async throws(Problem) -> Output<
         FinalizedUpgradeBody
     > {
-        let before = try await versions(request.client)
+        let before = try await request.client.status().versions
         request.audit.describe("cluster version \(before.active) to \(before.target)")
         guard before.obstacles.isEmpty else { throw incomplete(before) }
-        let response = await request.client.ask(.finalize(before.target), .any(0))
-        if response == .refused(.nodeNeeded) {
-            throw incomplete(try await versions(request.client))
+        let result = await request.client.result { $0.finalize(before.target, $1) }
+        if result.failure == .nodeNeeded {
+            throw incomplete(try await request.client.status().versions)
         }
-        if case .refused(let refusal) = response { throw Problem(refusal) }
+        if let refusal = result.failure { throw Problem(refusal) }
         return .json(
             FinalizedUpgradeBody(
                 previousVersion: before.active.rawValue, activeVersion: before.target.rawValue))
@@ -42,12 +42,5 @@ enum VersionEndpoint {
             .conflict, "upgradeIncomplete",
             "cannot activate cluster version \(versions.target): \(reason); upgrade and start "
                 + "every node, or evict those that are lost")
-    }
-
-    private static func versions(_ client: AdminClient) async throws(Problem) -> AdminVersions {
-        guard case .versions(let versions) = try await client.queryOrThrow(.versions) else {
-            throw Problem(.unavailable)
-        }
-        return versions
     }
 }

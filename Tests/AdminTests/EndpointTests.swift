@@ -48,6 +48,21 @@ struct EndpointTests {
         #expect(client.next()?.prefix(3) == [0xE0, 1, 0x98])
     }
 
+    @Test(
+        "a route for a session refuses the queue of a sink or a stream",
+        arguments: ["sink", "stream"])
+    func internalQueues(kind: String) throws {
+        let rig = try AdminRig()
+        let path = "/api/v1/sessions/%00$\(kind)%2Fa"
+        let replies = [
+            rig.request("GET", path), rig.request("GET", path + "/queue"),
+            rig.request("DELETE", path), rig.request("DELETE", path + "?discard=true"),
+            rig.request("POST", path + "/subscriptions", json: #"{"filter": "a"}"#),
+            rig.request("DELETE", path + "/subscriptions?filter=a"),
+        ]
+        #expect(replies.map { $0?.status } == Array(repeating: 400, count: 6))
+    }
+
     @Test("metrics have help and type before their values, and count by tenant")
     func metrics() throws {
         let rig = try AdminRig()

@@ -33,6 +33,7 @@ enum CallRules {
         "Sources/Broker/Core/Services/Node/NodeLimitStore",
         "Sources/Policy/Shell/SharedAddressTable",
         "Sources/NodeServices/Shell/AdminGateway", "Sources/NodeRuntime/Shell/SysTopicPublisher",
+        "Sources/NodeServices/Shell/CallTable",
         "Sources/NodeAPI/Shell/PeerDirectory", "Sources/NodeRuntime/Shell/EventTopicPublisher",
         // Work that loops pass to the storage threads once per turn, and stores that several
         // threads read.

@@ -72,7 +72,9 @@ enum Layers {
         Row(module: "JSONCoding", layer: 10, imports: ["Base"]),
         Row(
             module: "APIModel", layer: 12,
-            imports: ["Base", "KV", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding"]),
+            imports: [
+                "Base", "KV", "Inbox", "Policy", "NodeAPI", "Queues", "SinkRuntime", "JSONCoding",
+            ]),
         Row(
             module: "Admin", layer: 13,
             imports: [
@@ -85,7 +87,7 @@ enum Layers {
             imports: [
                 "Base", "MQTT", "EventLoops", "KV", "Policy", "NodeAPI", "NodeSetup", "Backups",
                 "Sinks", "NodeServices", "Queues", "SinkRuntime", "JSONCoding", "APIModel",
-                "HTTP", "Admin", "CResources",
+                "HTTP", "Admin", "CResources", "Inbox",
             ]),
         Row(
             module: "Connectors", layer: 12,

@@ -90,7 +90,8 @@ struct RecordedMessageTests {
         // No decoded message has a field of these types.
         let others: [Any] = [
             MessageKind.allCases, MetricID.allCases, LatencyID.allCases, EventKind.allCases,
-            NodeRegistryResponse.allCases, MatchAreas.both,
+            NodeRegistryResponse.allCases, MatchAreas.both, ClusterView.Service.serving,
+            Unfitness.Reason.allCases,
         ]
         _ = printer.text(others)
         var tables = printer.numbers

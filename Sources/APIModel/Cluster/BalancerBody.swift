@@ -7,10 +7,10 @@ package struct BalancerBody: ResponseBody {
     package let loops: [LoopLoadBody]
     package let decisions: [BalancerDecisionBody]
 
-    package init(_ status: AdminBalancerStatus) {
-        isPaused = status.isPaused
-        loops = status.loops.map(LoopLoadBody.init)
-        decisions = status.decisions.map(BalancerDecisionBody.init)
+    package init(_ status: ClusterStatus) {
+        isPaused = status.registry.isBalancerPaused
+        loops = status.load.loops.map(LoopLoadBody.init)
+        decisions = status.load.decisions.map(BalancerDecisionBody.init)
     }
 }
 
@@ -19,12 +19,12 @@ package struct LoopLoadBody: ResponseBody {
     package let node: UInt64
     package let loop, utilizationPercent, rangesLed, load: Int
 
-    package init(_ status: AdminBalancerStatus.Loop) {
-        node = status.address.node.rawValue
-        loop = Int(status.address.worker.rawValue)
-        utilizationPercent = status.utilization / 10
-        rangesLed = status.rangesLed
-        load = status.load
+    package init(_ report: LoopReport) {
+        node = report.loop.node.rawValue
+        loop = Int(report.loop.worker.rawValue)
+        utilizationPercent = report.utilization / 10
+        rangesLed = report.replicas.count(where: \.isLeader)
+        load = report.ledLoad
     }
 }
 

@@ -1,3 +1,4 @@
+import Base
 import NodeAPI
 
 /// The number of voters of each store.
@@ -11,13 +12,13 @@ package struct ReplicaCountsBody: ResponseBody {
     package let stores: [Store]
     package let availableNodes: Int
 
-    package init(_ counts: AdminReplicaCounts) {
-        stores = counts.stores.map {
+    package init(_ status: ClusterStatus) {
+        stores = StoreKind.allCases.map {
             Store(
-                store: "\($0.kind)", voters: $0.voters, ranges: $0.ranges,
-                rangesComplete: $0.rangesComplete)
+                store: "\($0)", voters: status.voters(of: $0), ranges: status.map[$0].count,
+                rangesComplete: status.completeRanges(of: $0))
         }
-        availableNodes = counts.availableNodes
+        availableNodes = status.availableNodes
     }
 }
 

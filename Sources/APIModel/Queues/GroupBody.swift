@@ -1,3 +1,4 @@
+import Inbox
 import NodeAPI
 import Policy
 import Queues
@@ -10,7 +11,7 @@ package struct GroupBody: ResponseBody {
     package let strategy: String?
     package let members, onlineMembers, queuedMessages, queuedBytes, inFlight: Int
 
-    package init(_ summary: AdminGroup, among declared: [StoredGroup]) {
+    package init(_ summary: GroupSummary, among declared: [StoredGroup]) {
         strategy =
             declared.first { $0.subscription.utf8.elementsEqual(summary.name) }?.strategy
             .description
@@ -21,11 +22,11 @@ package struct GroupBody: ResponseBody {
         ordered = parts.first == "$oshare"
         group = parts.dropFirst().first ?? ""
         filter = parts.last ?? ""
-        members = summary.members
-        onlineMembers = summary.onlineMembers
-        queuedMessages = summary.queuedMessages
-        queuedBytes = summary.queuedBytes
-        inFlight = summary.leasedMessages
+        members = Int(summary.members)
+        onlineMembers = Int(summary.onlineMembers)
+        queuedMessages = Int(summary.queuedMessages)
+        queuedBytes = Int(clamping: summary.queuedBytes)
+        inFlight = Int(summary.leasedMessages)
     }
 }
 

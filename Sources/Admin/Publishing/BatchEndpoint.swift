@@ -120,9 +120,9 @@ package enum BatchEndpoint {
     static func publishOnce(
         _ publish: AdminPublish, key: [UInt8], _ client: AdminClient
     ) async throws(Problem) -> String {
-        let target = AdminGateway.Target.any(BucketHash.hash(key))
+        let worker = BucketHash.hash(key)
         let stored = try await client.data(
-            .publishOnce(publish, key: key, fingerprint: publish.message.fingerprint), target)
+            .publishOnce(publish, key: key, fingerprint: publish.message.fingerprint), .any(worker))
         if stored == .keyed(.keyReused) {
             throw Problem(
                 .unprocessableContent, "idempotencyKeyReused",
@@ -136,11 +136,13 @@ package enum BatchEndpoint {
         var pause = Duration.milliseconds(1)
         while true {
             // The message is stored, so no failure from here on means that it had no effect.
-            let state = await client.ask(.data(.publishState(publish.tenant, key: key)), target)
-            if state == .data(.keyed(.complete)) {
+            let state = await client.result(worker: worker) {
+                $0.publishState(publish.tenant, key: key, $1)
+            }
+            if state == .success(.complete) {
                 return stored == .keyed(.stored) ? "accepted" : "duplicate"
             }
-            if state == .data(.keyed(.queueFull)) {
+            if state == .success(.queueFull) {
                 throw Problem(ReasonCode.quotaExceeded, isRetained: false)
             }
             guard Instant.current < client.deadline else { throw Problem(.unknown) }

@@ -94,8 +94,22 @@ package struct BifroMQRequest: Sendable {
         -> AdminResponse
     {
         guard case .refused(let failure) = response else { return response }
-        let problem = Problem(failure, of: request)
-        guard let error = errors[failure] else { throw problem }
-        throw error.explained(problem.detail)
+        throw errors.error(for: failure, Problem(failure, of: request))
+    }
+
+    /// Calls a worker, and throws if that fails.
+    package func call<Value: Sendable>(
+        errors: Errors, _ body: @escaping NodeCall<Value>
+    ) async throws -> Value {
+        try await client.result(of: body)
+            .mapError { errors.error(for: $0, Problem($0)) }.get()
+    }
+}
+
+extension BifroMQRequest.Errors {
+    /// What an endpoint throws for a failure that `problem` explains.
+    package func error(for failure: AdminFailure, _ problem: Problem) -> any Error {
+        guard let error = self[failure] else { return problem }
+        return error.explained(problem.detail)
     }
 }

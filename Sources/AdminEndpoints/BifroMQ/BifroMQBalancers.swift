@@ -39,11 +39,9 @@ enum BifroMQBalancers {
 
     static func state(_ request: BifroMQRequest) async throws -> APIResponse {
         let (store, kind) = try balancer(request)
-        guard case .balancer(let status) = try await request.send(.balancer) else {
-            throw Problem(.unavailable)
-        }
+        let status = try await request.client.status()
         let state = State(
-            disable: kind == .load && status.isPaused,
+            disable: kind == .load && status.registry.isBalancerPaused,
             loadRules: try await rules(of: kind, store, request))
         var states: [String: State] = [:]
         for node in try await BifroMQTopology.nodes(request) {
@@ -54,7 +52,7 @@ enum BifroMQBalancers {
 
     static func enable(_ request: BifroMQRequest) async throws -> APIResponse {
         if try balancer(request).kind == .load {
-            try await request.send(.pauseBalancer(false), errors: changeErrors)
+            try await request.call(errors: changeErrors) { $0.pauseBalancer(false, $1) }
         }
         return .word()
     }
@@ -66,7 +64,7 @@ enum BifroMQBalancers {
                 "Apus always maintains the replicas of a range; only the balancers for splits and "
                     + "leaders can be disabled")
         }
-        try await request.send(.pauseBalancer(true), errors: changeErrors)
+        try await request.call(errors: changeErrors) { $0.pauseBalancer(true, $1) }
         return .word()
     }
 
@@ -93,13 +91,12 @@ enum BifroMQBalancers {
                     + "\(range.upperBound)")
         }
         request.base.audit.describe("store '\(store)', \(voters) voters")
-        let change = NodeRequest.setVoters(store, voters)
-        let response = await request.client.ask(change, .any(0))
-        guard response != .refused(.nodeLast) else {
+        let result = await request.client.result { $0.setVoters(of: store, to: voters, $1) }
+        guard result.failure != .nodeLast else {
             throw BifroMQError(
                 .conflict, "\(voters) voters need \(voters) nodes that are up; add nodes first")
         }
-        try request.check(response, to: change, errors: changeErrors)
+        if let failure = result.failure { throw changeErrors.error(for: failure, Problem(failure)) }
         return .word()
     }
 
@@ -117,9 +114,6 @@ enum BifroMQBalancers {
         async throws -> [String: Int]
     {
         guard kind == .voters else { return [:] }
-        guard case .replicaCounts(let counts) = try await request.send(.replicaCounts),
-            let voters = counts.stores.first(where: { $0.kind == store })?.voters
-        else { throw Problem(.unavailable) }
-        return [votersRule: voters]
+        return [votersRule: try await request.client.status().voters(of: store)]
     }
 }

@@ -24,8 +24,10 @@ enum BifroMQBulkChanges {
         var list = AdminList(tenant: try request.tenant())
         list.pattern = Array("#".utf8)
         let age = try seconds(request)
-        try await repeatRequest(list, request, errors: expiryErrors) {
-            (.expireRetained($0, ageSeconds: age), .any(0))
+        try await repeatRequest(list, request) { list in
+            try await request.call(errors: expiryErrors) {
+                $0.expireRetained(list, ageSeconds: age, $1)
+            }.cursor
         }
         return .word()
     }
@@ -34,8 +36,10 @@ enum BifroMQBulkChanges {
     static func expireSessions(_ request: BifroMQRequest) async throws -> APIResponse {
         let list = AdminList(tenant: try request.tenant())
         let idle = try seconds(request)
-        try await repeatRequest(list, request, errors: expiryErrors) {
-            (.expireSessions($0, idleSeconds: idle), .any(0))
+        try await repeatRequest(list, request) { list in
+            try await request.call(errors: expiryErrors) {
+                $0.expireSessions(list, idleSeconds: idle, $1)
+            }.cursor
         }
         return .word()
     }
@@ -76,10 +80,18 @@ enum BifroMQBulkChanges {
     private static func disconnect(
         _ list: AdminList, on node: NodeID, _ redirect: AdminRedirect?, _ request: BifroMQRequest
     ) async throws {
-        try await repeatRequest(list, request, errors: [:]) { list in
+        try await repeatRequest(list, request) { list in
             let worker = AdminWorkerCursor(list.cursor)?.worker ?? WorkerIndex(0)
             let address = WorkerAddress(node: node, worker: worker)
-            return (.disconnectMatching(list, redirect), .address(address))
+            let part = NodeRequest.data(.disconnectMatching(list, redirect))
+            let response = await request.client.ask(part, .address(address))
+            // The target node has stopped, so its connections no longer exist.
+            if response == .refused(.moved) { return [] }
+            try request.check(response, to: part, errors: [:])
+            guard case .data(.removed(_, let cursor)) = response else {
+                throw Problem(.unavailable)
+            }
+            return cursor
         }
     }
 
@@ -91,25 +103,17 @@ enum BifroMQBulkChanges {
         return seconds
     }
 
-    /// Sends `part` with the cursor of each response, until a response has none.
+    /// Runs `part` with the cursor that it last returned, until that is empty.
     private static func repeatRequest(
-        _ list: AdminList, _ request: BifroMQRequest, errors: BifroMQRequest.Errors,
-        _ part: (AdminList) -> (DataRequest, AdminGateway.Target)
+        _ list: AdminList, _ request: BifroMQRequest,
+        _ part: (AdminList) async throws -> [UInt8]
     ) async throws {
         var list = list
         repeat {
             guard Instant.current + responseMargin < request.client.deadline else {
                 throw incomplete
             }
-            let (data, target) = part(list)
-            let response = await request.client.ask(.data(data), target)
-            // The target node has stopped, so its connections no longer exist.
-            if case .address = target, response == .refused(.moved) { return }
-            try request.check(response, to: .data(data), errors: errors)
-            guard case .data(.removed(_, let cursor)) = response else {
-                throw Problem(.unavailable)
-            }
-            list.cursor = cursor
+            list.cursor = try await part(list)
         } while !list.cursor.isEmpty
     }
 }

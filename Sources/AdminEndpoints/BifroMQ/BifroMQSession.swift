@@ -56,12 +56,9 @@ struct BifroMQSession: Sendable {
         errors: BifroMQRequest.Errors = [:]
     ) async throws -> BifroMQSession? {
         guard !name.clientID.isEmpty else { return nil }
-        let response = await request.client.ask(.session(name), .any(0))
-        guard response != .refused(.notFound) else { return nil }
-        guard
-            case .session(let record) = try request.check(
-                response, to: .session(name), errors: errors)
-        else { throw Problem(.unavailable) }
+        let result = await request.client.result { $0.session(name, $1) }
+        guard result.failure != .notFound else { return nil }
+        let record = try result.mapError { errors.error(for: $0, Problem($0)) }.get()
         return user == nil || user == record.user ? BifroMQSession(name: name, record: record) : nil
     }
 }

@@ -100,18 +100,11 @@ enum BifroMQSessions {
     {
         var found: [AdminSubscription] = []
         for _ in 0..<AdminLimits.queriesPerPage {
-            let skip = UInt32(found.count)
-            let response =
-                if !session.record.isStored, let (name, worker) = session.connection {
-                    try await request.send(
-                        .connectionSubscriptions(name, skip: skip), worker, errors: inboxErrors)
-                } else {
-                    try await request.send(
-                        .subscriptions(session.name, skip: skip), errors: inboxErrors)
-                }
-            guard case .subscriptionPage(let page, let hasMore) = response else {
-                throw Problem(.unavailable)
-            }
+            let (page, hasMore) =
+                try await request.client
+                .subscriptions(of: session.record, session.name, skip: found.count)
+                .mapError { inboxErrors.error(for: $0, Problem($0, about: session.name.subject)) }
+                .get()
             found += page
             if !hasMore || page.isEmpty { break }
         }

@@ -59,7 +59,7 @@ enum BifroMQSubscriptions {
             guard let session else { throw BifroMQError.noSuchInbox }
             let result = try await add(
                 filter, qos, to: session, request, invalid: BifroMQError(.forbidden))
-            code = String(result.qos.rawValue)
+            code = String(result.maximumQoS.rawValue)
         } catch let error as BifroMQError where error.status.isClientError {
             // A missing header is an error of the request, not a failed subscription.
             _ = try request.required("topic_filter")
@@ -116,42 +116,54 @@ enum BifroMQSubscriptions {
     private static func add(
         _ filter: [UInt8], _ qos: QoS, to session: BifroMQSession, _ request: BifroMQRequest,
         invalid: BifroMQError
-    ) async throws -> (qos: QoS, isNew: Bool) {
+    ) async throws -> AdminGrant {
         let options = SubscriptionOptions(
             maximumQoS: qos, noLocal: false, retainAsPublished: false, retainHandling: .send)
         let wanted = AdminSubscription(filter: filter, options: options)
         let errors = errors(for: session, invalid: invalid)
-        let response =
-            if !session.record.isStored, let (name, worker) = session.connection {
-                try await request.send(.subscribeConnection(name, wanted), worker, errors: errors)
-            } else {
-                try await request.send(.subscribe(session.name, wanted), errors: errors)
+        let grant: AdminGrant
+        if !session.record.isStored, let (name, worker) = session.connection {
+            let response = try await request.send(
+                .subscribeConnection(name, wanted), worker, errors: errors)
+            guard case .subscribed(let qos, let isNew) = response else {
+                throw Problem(.unavailable)
             }
-        guard case .subscribed(let qos, let isNew) = response else { throw Problem(.unavailable) }
+            grant = (qos, isNew)
+        } else {
+            grant = try await request.client.result { $0.subscribe(session.name, wanted, $1) }
+                .mapError { errors.error(for: $0, Problem($0, changing: session.name.subject)) }
+                .get()
+        }
         if let (name, worker) = session.connection {
             var granted = wanted
             granted.options = SubscriptionOptions(
-                maximumQoS: qos, noLocal: false, retainAsPublished: false, retainHandling: .send)
+                maximumQoS: grant.maximumQoS, noLocal: false, retainAsPublished: false,
+                retainHandling: .send)
             // The subscription holds even if the client has gone meanwhile.
             _ = await request.client.ask(.sendRetained(name, granted), worker)
         }
-        return (qos, isNew)
+        return grant
     }
 
     /// Returns whether the subscription existed.
     private static func remove(
         _ filter: [UInt8], from session: BifroMQSession, _ request: BifroMQRequest
     ) async throws -> Bool {
-        var change = NodeRequest.unsubscribe(session.name, filter: filter)
-        var target = AdminGateway.Target.any(0)
+        let errors = errors(for: session, invalid: invalidFilter)
         if !session.record.isStored, let (name, worker) = session.connection {
-            (change, target) = (.unsubscribeConnection(name, filter: filter), worker)
+            let change = NodeRequest.unsubscribeConnection(name, filter: filter)
+            let response = await request.client.ask(change, worker)
+            guard response != .refused(.notFound) else { return false }
+            try request.check(response, to: change, errors: errors)
+            return true
         }
-        let response = await request.client.ask(change, target)
-        guard response != .refused(.notFound) else { return false }
-        try request.check(
-            response, to: change, errors: errors(for: session, invalid: invalidFilter))
-        return true
+        let result = await request.client.result {
+            $0.unsubscribe(session.name, filter: filter, $1)
+        }
+        guard let failure = result.failure, failure != .notFound else {
+            return result.failure == nil
+        }
+        throw errors.error(for: failure, Problem(failure, changing: session.name.subject))
     }
 
     private static func errors(for session: BifroMQSession, invalid: BifroMQError)

@@ -71,10 +71,7 @@ enum BifroMQTopology {
 
     /// The nodes that are not down.
     static func nodes(_ request: BifroMQRequest) async throws -> [AdminNode] {
-        guard case .nodes(let nodes) = try await request.send(.nodes) else {
-            throw Problem(.unavailable)
-        }
-        return nodes.filter { $0.state != .down }
+        try await request.client.nodes().filter { $0.state != .down }
     }
 
     static func text(_ node: NodeID) -> String { String(node.rawValue) }

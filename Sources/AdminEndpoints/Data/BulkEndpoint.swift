@@ -19,8 +19,9 @@ enum BulkEndpoint {
     {
         let body = try input.decode()
         let list = AdminList(tenant: try request.tenant(named: body.tenant))
-        return try await expire(list, body.cursor, request, "idle for \(body.idleSeconds) s") {
-            .expireSessions($0, idleSeconds: body.idleSeconds)
+        let idle = body.idleSeconds
+        return try await expire(list, body.cursor, request, "idle for \(idle) s") { list in
+            { $0.expireSessions(list, idleSeconds: idle, $1) }
         }
     }
 
@@ -31,15 +32,16 @@ enum BulkEndpoint {
         var list = AdminList(tenant: try request.tenant(named: body.tenant))
         list.pattern = Array((body.filter ?? "#").utf8)
         guard list.pattern.count <= UInt16.max else { throw Problem(.filterInvalid) }
-        let subject = "older than \(body.ageSeconds) s, filter \(list.pattern.text)"
-        return try await expire(list, body.cursor, request, subject) {
-            .expireRetained($0, ageSeconds: body.ageSeconds)
+        let age = body.ageSeconds
+        let subject = "older than \(age) s, filter \(list.pattern.text)"
+        return try await expire(list, body.cursor, request, subject) { list in
+            { $0.expireRetained(list, ageSeconds: age, $1) }
         }
     }
 
     private static func expire(
         _ list: AdminList, _ cursor: String?, _ request: AdminRequest, _ subject: String,
-        _ step: (AdminList) -> DataRequest
+        _ step: (AdminList) -> NodeCall<AdminRemoval>
     ) async throws(Problem) -> Output<BulkProgressBody> {
         var list = list
         list.cursor = try PageCursor(cursor).inner
@@ -47,8 +49,7 @@ enum BulkEndpoint {
         defer { request.audit.describe("expired \(total), \(subject)") }
         let end = request.client.limit(DataLimits.bulkTime)
         repeat {
-            guard case .removed(let count, let next) = try await request.client.data(step(list))
-            else { throw Problem(.unavailable) }
+            let (count, next) = try await request.client.call(step(list))
             total += count
             list.cursor = next
         } while !list.cursor.isEmpty && Instant.current < end
@@ -102,13 +103,10 @@ enum BulkEndpoint {
     private static func disconnect(
         _ name: AdminSessionName, _ redirect: AdminRedirect?, _ client: AdminClient
     ) async throws(Problem) -> Bool {
-        var response = await client.ask(.session(name), .any(0))
-        if case .session(let session) = response {
-            guard let owner = session.owner else { return false }
-            let connection = AdminConnectionName(session: name, token: owner.token)
-            response = await client.ask(
-                .data(.disconnect(connection, redirect)), .address(owner.address))
-        }
+        guard let owner = try await client.session(name)?.owner else { return false }
+        let connection = AdminConnectionName(session: name, token: owner.token)
+        let response = await client.ask(
+            .data(.disconnect(connection, redirect)), .address(owner.address))
         guard case .refused(let refusal) = response else { return true }
         guard refusal == .notFound || refusal == .moved else { throw Problem(refusal) }
         return false

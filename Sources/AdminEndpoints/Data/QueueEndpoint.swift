@@ -1,6 +1,7 @@
 import APIModel
 import Admin
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import Policy
@@ -25,11 +26,9 @@ enum QueueEndpoint {
 
     static func groups(_ request: AdminRequest) async throws(Problem) -> Output<Page<GroupBody>> {
         var list = try list(request)
-        var found: [AdminGroup] = []
+        var found: [GroupSummary] = []
         for _ in 0..<AdminLimits.queriesPerPage {
-            guard
-                case .groups(let groups, let cursor) = try await request.client.data(.groups(list))
-            else { throw Problem(.unavailable) }
+            let (groups, cursor) = try await request.client.call { [list] in $0.groups(list, $1) }
             found += groups
             list.limit -= groups.count
             list.cursor = cursor
@@ -48,10 +47,15 @@ enum QueueEndpoint {
         let name = try SessionEndpoint.name(request)
         let session = try await SessionEndpoint.find(name, request.client)
         guard !session.isStored, let owner = session.owner else {
-            return try page(try await request.client.data(.storedQueue(list)))
+            let found = try await request.client.call(about: name.subject) {
+                $0.queue(list, isGroup: false, $1)
+            }
+            return page(found)
         }
         let query = DataRequest.connectionQueue(list, token: owner.token)
-        return try page(try await request.client.data(query, .address(owner.address)))
+        let response = try await request.client.data(query, .address(owner.address))
+        guard case .queue(let messages, let cursor) = response else { throw Problem(.unavailable) }
+        return page((messages, cursor))
     }
 
     static func ofGroup(_ request: AdminRequest) async throws(Problem) -> Output<
@@ -63,14 +67,17 @@ enum QueueEndpoint {
         {
             list.pattern = Array(declared.record.subscription.utf8)
         }
-        return try page(try await request.client.data(.groupQueue(list)))
+        let subject = "shared group '\(list.pattern.text)' of tenant '\(list.tenant)'"
+        let found = try await request.client.call(about: subject) { [list] in
+            $0.queue(list, isGroup: true, $1)
+        }
+        return page(found)
     }
 
-    private static func page(_ response: DataResponse) throws(Problem) -> Output<
+    private static func page(_ found: AdminPage<AdminQueuedMessage>) -> Output<
         Page<QueuedMessageBody>
     > {
-        guard case .queue(let messages, let cursor) = response else { throw Problem(.unavailable) }
-        return .json(
-            Page(messages.map(QueuedMessageBody.init), cursor: PageCursor(next: cursor)?.text))
+        let cursor = PageCursor(next: found.cursor)?.text
+        return .json(Page(found.items.map(QueuedMessageBody.init), cursor: cursor))
     }
 }

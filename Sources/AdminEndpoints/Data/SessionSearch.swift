@@ -83,9 +83,7 @@ struct SessionSearch: Sendable {
     }
 
     private func stored(_ list: AdminList) async throws(Problem) -> AdminSessionPage {
-        guard case .sessionPage(let page) = try await client.queryOrThrow(.storedSessions(list))
-        else { throw Problem(.unavailable) }
-        return page
+        try await client.call { $0.storedSessions(list, $1) }
     }
 
     /// Replaces a worker's view of a persistent session with the record in its range. Returns nil

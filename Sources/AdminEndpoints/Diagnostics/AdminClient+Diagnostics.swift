@@ -33,7 +33,7 @@ extension AdminClient {
     /// The members to which the request must not be sent, because their release is too old.
     func outdatedNodes(for request: DiagnosticRequest) async throws(Problem) -> Set<NodeID> {
         guard let required = request.requiredVersion else { return [] }
-        guard case .versions(let versions) = try await queryOrThrow(.versions) else { throw .busy }
+        let versions = try await status().versions
         guard versions.active < required else { return [] }
         let older = versions.nodes.filter { $0.versions.map { $0.newest < required } ?? true }
         return Set(older.map(\.node)).subtracting([adminGateway.node])

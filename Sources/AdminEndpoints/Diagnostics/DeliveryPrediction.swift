@@ -1,5 +1,6 @@
 import Admin
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import NodeServices
@@ -100,11 +101,7 @@ struct DeliveryPrediction {
     // MARK: Sessions
 
     private func find(_ name: AdminSessionName) async throws(Problem) -> AdminSession? {
-        let response = await client.ask(.session(name), .any(0), within: Self.lookupTime)
-        if case .session(let session) = response { return session }
-        guard case .refused(let refusal) = response else { throw Problem(.unavailable) }
-        guard refusal == .notFound else { throw Problem(refusal) }
-        return nil
+        try await client.session(name, within: Self.lookupTime)
     }
 
     private mutating func describe(_ session: AdminSession) async {
@@ -123,7 +120,7 @@ struct DeliveryPrediction {
 
     /// Returns the node's ID if it has no name.
     private func name(of node: NodeID) async -> String {
-        guard case .nodes(let nodes) = await client.ask(.nodes, .any(0)),
+        guard let nodes = try? await client.nodes(),
             let name = nodes.first(where: { $0.node == node })?.name, !name.isEmpty
         else { return "\(node.rawValue)" }
         return name
@@ -158,9 +155,8 @@ struct DeliveryPrediction {
         let owners = try await client.map(Array(others.prefix(limit))) {
             [client] tenant throws(Problem) -> String? in
             let other = AdminSessionName(tenant: tenant, clientID: name.clientID)
-            let response = await client.ask(.session(other), .any(0), within: Self.lookupTime)
-            guard case .session = response else { return nil }
-            return "'\(tenant)'"
+            let session = try? await client.session(other, within: Self.lookupTime)
+            return session == nil ? nil : "'\(tenant)'"
         }.compactMap { $0 }
         guard !owners.isEmpty else { return }
         add(
@@ -173,7 +169,7 @@ struct DeliveryPrediction {
     /// Adds the findings of the worker that has the session's connection, or of any worker.
     private mutating func check(
         _ role: DeliveryCheck.Role, _ name: AdminSessionName, _ session: AdminSession?, _ qos: QoS,
-        group: AdminGroup? = nil
+        group: GroupSummary? = nil
     ) async throws(Problem) {
         var check = DeliveryCheck(
             role, name, topic: query.topic, qos: qos, payloadBytes: query.payloadBytes)
@@ -183,8 +179,8 @@ struct DeliveryPrediction {
         if let group,
             TopicPrefix(of: group.name) == .share || group.queuedMessages > check.storedMessages
         {
-            check.storedMessages = group.queuedMessages
-            check.storedBytes = group.queuedBytes
+            check.storedMessages = Int(group.queuedMessages)
+            check.storedBytes = Int(clamping: group.queuedBytes)
         }
         let target = session?.owner.map { AdminGateway.Target.address($0.address) } ?? .any(0)
         guard
@@ -204,21 +200,9 @@ struct DeliveryPrediction {
         var found: [AdminSubscription] = []
         var bytes = 0
         while bytes < SubscriptionMatch.filterBytesMax {
-            let skip = UInt32(found.count)
-            let response: AdminResponse
-            if !session.isStored, let owner = session.owner {
-                let name = AdminConnectionName(session: query.receiver, token: owner.token)
-                response = try await client.queryOrThrow(
-                    .connectionSubscriptions(name, skip: skip), .address(owner.address))
-            } else {
-                response = await client.ask(.subscriptions(query.receiver, skip: skip), .any(0))
-            }
-            if case .refused(let refusal) = response {
-                throw Problem(refusal == .notFound ? .moved : refusal)
-            }
-            guard case .subscriptionPage(let page, let hasMore) = response else {
-                throw Problem(.unavailable)
-            }
+            let result = await client.subscriptions(of: session, query.receiver, skip: found.count)
+            let (page, hasMore) = try result.mapError { Problem($0 == .notFound ? .moved : $0) }
+                .get()
             found += page
             bytes += page.reduce(0) { $0 + $1.filter.count }
             if !hasMore || page.isEmpty { return found }
@@ -300,7 +284,7 @@ struct DeliveryPrediction {
         return true
     }
 
-    private mutating func describe(_ group: AdminGroup?, isOnline: Bool) {
+    private mutating func describe(_ group: GroupSummary?, isOnline: Bool) {
         if isOnline, let group, group.members == 1 {
             return add(
                 "sharedGroup", .none,
@@ -317,12 +301,12 @@ struct DeliveryPrediction {
         add("sharedGroup", .mayPrevent, text)
     }
 
-    private func findGroup(_ name: [UInt8]) async -> AdminGroup? {
+    private func findGroup(_ name: [UInt8]) async -> GroupSummary? {
         var list = AdminList(tenant: query.receiver.tenant)
         list.limit = AdminLimits.pageMax
         for _ in 0..<Self.groupPagesMax {
-            guard case .groups(let groups, let cursor)? = try? await client.data(.groups(list))
-            else { break }
+            let result = await client.result { [list] in $0.groups(list, $1) }
+            guard let (groups, cursor) = try? result.get() else { break }
             if let group = groups.first(where: { $0.name == name }) { return group }
             if cursor.isEmpty { break }
             list.cursor = cursor

@@ -21,9 +21,7 @@ enum RetainedTransfer {
     > {
         let list = try RetainedEndpoint.selection(request)
         let client = request.client
-        guard case .retained(let page, let cursor) = try await client.data(.retained(list)) else {
-            throw Problem(.unavailable)
-        }
+        let (page, cursor) = try await client.call { $0.retainedPreviews(list, $1) }
         let found = try await client.map(page) { item throws(Problem) in
             try await find(item.topic, list.tenant, client)
         }
@@ -41,13 +39,11 @@ enum RetainedTransfer {
     }
 
     private static func find(_ topic: [UInt8], _ tenant: TenantName, _ client: AdminClient)
-        async throws(Problem) -> (message: AdminMessage, expiresAt: UInt64)?
+        async throws(Problem) -> AdminRetained?
     {
-        let response = await client.ask(.retainedShow(tenant, topic: topic), .any(0))
-        if case .message(let message, let expiresAt) = response { return (message, expiresAt) }
-        guard case .refused(let refusal) = response else { throw Problem(.unavailable) }
-        guard refusal == .notFound else { throw Problem(refusal) }
-        return nil
+        let result = await client.result { $0.retained(tenant, topic: topic, $1) }
+        if result.failure == .notFound { return nil }
+        return try result.mapError { Problem($0) }.get()
     }
 
     private static func importAll(_ request: AdminRequest, _ input: Input<RetainedImportBody>)

@@ -44,10 +44,7 @@ enum SubscriptionTransfer {
         list.cursor = try PageCursor(request.query("cursor")).inner
         list.search.listsSubscriptions = true
         list.search.requireSubscription()
-        guard
-            case .sessionPage(let page) = try await request.client.queryOrThrow(
-                .storedSessions(list))
-        else { throw Problem(.unavailable) }
+        let page = try await request.client.call { [list] in $0.storedSessions(list, $1) }
         var items: [SessionSubscriptionBody] = []
         // A replay has a position, and only a client can start one.
         let hasReplays =
@@ -67,10 +64,9 @@ enum SubscriptionTransfer {
         let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
         var found = session.subscriptions
         while found.count < session.subscriptionCount {
-            let response = try await client.queryOrThrow(
-                .subscriptions(name, skip: UInt32(found.count)))
-            guard case .subscriptionPage(let page, _) = response else {
-                throw Problem(.unavailable)
+            let skip = UInt32(found.count)
+            let (page, _) = try await client.call(about: name.subject) {
+                $0.subscriptions(name, skip: skip, $1)
             }
             if page.isEmpty { break }
             found += page
@@ -119,8 +115,7 @@ enum SubscriptionTransfer {
         var outcomes: [ImportOutcome] = []
         for subscription in wanted.subscriptions {
             do throws(Problem) {
-                let response = try await client.queryOrThrow(.subscribe(wanted.name, subscription))
-                guard case .subscribed(_, let isNew) = response else { throw Problem(.unavailable) }
+                let isNew = try await client.subscribe(wanted.name, subscription).isNew
                 outcomes.append(isNew ? .created : .replaced)
             } catch {
                 outcomes.append(
@@ -133,9 +128,7 @@ enum SubscriptionTransfer {
 
     /// Returns once the user has a persistent session with the client ID.
     private static func prepare(_ wanted: Wanted, _ client: AdminClient) async throws(Problem) {
-        let found = await client.ask(.session(wanted.name), .any(0))
-        if case .refused(let refusal) = found, refusal != .notFound { throw Problem(refusal) }
-        if case .session(let session) = found {
+        if let session = try await client.session(wanted.name) {
             guard session.isStored else {
                 throw Problem(.conflict, "conflict", "it is connected with a clean session")
             }

@@ -68,6 +68,7 @@ package final class AdminGateway: Sendable {
     package let serviceMetrics = ServiceMetricRegistry(reservedNames: MetricFamily.builtInNames)
     /// Carries the requests of sinks and sources.
     package let connectors: ConnectorGateway
+    package let calls = CallTable()
     package let runtime: any ServiceRuntime
     /// The turns of searches in streams, and those of scans for the longest queues.
     package let searchTurns, scanTurns: SearchTurns
@@ -152,20 +153,46 @@ package final class AdminGateway: Sendable {
         _ request: NodeRequest, _ target: Target, series: PublishSeries = .shared,
         _ completion: @escaping Completion
     ) -> UInt64? {
-        if case .clusterInit = request { return askInit(completion) }
         if case .changeConfiguration(let batch) = request, !StoredChange.fits(batch) {
             completion(.refused(.tooLarge))
             return nil
         }
-        let outcome = table.withLock { table in admit(request, target, series, completion, &table) }
-        switch outcome {
-        case .failure(let refusal):
-            completion(.refused(refusal))
-            return nil
-        case .success(let envelope):
-            if !envelope.handle.post(envelope.bytes) { finish(envelope.ticket, .refused(.busy)) }
-            return envelope.ticket
+        guard let envelope = open(target, series, completion, request.envelope) else { return nil }
+        post(envelope.bytes, for: envelope)
+        return envelope.ticket
+    }
+
+    /// Like `ask`, for a call. `worker` selects a worker as `Target.any` does.
+    @discardableResult
+    package func call<Value>(
+        worker: UInt64 = 0, _ body: @escaping NodeCall<Value>,
+        _ completion: @escaping @Sendable (Result<Value, AdminFailure>) -> Void
+    ) -> UInt64? {
+        let refuse: Completion = { if case .refused(let why) = $0 { completion(.failure(why)) } }
+        guard let envelope = open(.any(worker), .shared, refuse, { _, _ in [] }) else { return nil }
+        let ticket = envelope.ticket
+        let work: CallTable.Work = { [weak self] node in
+            body(node) { if self?.take(ticket) != nil { completion($0) } }
         }
+        calls.add(work, as: ticket) { post($0, for: envelope) }
+        return ticket
+    }
+
+    /// Makes a request pending, or refuses it and returns nil.
+    private func open(
+        _ target: Target, _ series: PublishSeries, _ completion: @escaping Completion,
+        _ encode: (UInt64, WorkerAddress) -> [UInt8]
+    ) -> Envelope? {
+        let outcome = table.withLock { admit(target, series, completion, encode, &$0) }
+        if let refusal = outcome.failure { completion(.refused(refusal)) }
+        return try? outcome.get()
+    }
+
+    @discardableResult
+    private func post(_ mail: [UInt8], for envelope: Envelope) -> Bool {
+        let isPosted = envelope.handle.post(mail)
+        if !isPosted { finish(envelope.ticket, .refused(.busy)) }
+        return isPosted
     }
 
     /// An encoded request and the loop to post it to.
@@ -176,8 +203,8 @@ package final class AdminGateway: Sendable {
     }
 
     private func admit(
-        _ request: NodeRequest, _ target: Target, _ series: PublishSeries,
-        _ completion: @escaping Completion, _ table: inout Table
+        _ target: Target, _ series: PublishSeries, _ completion: @escaping Completion,
+        _ encode: (UInt64, WorkerAddress) -> [UInt8], _ table: inout Table
     ) -> Result<Envelope, AdminFailure> {
         guard !table.isClosed else { return .failure(.stopped) }
         guard !table.handles.isEmpty else { return .failure(.starting) }
@@ -190,7 +217,7 @@ package final class AdminGateway: Sendable {
         case .address(let wanted): address = wanted
         }
         let ticket = series.ticket(number: table.nextTicket)
-        let bytes = request.envelope(ticket: ticket, to: address)
+        let bytes = encode(ticket, address)
         guard bytes.count <= NodeRequestLimits.requestBytesMax else { return .failure(.tooLarge) }
         guard table.byteCount + bytes.count <= NodeRequestLimits.openBytesMax else {
             return .failure(.busy)
@@ -239,6 +266,7 @@ package final class AdminGateway: Sendable {
     /// Called when the loops have stopped. Rejects all pending and future requests.
     package func close() {
         connectors.connect([], node: node)
+        calls.removeAll()
         let left = table.withLock { table in
             table.isClosed = true
             table.handles = []
@@ -278,7 +306,8 @@ extension AdminGateway {
 ///                                                -> one responds: refuseInit
 /// ```
 extension AdminGateway {
-    private func askInit(_ completion: @escaping Completion) -> UInt64? {
+    /// Makes a node that is waiting for its seeds bootstrap a new cluster. Otherwise like `ask`.
+    package func clusterInit(_ completion: @escaping Completion) -> UInt64? {
         let outcome = table.withLock { table -> Result<UInt64, AdminFailure> in
             guard table.mayInit else { return .failure(.clusterExists) }
             guard !table.isInitWanted else { return .failure(.busy) }
@@ -288,7 +317,7 @@ extension AdminGateway {
             table.initTicket = ticket
             return .success(ticket)
         }
-        if case .failure(let refusal) = outcome { completion(.refused(refusal)) }
+        if let refusal = outcome.failure { completion(.refused(refusal)) }
         return try? outcome.get()
     }
 

@@ -17,6 +17,12 @@ package final class NodeChannel: Sendable {
         var batch: ClosedRange<UInt32>?
         var openPublishes = 0
 
+        mutating func nextNumber(isExpected: Bool) -> UInt32 {
+            lastNumber = max(lastNumber &+ 1, 1)
+            if isExpected { responses[lastNumber] = [] }
+            return lastNumber
+        }
+
         /// Returns whether to wake the thread. Of a batch, only the last response does that.
         mutating func receive(_ bytes: [UInt8], for number: UInt32) -> Bool {
             guard responses[number]?.isEmpty == true else { return false }
@@ -35,13 +41,15 @@ package final class NodeChannel: Sendable {
     let searchTurns, scanTurns: SearchTurns
     package let cancellation = Cancellation()
     private let gateway: ConnectorGateway
+    private let calls: CallTable
+    private let receive: ConnectorGateway.Receiver
     private let clock: NodeClock
     private let id: UInt32
     private let mail: Guarded<Mail>
 
     package init(_ node: AdminGateway) throws(QueueError) {
         let (mail, wakeup) = (Guarded(Mail()), node.runtime.makeWakeup())
-        let opened = node.connectors.open { number, bytes in
+        receive = { number, bytes in
             let isExpected = mail.withLock { mail in
                 if number == 0 {
                     mail.pushes.append(bytes)
@@ -51,10 +59,13 @@ package final class NodeChannel: Sendable {
             }
             if isExpected { wakeup.signal() }
         }
-        guard let opened else { throw QueueError(.refused(.stopped)) }
+        guard let opened = node.connectors.open(receive) else {
+            throw QueueError(.refused(.stopped))
+        }
         (id, address) = (opened.0, opened.1)
         (gateway, configuration) = (node.connectors, node.configuration)
         (self.mail, self.wakeup) = (mail, wakeup)
+        calls = node.calls
         runtime = node.runtime
         searchTurns = node.searchTurns
         scanTurns = node.scanTurns
@@ -105,22 +116,59 @@ package final class NodeChannel: Sendable {
         -> UInt32
     {
         let number = mail.withLock { mail in
-            mail.lastNumber = max(mail.lastNumber &+ 1, 1)
-            if isExpected { mail.responses[mail.lastNumber] = [] }
+            let number = mail.nextNumber(isExpected: isExpected)
             if case .publish = request {
-                mail.batch = min(mail.batch?.lowerBound ?? .max, mail.lastNumber)...mail.lastNumber
+                mail.batch = min(mail.batch?.lowerBound ?? .max, number)...number
                 mail.openPublishes += 1
             }
-            return mail.lastNumber
+            return number
         }
         let envelope = request.envelope(
             ticket: ConnectorTicket.make(channel: id, number: number),
             to: target.flatMap { $0.node == address.node ? nil : $0 } ?? address)
-        if let failure = gateway.post(envelope, on: id), isExpected {
+        deliver(envelope, as: isExpected ? number : nil)
+        return number
+    }
+
+    /// If the worker cannot get the mail, the reason becomes the response with this number.
+    @discardableResult
+    private func deliver(_ bytes: [UInt8], as number: UInt32?) -> Bool {
+        guard let failure = gateway.post(bytes, on: id) else { return true }
+        if let number {
             mail.withLock { _ = $0.receive(AdminResponse.refused(failure).encoded, for: number) }
             wakeup.signal()
         }
-        return number
+        return false
+    }
+
+    /// Makes the calls in order without waiting between them, and returns their results. They have
+    /// one timeout.
+    package func call<Value: Sendable>(each bodies: [NodeCall<Value>]) -> [Result<
+        Value, AdminFailure
+    >] {
+        let results = Guarded<[UInt32: Result<Value, AdminFailure>]>([:])
+        let numbers = bodies.map { body in
+            let number = mail.withLock { $0.nextNumber(isExpected: true) }
+            let work: CallTable.Work = { [receive] node in
+                body(node) { result in
+                    results.withLock { $0[number] = result }
+                    receive(number, AdminResponse.done.encoded)
+                }
+            }
+            let ticket = ConnectorTicket.make(channel: id, number: number)
+            calls.add(work, as: ticket) { deliver($0, as: number) }
+            return number
+        }
+        return zip(numbers, wait(for: numbers)).map { number, response in
+            if case .refused(let failure) = response { return .failure(failure) }
+            return results.withLock { $0[number] } ?? .failure(.unknown)
+        }
+    }
+
+    package func call<Value: Sendable>(_ body: @escaping NodeCall<Value>) throws(QueueError)
+        -> Value
+    {
+        try call(each: [body])[0].mapError { QueueError(.refused($0)) }.get()
     }
 
     /// Starts a batch of publishes. After one of them has failed, the worker refuses the rest.
@@ -168,9 +216,7 @@ package final class NodeChannel: Sendable {
     // MARK: The cluster
 
     package func nodes() throws(QueueError) -> [AdminNode] {
-        let response = ask(.nodes)
-        guard case .nodes(let nodes) = response else { throw QueueError(response) }
-        return nodes
+        try call { $0.status($1) }.nodes
     }
 }
 

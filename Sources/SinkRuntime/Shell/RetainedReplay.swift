@@ -36,9 +36,8 @@ struct RetainedReplay {
             var list = AdminList(tenant: record.tenant)
             (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
             list.limit = SinkLimits.retainedPage
-            let response = channel.ask(.retainedList(list))
-            guard case .retainedPage(let page) = response else { throw QueueError(response) }
-            try queue(page.items.map(\.topic).filter(isNew))
+            let page = try channel.call { [list] in $0.retainedTopics(list, $1) }
+            try queue(page.items.filter(isNew))
             position = (position.filter + (page.cursor.isEmpty ? 1 : 0), page.cursor)
         }
         guard record.awaitsRetained else { return true }
@@ -70,20 +69,22 @@ struct RetainedReplay {
 
     /// A deleted topic becomes a message without a payload.
     private func read(_ topics: [[UInt8]]) throws(QueueError) -> [AdminMessage] {
-        let numbers: [UInt32?] = topics.map {
-            channel.send(.retainedShow(record.tenant, topic: $0))
+        let tenant = record.tenant
+        let calls = topics.map { topic -> NodeCall<AdminRetained> in
+            { $0.retained(tenant, topic: topic, $1) }
         }
         var messages: [AdminMessage] = []
-        for case (let topic, let response?) in zip(topics, channel.wait(for: numbers)) {
+        for (topic, result) in zip(topics, channel.call(each: calls)) {
             var message = AdminMessage(topic: topic)
-            if case .message(let found, _) = response {
-                message = found
+            switch result {
+            case .success(let found):
+                message = found.message
                 if includesReceived, message.publisher == record.origin {
                     message.publisher = []
                     LoopGuard.clear(&message.properties)
                 }
-            } else if response != .refused(.notFound) {
-                throw QueueError(response)
+            case .failure(let failure):
+                if failure != .notFound { throw QueueError(.refused(failure)) }
             }
             message.retain = true
             messages.append(message)

@@ -50,40 +50,31 @@ struct NodeRequestFormatTests {
             filter: Array("a/#".utf8), options: SubscriptionOptions(rawValue: 0x2E),
             subscriptionID: 9)
         return [
-            .publish(AdminPublish(tenant: .standard, message: message)), .retainedList(list),
-            .retainedShow(.standard, topic: [0x61]), .retainedClear(.standard, topic: [0x61]),
-            .storedSessions(list), .connectedSessions(list), .session(session),
-            .connection(connection), .subscriptions(session, skip: 3),
+            .publish(AdminPublish(tenant: .standard, message: message)),
+            .connectedSessions(list),
+            .connection(connection),
             .connectionSubscriptions(connection, skip: 0), .disconnect(connection),
             .diagnostic(.recentDrops(HistoryQuery(tenant: nil))), .diagnostic(.will(connection)),
-            .diagnostic(.refusals(HistoryQuery(tenant: .standard))), .data(.retained(list)),
+            .diagnostic(.refusals(HistoryQuery(tenant: .standard))),
             .diagnostic(.usage(from: "a", limit: 3)), .diagnostic(.journal(.alerts, from: 7)),
             .diagnostic(.traffic(connection)), .diagnostic(.tenantMetrics(.standard)),
             .diagnostic(.ranking(RankingQuery(tenant: .standard, counter: .bytesOut, limit: 3))),
             .diagnostic(.tenantHistory(.standard, from: 7)),
-            .data(.groups(list)), .data(.storedQueue(list)), .data(.groupQueue(list)),
             .data(.connectionQueue(list, token: 5)), .data(.disconnectMatching(list, nil)),
             .data(.disconnect(connection, AdminRedirect(isPermanent: true, reference: "b:1883"))),
-            .data(.expireSessions(list, idleSeconds: 6)),
-            .data(.expireRetained(list, ageSeconds: 7)),
             .data(
                 .publishOnce(.init(tenant: .standard, message: message), key: [1], fingerprint: 8)),
-            .data(.publishState(.standard, key: [1])),
             .diagnostic(.drops(session, topic: [0x61], publisher: [0x62])), .diagnostic(.tenants),
             .diagnostic(
                 .check(
                     DeliveryCheck(
                         .subscriber, session, topic: [0x61], qos: .atLeastOnce, payloadBytes: 3))),
-            .terminate(session, publishesWill: true), .subscribe(session, subscription),
-            .unsubscribe(session, filter: [0x61]),
             .subscribeConnection(connection, subscription),
-            .unsubscribeConnection(connection, filter: [0x61]), .snapshot, .health,
-            .nodeRemove(NodeID(9), isForced: true),
+            .unsubscribeConnection(connection, filter: [0x61]), .snapshot,
             .changeRange(range, .split(near: [0x80, 0], boundaryVersion: 3)),
             .changeRange(range, .split(near: nil, boundaryVersion: nil)),
             .verifyRange(range, begins: true),
-            .changeRange(range, .transfer(to: NodeID(9))), .balancer, .pauseBalancer(true),
-            .replicaCounts, .setVoters(.retain, 5), .versions, .finalize(.rollingUpgrades),
+            .changeRange(range, .transfer(to: NodeID(9))),
             .changeConfiguration([.delete(.user("ann", in: .standard), if: .revision(4))]),
         ]
     }
@@ -118,21 +109,13 @@ struct NodeRequestFormatTests {
         tenant.bytesIn = 7
         snapshot[latency: .fsync].record(nanoseconds: 300_000)
         snapshot.tenants = [tenant]
-        var health = WorkerHealth(worker: WorkerIndex(0))
-        health.isDraining = true
-        health.isLate = true
-        health.leaderless = ["dist range 3"]
-        health.obstacles = ["a lease on the routes"]
         return [
             .refused(.notFound), .done, .published(.delivered),
             .configurationChanged(.applied(revision: 7, existed: [true, false])),
             .configurationChanged(.conflict(index: 1, revision: nil)),
             .configurationChanged(.full(index: 2)),
             .published(.noMatchingSubscribers), .published(.refused(.quotaExceeded)),
-            .retainedPage(
-                AdminRetainedPage(
-                    items: [.init(topic: [0x61], byteCount: 5, expiresAt: 0)], cursor: [1])),
-            .message(message, expiresAt: 8), .data(.removed(3, cursor: [1])),
+            .data(.removed(3, cursor: [1])),
             .data(.keyed(.duplicate)),
             .diagnostic(DiagnosticResponse(workers: 2, .findings([Finding("a", .delays, "b")]))),
             .diagnostic(DiagnosticResponse(workers: 2, .refusals([RecentRefusal()]))),
@@ -140,7 +123,7 @@ struct NodeRequestFormatTests {
                 DiagnosticResponse(
                     workers: 2, .entries([JournalEntry(time: 1, texts: ["a"], numbers: [2])]))),
             .diagnostic(DiagnosticResponse(workers: 2, .drops([RecentDrop(.expired, at: 5)]))),
-            .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])), .session(known),
+            .sessionPage(AdminSessionPage(sessions: [known], cursor: [0])),
             .connection(connected),
             .subscriptionPage(
                 [
@@ -148,21 +131,7 @@ struct NodeRequestFormatTests {
                         filter: [0x61], options: SubscriptionOptions(rawValue: 1))
                 ], hasMore: true),
             .subscribed(maximumQoS: .atLeastOnce, isNew: true), .snapshot(snapshot),
-            .health(health), .balancer(balancer),
         ] + outcomes.map { .rangeChange($0) }
-    }
-
-    private static var balancer: AdminBalancerStatus {
-        var decision = BalancerDecision(
-            time: WallTime(milliseconds: 1), action: .moveHome, range: range, source: address,
-            reason: "load")
-        decision.target = WorkerAddress(node: NodeID(3), worker: WorkerIndex(1))
-        decision.outcome = "started"
-        (decision.load, decision.bytes, decision.keys) = (2, 3, 4)
-        (decision.sourceAmount, decision.targetAmount) = (5, 6)
-        return AdminBalancerStatus(
-            isPaused: true, loops: [.init(address: address, utilization: 7, rangesLed: 8, load: 9)],
-            decisions: [decision])
     }
 
     private static let outcomes: [RangeChangeOutcome] = [

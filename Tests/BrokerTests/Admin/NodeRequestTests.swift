@@ -41,8 +41,7 @@ struct NodeRequestTests {
     }
 
     private func session(_ admin: RigAdminClient, _ clientID: String) -> AdminSession? {
-        guard case .session(let session) = admin.ask(.session(name(clientID))) else { return nil }
-        return session
+        admin.fetch { $0.session(name(clientID), $1) }
     }
 
     private func connectionName(_ session: AdminSession) -> (AdminConnectionName, worker: Int)? {
@@ -148,8 +147,8 @@ struct NodeRequestTests {
         var topics: Set<[UInt8]> = []
         var count = 0
         for _ in 0..<100 {
-            guard case .retainedPage(let page) = admin.ask(.retainedList(list)) else { break }
-            topics.formUnion(page.items.map(\.topic))
+            guard let page = admin.fetch({ $0.retainedTopics(list, $1) }) else { break }
+            topics.formUnion(page.items)
             count += page.items.count
             #expect(page.items.count <= 4)
             list.cursor = page.cursor
@@ -158,10 +157,8 @@ struct NodeRequestTests {
         #expect(count == 25)
         #expect(topics.count == 25)
         let topic = Array("r/7".utf8)
-        guard
-            case .message(let message, let expiresAt) = admin.ask(
-                .retainedShow(.standard, topic: topic))
-        else {
+        let shown = admin.fetch { $0.retained(.standard, topic: topic, $1) }
+        guard let (message, expiresAt) = shown else {
             Issue.record("r/7 is not retained")
             return
         }
@@ -169,9 +166,9 @@ struct NodeRequestTests {
         #expect(message.properties.contentType == Array("text/plain".utf8))
         #expect(message.properties.userProperties == [.init(name: [0x61], value: [0x62])])
         #expect(expiresAt > message.publishedAt)
-        #expect(admin.ask(.retainedClear(.standard, topic: topic)) == .done)
-        #expect(admin.ask(.retainedClear(.standard, topic: topic)) == .refused(.notFound))
-        #expect(admin.ask(.retainedShow(.standard, topic: topic)) == .refused(.notFound))
+        #expect(admin.call { $0.clearRetained(.standard, topic: topic, $1) } == .done)
+        #expect(admin.call { $0.clearRetained(.standard, topic: topic, $1) } == .refused(.notFound))
+        #expect(admin.call { $0.retained(.standard, topic: topic, $1) } == .refused(.notFound))
     }
 
     @Test("another tenant's retained message is not found")
@@ -181,10 +178,11 @@ struct NodeRequestTests {
         #expect(admin.ask(request) == .published(.noMatchingSubscribers))
         let other = try #require(TenantName("other"))
         let topic = Array("r".utf8)
-        #expect(admin.ask(.retainedShow(other, topic: topic)) == .refused(.notFound))
-        #expect(admin.ask(.retainedClear(other, topic: topic)) == .refused(.notFound))
+        #expect(admin.call { $0.retained(other, topic: topic, $1) } == .refused(.notFound))
+        #expect(admin.call { $0.clearRetained(other, topic: topic, $1) } == .refused(.notFound))
         #expect(
-            admin.ask(.retainedShow(.standard, topic: Array("+".utf8))) == .refused(.topicInvalid))
+            admin.call { $0.retained(.standard, topic: Array("+".utf8), $1) }
+                == .refused(.topicInvalid))
     }
 
     // MARK: Sessions
@@ -246,7 +244,7 @@ struct NodeRequestTests {
             // Other workers do not have the connection.
             #expect(admin.ask(.connection(name), worker: (position + 1) % 3) == .refused(.moved))
         }
-        #expect(admin.ask(.session(name("nobody"))) == .refused(.notFound))
+        #expect(admin.call { $0.session(name("nobody"), $1) } == .refused(.notFound))
         #expect(clients.filter(\.isConnected).count == 3)
     }
 
@@ -275,13 +273,43 @@ struct NodeRequestTests {
     func terminates() {
         let (rig, admin, clients) = serving(11)
         for client in [clients[0], clients[2]] {
-            #expect(admin.ask(.terminate(name(client.clientID), publishesWill: false)) == .done)
+            #expect(
+                admin.call { $0.terminate(name(client.clientID), publishesWill: false, $1) }
+                    == .done)
             #expect(rig.settle(clients) { client.link == nil })
             #expect(rig.settle(clients) { self.session(admin, client.clientID) == nil })
             #expect(
-                admin.ask(.terminate(name(client.clientID), publishesWill: false))
+                admin.call { $0.terminate(name(client.clientID), publishesWill: false, $1) }
                     == .refused(.notFound))
         }
+    }
+
+    @Test("no call for a session accepts the name of an internal queue")
+    func hiddenQueue() throws {
+        let (_, admin, _) = serving(20)
+        let hidden = AdminSessionName(tenant: .standard, clientID: Array("\0$sink/a".utf8))
+        try #require(hidden.isHidden)
+        let wanted = AdminSubscription(filter: [0x61], options: SubscriptionOptions(rawValue: 1))
+        let responses = [
+            admin.call { $0.session(hidden, $1) },
+            admin.call { $0.subscriptions(hidden, skip: 0, $1) },
+            admin.call { $0.terminate(hidden, publishesWill: false, $1) },
+            admin.call { $0.subscribe(hidden, wanted, $1) },
+            admin.call { $0.unsubscribe(hidden, filter: wanted.filter, $1) },
+        ]
+        #expect(responses == Array(repeating: .refused(.malformed), count: 5))
+    }
+
+    @Test("a call brings a list's limit into the bounds of a page", arguments: [-1, 0, Int.max])
+    func pageSize(limit: Int) {
+        let (_, admin, _) = serving(21)
+        var list = AdminList(tenant: .standard)
+        list.limit = limit
+        list.pattern = Array("stored".utf8)
+        list.search.isExactID = true
+        #expect(list.pageSize == (limit > 0 ? NodeRequestLimits.pageMax : 1))
+        let page = admin.fetch { $0.storedSessions(list, $1) }
+        #expect(page?.sessions.count == 1)
     }
 
     // MARK: Subscriptions on behalf of a client
@@ -301,14 +329,14 @@ struct NodeRequestTests {
                 filter: Array("on/behalf/#".utf8), options: options, subscriptionID: 5)
             func subscribe() -> AdminResponse? {
                 session.isStored
-                    ? admin.ask(.subscribe(name.session, wanted))
+                    ? admin.subscribe(name.session, wanted)
                     : admin.ask(.subscribeConnection(name, wanted), worker: position)
             }
             #expect(subscribe() == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
             #expect(subscribe() == .subscribed(maximumQoS: .atLeastOnce, isNew: false))
             let shown =
                 session.isStored
-                ? admin.ask(.subscriptions(name.session, skip: 0))
+                ? admin.subscriptions(name.session)
                 : admin.ask(.connectionSubscriptions(name, skip: 0), worker: position)
             #expect(shown == .subscriptionPage([wanted], hasMore: false))
             #expect(
@@ -317,7 +345,7 @@ struct NodeRequestTests {
             #expect(client.received.last?.subscriptionIDs == [5])
             func unsubscribe() -> AdminResponse? {
                 session.isStored
-                    ? admin.ask(.unsubscribe(name.session, filter: wanted.filter))
+                    ? admin.call { $0.unsubscribe(name.session, filter: wanted.filter, $1) }
                     : admin.ask(
                         .unsubscribeConnection(name, filter: wanted.filter), worker: position)
             }
@@ -346,12 +374,12 @@ struct NodeRequestTests {
         let wanted = AdminSubscription(
             filter: Array("away".utf8), options: SubscriptionOptions(rawValue: 2))
         #expect(
-            admin.ask(.subscribe(name("stored"), wanted))
+            admin.subscribe(name("stored"), wanted)
                 == .subscribed(maximumQoS: .exactlyOnce, isNew: true))
         #expect(admin.ask(publish("away", "kept")) == .published(.delivered))
         clients[2].connect(to: 0, cleanStart: false, expirySeconds: 300)
         #expect(rig.settle(clients) { clients[2].received.map(\.payload) == ["kept"] })
-        #expect(admin.ask(.subscribe(name("nobody"), wanted)) == .refused(.notFound))
+        #expect(admin.call { $0.subscribe(name("nobody"), wanted, $1) } == .refused(.notFound))
     }
 
     @Test("a persistent session can be subscribed when the tenant's filter limit is Int.max")
@@ -361,7 +389,7 @@ struct NodeRequestTests {
         let wanted = AdminSubscription(
             filter: Array("a".utf8), options: SubscriptionOptions(rawValue: 1))
         #expect(
-            RigAdminClient(rig.rig).ask(.subscribe(name("stored"), wanted))
+            RigAdminClient(rig.rig).subscribe(name("stored"), wanted)
                 == .subscribed(maximumQoS: .atLeastOnce, isNew: true))
     }
 
@@ -408,7 +436,7 @@ struct NodeRequestTests {
         // Record another change to one of the filters, and leave it unfinished for now.
         let other = AdminSubscription(
             filter: Array("busy".utf8), options: SubscriptionOptions(rawValue: 1))
-        _ = RigAdminClient(rig).post(.subscribe(name(clientID), other), to: 1)
+        RigAdminClient(rig).post(to: 1) { $0.subscribe(name(clientID), other, $1) }
         try #require(rig.run { hasUnfinished(rig.rigWorkers[0]) })
         rig.isolated = [1]
         _ = client.subscribe([free, "busy"])
@@ -446,7 +474,7 @@ struct NodeRequestTests {
         rig.pass(5_000)
         let admin = RigAdminClient(rig.rig)
         let wanted = AdminSubscription(filter: filter, options: SubscriptionOptions(rawValue: 2))
-        let ticket = admin.post(.subscribe(name(clientID), wanted), to: near)
+        let ticket = admin.post(to: near) { $0.subscribe(name(clientID), wanted, $1) }
         rig.settle(100_000) { !admin.responses(ticket).isEmpty }
         #expect(admin.responses(ticket) == [.refused(.unavailable)])
         rigWorkers[far].worker.host.fault = nil
@@ -469,19 +497,19 @@ struct NodeRequestTests {
         let home = try #require(
             rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.inbox, at: key) })
         let carrier = (home + 1) % rig.rigWorkers.count
-        let first = admin.post(.subscribe(name("stored"), wanted(1)), to: carrier)
+        let first = admin.post(to: carrier) { $0.subscribe(name("stored"), wanted(1), $1) }
         // The inbox has recorded the change, but the worker that must complete it is not notified.
         try #require(rig.run { hasUnfinished(rig.rigWorkers[home]) })
         rig.isolated = [carrier]
         let start = rig.now
-        let second = admin.post(.subscribe(name("stored"), wanted(2)), to: home)
+        let second = admin.post(to: home) { $0.subscribe(name("stored"), wanted(2), $1) }
         _ = rig.run(100_000) { admin.respond(second, by: home) != nil }
         #expect(admin.respond(second, by: home) == .refused(.busy))
         #expect(rig.now - start >= NodeRequestLimits.changeWaitsMax)
         rig.isolated = []
         #expect(rig.settle(clients) { admin.respond(first, by: carrier) != nil })
         #expect(
-            admin.ask(.subscriptions(name("stored"), skip: 0))
+            admin.subscriptions(name("stored"))
                 == .subscriptionPage([wanted(1)], hasMore: false))
     }
 
@@ -492,7 +520,7 @@ struct NodeRequestTests {
         let (_, admin, _) = serving(14)
         let wanted = AdminSubscription(
             filter: Array(filter.utf8), options: SubscriptionOptions(rawValue: 0))
-        #expect(admin.ask(.subscribe(name("stored"), wanted)) == .refused(.filterInvalid))
+        #expect(admin.call { $0.subscribe(name("stored"), wanted, $1) } == .refused(.filterInvalid))
     }
 
     @Test("a shared subscription on behalf of a client delivers the messages in the group's inbox")
@@ -533,8 +561,7 @@ struct NodeRequestTests {
             #expect(snapshot[.rangesWithoutLeader] == 0)
             #expect(snapshot.tenants.map(\.name) == ["default"])
             #expect(snapshot.tenants.first?.events[EventKind.clientConnected.rawValue] == 1)
-            guard case .health(let health) = admin.ask(.health, worker: worker) else { continue }
-            #expect(health == WorkerHealth(worker: WorkerIndex(UInt16(worker))))
+            #expect(admin.health(of: worker) == WorkerHealth(worker: WorkerIndex(UInt16(worker))))
         }
         #expect(connected == UInt64(clients.count))
         #expect(stored == 1)
@@ -572,7 +599,7 @@ struct NodeRequestTests {
         #expect(rig.settle([client]) { client.link == nil })
         #expect(admin.ask(.disconnect(name), worker: 3, at: 0) == .refused(.moved))
         let nowhere = WorkerAddress(node: NodeID(99), worker: WorkerIndex(0))
-        NodeRequest.health.envelope(ticket: 1_000, to: nowhere).withUnsafeBytes {
+        NodeRequest.snapshot.envelope(ticket: 1_000, to: nowhere).withUnsafeBytes {
             rig.rigWorkers[0].worker.receiveOutside($0)
         }
         #expect(admin.responses(1_000) == [.refused(.moved)])
@@ -586,9 +613,24 @@ struct NodeRequestTests {
             bytes.withUnsafeBytes { worker.receiveOutside($0) }
         }
         #expect(worker.metrics.damagedFrames == 3)
-        var unknown = NodeRequest.health.envelope(ticket: 99, to: worker.address)
+        var unknown = NodeRequest.snapshot.envelope(ticket: 99, to: worker.address)
         unknown[unknown.count - 1] = 200
         unknown.withUnsafeBytes { worker.receiveOutside($0) }
         #expect(admin.responses(99) == [.refused(.malformed)])
+    }
+}
+
+/// The results for a persistent session, in the form of the responses for a clean one.
+extension RigAdminClient {
+    fileprivate func subscribe(_ name: AdminSessionName, _ wanted: AdminSubscription)
+        -> AdminResponse?
+    {
+        let grant = fetch { $0.subscribe(name, wanted, $1) }
+        return grant.map { .subscribed(maximumQoS: $0.maximumQoS, isNew: $0.isNew) }
+    }
+
+    fileprivate func subscriptions(_ name: AdminSessionName) -> AdminResponse? {
+        let page = fetch { $0.subscriptions(name, skip: 0, $1) }
+        return page.map { .subscriptionPage($0.items, hasMore: $0.hasMore) }
     }
 }

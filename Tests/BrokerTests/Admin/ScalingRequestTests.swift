@@ -23,8 +23,8 @@ struct ScalingRequestTests {
     }
 
     private func inboxRanges(at worker: Int = 0) -> [AdminRange] {
-        guard case .ranges(let ranges) = admin.ask(.ranges, worker: worker) else { return [] }
-        return ranges.filter { $0.id.store == .inbox }
+        let status = admin.fetch(worker: worker) { $0.status($1) }
+        return (status?.ranges ?? []).filter { $0.id.store == .inbox }
     }
 
     private func index(of address: WorkerAddress) -> Int? {
@@ -109,36 +109,35 @@ struct ScalingRequestTests {
     @Test("a pause of the balancer is seen by every worker until it is resumed")
     func pause() {
         for isPaused in [true, false] {
-            #expect(admin.ask(.pauseBalancer(isPaused), worker: 3) == .done)
+            #expect(admin.call(worker: 3) { $0.pauseBalancer(isPaused, $1) } == .done)
             #expect(
                 rig.run {
                     rig.rigWorkers.allSatisfy {
                         $0.worker.host.nodeRegistry.isBalancerPaused == isPaused
                     }
                 })
-            guard case .balancer(let status) = admin.ask(.balancer, worker: 5) else {
-                Issue.record("no status")
-                return
-            }
-            #expect(status.isPaused == isPaused)
+            let status = admin.fetch(worker: 5) { $0.status($1) }
+            #expect(status?.registry.isBalancerPaused == isPaused)
         }
     }
 
     @Test("the voters of one store change, and more voters than nodes are refused")
     func voters() {
         #expect(rig.run { rig.rigWorkers[0].worker.host.nodeRegistry.votersMax > 0 })
-        #expect(admin.ask(.setVoters(.inbox, 5)) == .refused(.nodeLast))
-        #expect(admin.ask(.setVoters(.inbox, 1)) == .done)
+        #expect(admin.call { $0.setVoters(of: .inbox, to: 5, $1) } == .refused(.nodeLast))
+        #expect(admin.call { $0.setVoters(of: .inbox, to: 1, $1) } == .done)
         #expect(
             rig.run(40_000) {
                 rig.rigWorkers[0].worker.client.map[.inbox].allSatisfy { $0.voters.count == 1 }
             })
-        guard case .replicaCounts(let counts) = admin.ask(.replicaCounts) else {
-            Issue.record("no counts")
+        guard let status = admin.fetch({ $0.status($1) }) else {
+            Issue.record("no status")
             return
         }
-        #expect(counts.availableNodes == 3)
-        #expect(counts.stores.map(\.voters) == [3, 1, 3, 3])
-        #expect(counts.stores.allSatisfy { $0.rangesComplete == $0.ranges })
+        #expect(status.availableNodes == 3)
+        #expect(StoreKind.allCases.map(status.voters) == [3, 1, 3, 3])
+        for store in StoreKind.allCases {
+            #expect(status.completeRanges(of: store) == status.map[store].count)
+        }
     }
 }

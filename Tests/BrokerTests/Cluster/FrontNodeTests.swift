@@ -95,7 +95,7 @@ struct FrontNodeTests {
         try #require(rig.settle([watcher, device]) { watcher.isConnected && device.isConnected })
         let asked = watcher.subscribe(["gone"])
         try #require(rig.settle([watcher]) { watcher.responses[asked] != nil })
-        _ = RigAdminClient(rig).ask(.nodeDrain(rig.id(of: 3), isDrained: true))
+        _ = RigAdminClient(rig).call { $0.drain(rig.id(of: 3), isDrained: true, $1) }
         var counts: [Int] = []
         for _ in 0..<4 {
             rig.kill(4, losesPower: false)

@@ -37,7 +37,7 @@ struct ReplicaCountTests {
         #expect(rig.settle(all, 20_000) { subscriber.responses[asked] != nil })
         let admin = RigAdminClient(rig)
         for count in [5, 3] {
-            _ = admin.post(.setVoters(.inbox, count), to: 0)
+            admin.post(to: 0) { $0.setVoters(of: .inbox, to: count, $1) }
             publisher.publish("topic", "\(count)", qos: .exactlyOnce)
             let isPlaced = rig.settle(all, 20_000) {
                 let replicas = Self.inboxes(rig)
@@ -65,11 +65,11 @@ struct ReplicaCountTests {
                 && replicas.allSatisfy { Set($0.voters.map { registry[$0]?.zone }).count == 3 }
         }
         let admin = RigAdminClient(rig)
-        _ = admin.post(.pauseBalancer(true), to: 0)
+        admin.post(to: 0) { $0.pauseBalancer(true, $1) }
         let settled = rig.now + RangeLimits.nodeSettle + .seconds(30)
         #expect(rig.run(80_000) { rig.now > settled })
         #expect(!isSpread())
-        _ = admin.post(.pauseBalancer(false), to: 0)
+        admin.post(to: 0) { $0.pauseBalancer(false, $1) }
         #expect(rig.run(20_000) { isSpread() })
     }
 }

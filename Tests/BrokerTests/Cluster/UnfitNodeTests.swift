@@ -93,7 +93,8 @@ struct UnfitNodeTests {
         }
 
         func drain(_ node: Int) {
-            #expect(RigAdminClient(rig).ask(.nodeDrain(rig.id(of: node), isDrained: true)) == .done)
+            let id = rig.id(of: node)
+            #expect(RigAdminClient(rig).call { $0.drain(id, isDrained: true, $1) } == .done)
         }
 
         func stop(_ node: Int) { rig.beginShutdown(node) }

@@ -69,15 +69,15 @@ struct UpgradeTests {
     func rollingUpgrade(seed: Int) {
         let cluster = Fixture([Self.old, Self.old, Self.old], seed: UInt64(seed))
         for node in 0..<3 {
-            #expect(cluster.admin.ask(.finalize(Self.next)) == .refused(.nodeNeeded))
+            #expect(cluster.admin.call { $0.finalize(Self.next, $1) } == .refused(.nodeNeeded))
             cluster.restart(node, with: Self.new)
         }
         cluster.restart(1, with: Self.old)
-        #expect(cluster.admin.ask(.finalize(Self.next)) == .refused(.nodeNeeded))
+        #expect(cluster.admin.call { $0.finalize(Self.next, $1) } == .refused(.nodeNeeded))
         cluster.restart(1, with: Self.new)
         #expect(cluster.active.allSatisfy { $0 == Self.old.newest })
         #expect(cluster.rangeVersions(.inbox) == [Self.old.newest])
-        #expect(cluster.admin.ask(.finalize(Self.next)) == .done)
+        #expect(cluster.admin.call { $0.finalize(Self.next, $1) } == .done)
         #expect(cluster.rig.run(20_000) { cluster.active.allSatisfy { $0 == Self.next } })
         // The restart makes every range write a fence.
         cluster.restart(2, with: Self.new)
@@ -106,11 +106,9 @@ struct UpgradeTests {
         cluster.rig.kill(2, losesPower: false)
         let host = cluster.rig.rigWorkers[0].worker.host
         #expect(cluster.rig.run(40_000) { host.nodeRegistry.alive.count == 2 })
-        #expect(cluster.admin.ask(.finalize(Self.next)) == .refused(.nodeNeeded))
-        guard case .versions(let versions) = try #require(cluster.admin.ask(.versions)) else {
-            Issue.record("the response is not a list of versions")
-            return
-        }
+        #expect(cluster.admin.call { $0.finalize(Self.next, $1) } == .refused(.nodeNeeded))
+        let status = cluster.admin.fetch { $0.status($1) }
+        let versions = try #require(status).versions
         #expect(versions.target == Self.next)
         #expect(versions.obstacles.map(\.node) == [cluster.rig.rigWorkers[2].worker.address.node])
     }

@@ -50,14 +50,14 @@ struct RetainedSplitTests {
         list.limit = 10
         var listed: [String] = []
         for number in 0..<100 {
-            guard case .retainedPage(let page) = admin.ask(.retainedList(list)) else { break }
-            listed += page.items.map { String(decoding: $0.topic, as: UTF8.self) }
+            guard let page = admin.fetch({ $0.retainedTopics(list, $1) }) else { break }
+            listed += page.items.map { String(decoding: $0, as: UTF8.self) }
             if page.cursor.isEmpty { break }
             list.cursor = page.cursor
             if number < 2 { try cut(stage) }
         }
         #expect(listed.sorted() == Self.topics)
         list.cursor.removeLast()
-        #expect(admin.ask(.retainedList(list)) == .refused(.malformed))
+        #expect(admin.call { $0.retainedTopics(list, $1) } == .refused(.malformed))
     }
 }

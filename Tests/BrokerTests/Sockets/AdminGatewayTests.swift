@@ -32,7 +32,7 @@ struct AdminGatewayTests {
         client.send(ClientPackets.connect(.v5, "watched"))
         #expect(HostileRow.respond(client, .v5) == .connack(0))
         let name = AdminSessionName(tenant: .standard, clientID: Array("watched".utf8))
-        guard case .session(let session) = ask(node.adminGateway, .session(name)),
+        guard case .success(let session) = node.call({ $0.session(name, $1) }),
             let owner = session.owner
         else {
             Issue.record("the session is not found")
@@ -72,9 +72,9 @@ struct AdminGatewayTests {
         let publish = NodeRequest.publish(AdminPublish(tenant: .standard, message: message))
         #expect(ask(node.adminGateway, publish) == .refused(.tooLarge))
         let elsewhere = WorkerAddress(node: NodeID(99), worker: WorkerIndex(0))
-        #expect(ask(node.adminGateway, .health, .address(elsewhere)) == .refused(.moved))
+        #expect(ask(node.adminGateway, .snapshot, .address(elsewhere)) == .refused(.moved))
         let absent = WorkerAddress(node: node.adminGateway.node, worker: WorkerIndex(999))
-        #expect(ask(node.adminGateway, .health, .address(absent)) == .refused(.moved))
+        #expect(ask(node.adminGateway, .snapshot, .address(absent)) == .refused(.moved))
         // Large requests in quick succession either fill the gateway before the loops take them or
         // are served. The pending requests never exceed the limit, and every request eventually
         // gets a response.
@@ -100,6 +100,7 @@ struct AdminGatewayTests {
         let node = try ServingNode()
         let adminGateway = node.adminGateway
         node.stop()
-        #expect(ask(adminGateway, .health) == .refused(.stopped))
+        #expect(ask(adminGateway, .snapshot) == .refused(.stopped))
+        #expect(node.call { $0.health($1) }.failure == .stopped)
     }
 }

@@ -81,21 +81,22 @@ struct ClusterNodeTests {
     }
 
     private func nodes(_ node: ServingNode) -> [AdminNode] {
-        guard case .nodes(let nodes) = ask(node, .nodes) else { return [] }
-        return nodes
+        (try? node.call { $0.status($1) }.get().nodes) ?? []
     }
 
     private func itself(_ node: ServingNode) -> AdminNode? { nodes(node).first { $0.isAnswering } }
 
-    /// Repeats the request until it gets the expected response. Each request goes through the Raft
+    /// Repeats the removal until it has the expected outcome. Each attempt goes through the Raft
     /// log.
-    private func expect(_ node: ServingNode, _ request: NodeRequest, _ response: AdminResponse) {
-        var last: AdminResponse?
+    private func expectRemoval(
+        of id: NodeID, isForced: Bool = false, at node: ServingNode, failure: AdminFailure? = nil
+    ) {
+        var last: AdminFailure?
         let isAnswered = Patience.waits {
-            last = ask(node, request)
-            return last == response
+            last = node.call { $0.remove(id, isForced: isForced, $1) }.failure
+            return last == failure
         }
-        #expect(isAnswered, "\(request) got the response \(String(describing: last))")
+        #expect(isAnswered, "the removal of \(id) ended with \(String(describing: last))")
     }
 
     /// Creates a persistent session with one queued message.
@@ -156,8 +157,8 @@ struct ClusterNodeTests {
         store(2, for: "late", third)
         let own = try #require(itself(first))
         #expect(nodes(first).count == 3)
-        #expect(ask(second, .nodeRemove(own.node)) == .refused(.nodeAlive))
-        #expect(ask(third, .nodeLeave(own.node)) == .done)
+        #expect(second.call { $0.remove(own.node, isForced: false, $1) }.failure == .nodeAlive)
+        #expect(third.call { $0.leave(own.node, $1) }.failure == nil)
         // Wait until other nodes have replaced it as a voter.
         hasLeft.wait()
         first.stop()
@@ -165,7 +166,7 @@ struct ClusterNodeTests {
             let (client, hasSession) = DurabilityTests.resume(second, clientID)
             #expect(hasSession && client.next()?.last == payload)
         }
-        expect(second, .nodeRemove(own.node), .refused(.notFound))
+        expectRemoval(of: own.node, at: second, failure: .notFound)
         #expect(nodes(third).count == 2)
         for node in [second, third] { node.handle.stop() }
     }
@@ -178,7 +179,7 @@ struct ClusterNodeTests {
         let dead = try #require(itself(nodes[0])).node
         nodes.removeFirst().stop()
         let new = try serve("new", join: ["a", "b"])
-        expect(new, .nodeRemove(dead), .done)
+        expectRemoval(of: dead, at: new)
         let (client, hasSession) = DurabilityTests.resume(new, "client")
         #expect(hasSession && client.next()?.last == 3)
         for node in nodes + [new] { node.handle.stop() }
@@ -194,8 +195,8 @@ struct ClusterNodeTests {
         let keeper = Placement.order(ids, for: .system).first
         let position = try #require(ids.firstIndex { $0 != keeper })
         nodes.remove(at: position).stop()
-        expect(nodes[0], .nodeRemove(ids[position]), .refused(.nodeNeeded))
-        expect(nodes[0], .nodeRemove(ids[position], isForced: true), .done)
+        expectRemoval(of: ids[position], at: nodes[0], failure: .nodeNeeded)
+        expectRemoval(of: ids[position], isForced: true, at: nodes[0])
         nodes[0].handle.stop()
     }
 
@@ -210,7 +211,7 @@ struct ClusterNodeTests {
         let new = try serve("empty", at: "a", join: ["b"])
         let own = try #require(itself(new)).node
         #expect(own != lost)
-        expect(new, .nodeRemove(lost), .done)
+        expectRemoval(of: lost, at: new)
         for node in nodes + [new] { node.handle.stop() }
     }
 

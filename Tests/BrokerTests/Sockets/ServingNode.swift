@@ -2,6 +2,7 @@ import Base
 import EventLoops
 import Glibc
 import MQTT
+import NodeAPI
 import NodeRuntime
 import NodeServices
 import Policy
@@ -225,5 +226,19 @@ enum ClientPackets {
 
     static func text16(_ bytes: [UInt8]) -> [UInt8] {
         [UInt8(bytes.count >> 8), UInt8(bytes.count & 255)] + bytes
+    }
+}
+
+extension ServingNode {
+    /// Calls a worker, and blocks this thread until it has the result.
+    func call<Value: Sendable>(_ body: @escaping NodeCall<Value>) -> Result<Value, AdminFailure> {
+        let result = Guarded<Result<Value, AdminFailure>>(.failure(.unknown))
+        let isThere = Latch()
+        adminGateway.call(body) { told in
+            result.withLock { $0 = told }
+            isThere.open()
+        }
+        isThere.wait()
+        return result.withLock { $0 }
     }
 }

@@ -701,9 +701,9 @@ package final class Rig {
 
     /// Collects the events and admin responses of a worker's turn.
     private func observe(_ rigWorker: RigWorker, _ index: Int) {
-        for (ticket, response) in rigWorker.port.adminResponses[rigWorker.observedResponseCount...]
-        {
-            runningDigest.add(adminResponse: response, step: steps, ticket: ticket)
+        for one in rigWorker.port.adminResponses[rigWorker.observedResponseCount...] {
+            runningDigest.add(
+                adminResponse: one.response, one.value, step: steps, ticket: one.ticket)
         }
         rigWorker.observedResponseCount = rigWorker.port.adminResponses.count
         for (ticket, response) in rigWorker.port.takeServiceResponses() {

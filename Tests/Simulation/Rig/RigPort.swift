@@ -60,8 +60,11 @@ package final class RigPort: WorkerPort {
     package var keys: [ConnectionKey] { connections.map(\.key) }
     /// The authentication results that are delivered in a later turn.
     package private(set) var queries: [(token: UInt64, result: AuthenticationResult)] = []
-    /// The responses to admin requests, in order of arrival.
-    package private(set) var adminResponses: [(ticket: UInt64, response: [UInt8])] = []
+    /// The responses to admin requests, in order of arrival. That to a call is `done` or a refusal,
+    /// and has the call's value.
+    package var adminResponses: [(ticket: UInt64, response: [UInt8], value: Any?)] = []
+    /// The call of the rig's own client that the worker is about to take.
+    var call: ((any NodeAPI.NodeControl) -> Void)?
     /// Whether the cluster has fenced this node.
     package private(set) var isNodeFenced = false
     var observeRegistry: (() -> Void)?
@@ -321,7 +324,11 @@ package final class RigPort: WorkerPort {
             gateway.complete(ticket, response)
             return serviceResponses.append((ticket, response))
         }
-        adminResponses.append((ticket, response))
+        adminResponses.append((ticket, response, nil))
+    }
+
+    package func takeCall(_ ticket: UInt64) -> ((any NodeAPI.NodeControl) -> Void)? {
+        call.take() ?? gateway?.calls.take(ticket)
     }
 
     package func connectorReport(of queue: [UInt8]) -> [UInt8] {

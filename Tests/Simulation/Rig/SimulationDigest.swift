@@ -32,26 +32,21 @@ package struct SimulationDigest: Sendable {
         bytes.withUnsafeBytes { add(kind, step: step, source: source, $0) }
     }
 
-    mutating func add(adminResponse bytes: [UInt8], step: Int, ticket: UInt64) {
+    /// Hashes the value of a call, or the values in a response. Their names and their nesting do
+    /// not count.
+    mutating func add(adminResponse bytes: [UInt8], _ value: Any?, step: Int, ticket: UInt64) {
         guard let response = AdminResponse.decode(bytes) else {
             return add(.adminResponse, step: step, source: ticket, bytes)
         }
-        add(outcome: response, step: step, ticket: ticket)
+        let payload = value ?? Mirror(reflecting: response).children.first?.value
+        add(.adminResponse, step: step, source: ticket, payload.map(Self.fields) ?? [])
     }
 
-    /// Hashes the values in the payload of an enum. Their names and their nesting do not count.
-    mutating func add(outcome: Any, step: Int, ticket: UInt64) {
-        let fields = Mirror(reflecting: outcome).children.flatMap { Self.fields(of: $0.value) }
-        add(.adminResponse, step: step, source: ticket, fields)
-    }
-
-    /// Leaves out what a service may also learn from a call, which passes no port. The digest has
+    /// Leaves out refusals, because those of a service's calls pass no port. The digest has
     /// everything that the service does next.
     mutating func add(serviceResponse bytes: [UInt8], step: Int, ticket: UInt64) {
-        switch AdminResponse.decode(bytes) {
-        case .refused, .versions, .nodes, .ranges, .retainedPage, .message: break
-        default: add(.adminResponse, step: step, source: ticket, bytes)
-        }
+        if case .refused = AdminResponse.decode(bytes) { return }
+        add(.adminResponse, step: step, source: ticket, bytes)
     }
 
     /// Hashes the counters that are not 0, in ascending order, so that their layout does not count.

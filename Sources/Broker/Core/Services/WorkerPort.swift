@@ -109,6 +109,8 @@ package protocol WorkerPort: AnyObject {
     func listenerName(_ listener: UInt16) -> String
     /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
+    /// The call whose ticket has arrived in the mailbox.
+    func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)?
     /// What the reader of a sink's queue on this node has last reported; empty if there is none.
     func connectorReport(of queue: [UInt8]) -> [UInt8]
     /// Nil if the process does not keep this journal.
@@ -132,6 +134,7 @@ package protocol WorkerPort: AnyObject {
 }
 
 extension WorkerPort {
+    package func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)? { nil }
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }
     package func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int { 0 }

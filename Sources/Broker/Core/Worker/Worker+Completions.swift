@@ -45,8 +45,7 @@ extension Worker {
             router.delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach: break
         case .claim, .attach, .storedSubscription, .resubscribe, .route, .intentRoute,
-            .admin, .nodeRegistry, .groupJoin,
-            .intentsCompleted, .routeRemoval:
+            .groupJoin, .intentsCompleted, .routeRemoval:
             completeControl(operation, completion, result)
         }
     }
@@ -75,8 +74,6 @@ extension Worker {
         case .route(let task, let entry):
             subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
         case .intentRoute(let task): subscriptionHandler.intentRouteDone(task, isDone: isDone)
-        case .admin(let task): admin.rangeResponded(task, completion, result)
-        case .nodeRegistry(let task): nodeRegistryResponded(task, completion, result)
         case .groupJoin(let task, let entry):
             subscriptionHandler.joined(
                 task, entry, isDone ? InboxResult.status(of: result.array) : nil)
@@ -96,7 +93,6 @@ extension Worker {
             case .rare(let retry): retry()
             case .intents(let message):
                 subscriptionHandler.carryOut(IntentTask(message, isOwn: true))
-            case .nodeLeft: proposeNodeLeft()
             }
         }
     }

@@ -18,6 +18,11 @@ package struct AdminCursor: Equatable {
         guard position.count <= UInt16.max, encoded == bytes else { return nil }
     }
 
+    /// The cursor of a page that ends at `position`. Both are empty after the last page.
+    package static func next(at position: [UInt8]) -> [UInt8] {
+        position.isEmpty ? [] : AdminCursor(position: position).encoded
+    }
+
     package var encoded: [UInt8] {
         var writer = ByteWriter(capacity: 2 + position.count)
         writer.append(lengthPrefixed16: position)

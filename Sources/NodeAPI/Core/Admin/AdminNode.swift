@@ -1,9 +1,9 @@
 import Base
 
 /// A node of the cluster, as known to the node that handled the request.
-package struct AdminNode: Equatable, Sendable, WireRecord {
+package struct AdminNode: Equatable, Sendable {
     /// The node's membership state.
-    package enum State: UInt8, Sendable, CaseIterable, WireValue {
+    package enum State: UInt8, Sendable, CaseIterable {
         case up = 0
         case down = 1
         /// The node is handing its replicas over to other nodes.
@@ -33,54 +33,6 @@ package struct AdminNode: Equatable, Sendable, WireRecord {
     package var itself: PeerDirectory.Node
     package var role = NodeRole.full
 
-    package init(
-        node: NodeID, name: String, address: String, epoch: LivenessEpoch, state: State,
-        isAnswering: Bool, isDrained: Bool, isReachable: Bool, rangesLed: UInt32,
-        rangesVoted: UInt32, rangesFollowed: UInt32, itself: PeerDirectory.Node,
-        role: NodeRole = NodeRole.full
-    ) {
-        self.node = node
-        self.name = name
-        self.address = address
-        self.epoch = epoch
-        self.state = state
-        self.isAnswering = isAnswering
-        self.isDrained = isDrained
-        self.isReachable = isReachable
-        self.rangesLed = rangesLed
-        self.rangesVoted = rangesVoted
-        self.rangesFollowed = rangesFollowed
-        self.itself = itself
-        self.role = role
-    }
-
     /// Whether this is a front node that is starting. One that has stopped is no longer listed.
     package var isJoining: Bool { role == .front && state == .down }
-
-    package static var blank: Self {
-        Self(
-            node: NodeID(0), name: "", address: "", epoch: LivenessEpoch(0), state: .up,
-            isAnswering: false, isDrained: false, isReachable: false, rangesLed: 0, rangesVoted: 0,
-            rangesFollowed: 0, itself: PeerDirectory.Node(version: "", clientAddress: ""))
-    }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.field(&node)
-        wire.field(&name)
-        wire.field(&address)
-        wire.field(&epoch)
-        wire.field(&state)
-        wire.field(&role)
-        wire.field(&isAnswering)
-        wire.field(&isDrained)
-        wire.field(&isReachable)
-        wire.field(&rangesLed)
-        wire.field(&rangesVoted)
-        wire.field(&rangesFollowed)
-        wire.field(&itself.version)
-        wire.field(&itself.clientAddress)
-        wire.field(&itself.clients)
-        wire.field(&itself.isAlive)
-        wire.field(&itself.isDiskFull)
-    }
 }

@@ -3,7 +3,7 @@ import KV
 import MQTT
 import Policy
 
-/// The single response to an admin request. Like the request, it is a value with a binary encoding.
+/// The single response to a `NodeRequest`. Like the request, it is a value with a binary encoding.
 ///
 /// ```
 ///   response:  version u8 (1) | kind u8 | fields
@@ -13,10 +13,7 @@ package enum AdminResponse: Equatable, Sendable {
     /// The request succeeded and has no result.
     case done
     case published(AdminPublishOutcome)
-    case retainedPage(AdminRetainedPage)
-    case message(AdminMessage, expiresAt: UInt64)
     case sessionPage(AdminSessionPage)
-    case session(AdminSession)
     case connection(AdminConnection)
     case subscriptionPage([AdminSubscription], hasMore: Bool)
     /// A subscription was created, or updated if it already existed.
@@ -28,16 +25,8 @@ package enum AdminResponse: Equatable, Sendable {
     /// The response to a `ConnectorRequest`, which only its sender decodes.
     case bytes([UInt8])
     case snapshot(MetricsSnapshot)
-    case health(WorkerHealth)
-    case nodes([AdminNode])
-    case ranges([AdminRange])
-    case recovery(RecoveryResponse)
     case rangeChange(RangeChangeOutcome)
     case verification(VerificationStatus)
-    case balancer(AdminBalancerStatus)
-    case versions(AdminVersions)
-    case replicaCounts(AdminReplicaCounts)
-    case zones([AdminZone])
 }
 
 /// The reason why an admin request failed.
@@ -116,44 +105,6 @@ package enum AdminPublishOutcome: Equatable, Sendable, WireValue {
         case .noMatchingSubscribers: .noMatchingSubscribers
         case .refused: .refused(wire.read())
         }
-    }
-}
-
-/// A page of retained topics.
-package struct AdminRetainedPage: Equatable, Sendable, WireRecord {
-    /// One retained message, without its payload.
-    package struct Item: Equatable, Sendable {
-        package var topic: [UInt8]
-        /// The size of the whole record in bytes.
-        package var byteCount: UInt32
-        /// Milliseconds since 1970; 0 for never.
-        package var expiresAt: UInt64
-
-        package init(topic: [UInt8], byteCount: UInt32, expiresAt: UInt64) {
-            self.topic = topic
-            self.byteCount = byteCount
-            self.expiresAt = expiresAt
-        }
-    }
-
-    package var items: [Item]
-    /// The cursor for the next page; empty if this is the last page.
-    package var cursor: [UInt8]
-
-    package init(items: [Item] = [], cursor: [UInt8] = []) {
-        self.items = items
-        self.cursor = cursor
-    }
-
-    package static var blank: Self { Self() }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.list(&items, .u32, blank: Item(topic: [], byteCount: 0, expiresAt: 0)) { wire, item in
-            wire.bytes16(&item.topic)
-            wire.field(&item.byteCount)
-            wire.field(&item.expiresAt)
-        }
-        wire.bytes32(&cursor)
     }
 }
 
@@ -268,30 +219,20 @@ package struct AdminConnection: Equatable, Sendable, WireRecord {
 extension AdminResponse: WireMessage {
     package static let formatVersion: UInt8 = 1
 
+    /// Never reuse a missing number: an earlier release has given it another meaning.
     private enum Kind: UInt8, WireValue {
         case refused = 1
         case done = 2
         case published = 3
-        case retainedPage = 4
-        case message = 5
         case sessionPage = 6
-        case session = 7
         case connection = 8
         case subscriptionPage = 9
         case subscribed = 10
         case snapshot = 11
-        case health = 12
-        case nodes = 13
-        case ranges = 14
-        case recovery = 15
         case rangeChange = 16
-        case balancer = 17
-        case replicaCounts = 18
-        case zones = 19
         case data = 64
         case diagnostic = 80
         case backup = 88
-        case versions = 90
         case verification = 94
         case configurationChanged = 100
         case bytes = 110
@@ -311,10 +252,7 @@ extension AdminResponse: WireMessage {
         case .refused(let refusal): wire.put(Kind.refused, refusal)
         case .done: wire.put(Kind.done)
         case .published(let outcome): wire.put(Kind.published, outcome)
-        case .retainedPage(let page): wire.put(Kind.retainedPage, page)
-        case .message(let message, let expiresAt): wire.put(Kind.message, message, expiresAt)
         case .sessionPage(let page): wire.put(Kind.sessionPage, page.sessions, Bytes32(page.cursor))
-        case .session(let session): wire.put(Kind.session, session)
         case .connection(let connection): wire.put(Kind.connection, connection)
         case .subscriptionPage(let page, let hasMore):
             wire.put(Kind.subscriptionPage, page, hasMore)
@@ -325,16 +263,8 @@ extension AdminResponse: WireMessage {
         case .backup(let response): wire.put(Kind.backup, response)
         case .bytes(let bytes): wire.put(Kind.bytes, Bytes32(bytes))
         case .snapshot(let snapshot): wire.put(Kind.snapshot, snapshot)
-        case .health(let health): wire.put(Kind.health, health)
-        case .nodes(let nodes): wire.put(Kind.nodes, nodes)
-        case .ranges(let ranges): wire.put(Kind.ranges, ranges)
-        case .recovery(let response): wire.put(Kind.recovery, response)
         case .rangeChange(let outcome): wire.put(Kind.rangeChange, outcome)
         case .verification(let status): wire.put(Kind.verification, status)
-        case .balancer(let status): wire.put(Kind.balancer, status)
-        case .versions(let versions): wire.put(Kind.versions, versions)
-        case .replicaCounts(let counts): wire.put(Kind.replicaCounts, counts)
-        case .zones(let zones): wire.put(Kind.zones, zones)
         }
     }
 
@@ -344,10 +274,7 @@ extension AdminResponse: WireMessage {
         case .refused: .refused(wire.read())
         case .done: .done
         case .published: .published(wire.read())
-        case .retainedPage: .retainedPage(wire.read())
-        case .message: .message(wire.read(), expiresAt: wire.read())
         case .sessionPage: .sessionPage(.init(sessions: wire.read(), cursor: wire.bytes32()))
-        case .session: .session(wire.read())
         case .connection: .connection(wire.read())
         case .subscriptionPage: .subscriptionPage(wire.read(), hasMore: wire.read())
         case .subscribed: .subscribed(maximumQoS: wire.read(), isNew: wire.read())
@@ -357,16 +284,8 @@ extension AdminResponse: WireMessage {
         case .backup: .backup(wire.read())
         case .bytes: .bytes(wire.bytes32())
         case .snapshot: .snapshot(wire.read())
-        case .health: .health(wire.read())
-        case .nodes: .nodes(wire.read())
-        case .ranges: .ranges(wire.read())
-        case .recovery: .recovery(wire.read())
         case .rangeChange: .rangeChange(wire.read())
         case .verification: .verification(wire.read())
-        case .balancer: .balancer(wire.read())
-        case .versions: .versions(wire.read())
-        case .replicaCounts: .replicaCounts(wire.read())
-        case .zones: .zones(wire.read())
         }
     }
 }

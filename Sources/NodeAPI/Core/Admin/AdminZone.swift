@@ -1,7 +1,7 @@
 import Base
 
 /// A zone (`cluster.zone`), as known to the node that handled the request.
-package struct AdminZone: Equatable, Sendable, WireRecord {
+package struct AdminZone: Equatable, Sendable {
     /// What decides whether a zone may fail, about one node.
     package struct Member: Sendable {
         let node: NodeID
@@ -38,13 +38,5 @@ package struct AdminZone: Equatable, Sendable, WireRecord {
                 name: name, nodes: members.filter { $0.zone == name }.map(\.node).sorted(),
                 mayFail: keepsMajorities == true && survivors.contains(where: \.servesClients))
         }
-    }
-
-    package static var blank: Self { Self(name: "", nodes: [], mayFail: false) }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.field(&name)
-        wire.field(&nodes)
-        wire.field(&mayFail)
     }
 }

@@ -8,12 +8,6 @@ import Policy
 ///   kind u8 | fields
 /// ```
 package enum DataRequest: Equatable, Sendable, WireMessage {
-    /// A page of the shared groups, read from the ranges.
-    case groups(AdminList)
-    /// A page of the queue of the persistent session whose client ID is the list's pattern.
-    case storedQueue(AdminList)
-    /// A page of the queue of the group whose whole filter is the list's pattern.
-    case groupQueue(AdminList)
     /// A page of the queue of a transient session. Sent to the session's worker.
     case connectionQueue(AdminList, token: UInt64)
     /// Closes connections of the target worker that match the list's client ID, user and network.
@@ -21,53 +15,32 @@ package enum DataRequest: Equatable, Sendable, WireMessage {
     case disconnectMatching(AdminList, AdminRedirect?)
     /// Closes one connection.
     case disconnect(AdminConnectionName, AdminRedirect?)
-    /// Ends persistent sessions that have been offline for at least `idleSeconds`.
-    case expireSessions(AdminList, idleSeconds: UInt32)
-    /// Deletes retained messages that match the list's filter and are at least `ageSeconds` old.
-    case expireRetained(AdminList, ageSeconds: UInt32)
     /// Stores a message for fan-out, unless its key is known. `fingerprint` is the message's.
     case publishOnce(AdminPublish, key: [UInt8], fingerprint: UInt64)
-    /// The state of the fan-out that `publishOnce` has started.
-    case publishState(TenantName, key: [UInt8])
-    /// A page of the retained messages that match the list's filter. Never sent to another node.
-    case retained(AdminList)
     /// The response is `bytes`, with the result of the attach. Never sent to another node.
     case prepare(SessionPreparation)
     /// Sends an encoded `InboxQuery` to the range that has the key. The response is `bytes`. Never
     /// sent to another node.
     case inboxQuery(key: [UInt8], query: [UInt8])
 
+    /// Never reuse a missing number: an earlier release has given it another meaning.
     private enum Kind: UInt8, WireValue {
-        case groups = 1
-        case storedQueue = 2
-        case groupQueue = 3
         case connectionQueue = 4
         case disconnectMatching = 5
         case disconnect = 6
-        case expireSessions = 7
-        case expireRetained = 8
         case publishOnce = 9
-        case publishState = 10
-        case retained = 32
         case prepare = 40
         case inboxQuery = 48
     }
 
     package func write(to wire: inout Wire) {
         switch self {
-        case .groups(let list): wire.put(Kind.groups, list)
-        case .storedQueue(let list): wire.put(Kind.storedQueue, list)
-        case .groupQueue(let list): wire.put(Kind.groupQueue, list)
         case .connectionQueue(let list, let token): wire.put(Kind.connectionQueue, list, token)
         case .disconnectMatching(let list, let to): wire.put(Kind.disconnectMatching, list, to)
         case .disconnect(let name, let redirect): wire.put(Kind.disconnect, name, redirect)
-        case .expireSessions(let list, let idle): wire.put(Kind.expireSessions, list, idle)
-        case .expireRetained(let list, let age): wire.put(Kind.expireRetained, list, age)
         case .publishOnce(var publish, let key, let fingerprint):
             publish.keepsStamps = false
             wire.put(Kind.publishOnce, publish, Bytes16(key), fingerprint)
-        case .publishState(let tenant, let key): wire.put(Kind.publishState, tenant, Bytes16(key))
-        case .retained(let list): wire.put(Kind.retained, list)
         case .prepare(let session): wire.put(Kind.prepare, session)
         case .inboxQuery(let key, let query):
             wire.put(Kind.inboxQuery, Bytes16(key), Bytes32(query))
@@ -77,18 +50,11 @@ package enum DataRequest: Equatable, Sendable, WireMessage {
     package static func read(from wire: inout Wire) -> Self {
         let request: Self =
             switch wire.read() as Kind {
-            case .groups: .groups(wire.read())
-            case .storedQueue: .storedQueue(wire.read())
-            case .groupQueue: .groupQueue(wire.read())
             case .connectionQueue: .connectionQueue(wire.read(), token: wire.read())
             case .disconnectMatching: .disconnectMatching(wire.read(), wire.read())
             case .disconnect: .disconnect(wire.read(), wire.read())
-            case .expireSessions: .expireSessions(wire.read(), idleSeconds: wire.read())
-            case .expireRetained: .expireRetained(wire.read(), ageSeconds: wire.read())
             case .publishOnce:
                 .publishOnce(wire.read(), key: wire.bytes16(), fingerprint: wire.read())
-            case .publishState: .publishState(wire.read(), key: wire.bytes16())
-            case .retained: .retained(wire.read())
             case .prepare: .prepare(wire.read())
             case .inboxQuery: .inboxQuery(key: wire.bytes16(), query: wire.bytes32())
             }

@@ -8,38 +8,31 @@ import MQTT
 ///   kind u8 | fields
 /// ```
 package enum DataResponse: Equatable, Sendable, WireMessage {
-    case groups([AdminGroup], cursor: [UInt8])
     case queue([AdminQueuedMessage], cursor: [UInt8])
-    /// The number of connections, sessions or retained messages that the request has removed.
+    /// The number of connections that the request has closed.
     case removed(Int, cursor: [UInt8])
     case keyed(AdminKeyedOutcome)
-    case retained([RetainedPreview], cursor: [UInt8])
 
+    /// Never reuse a missing number: an earlier release has given it another meaning.
     private enum Kind: UInt8, WireValue {
-        case groups = 1
         case queue = 2
         case removed = 3
         case keyed = 4
-        case retained = 32
     }
 
     package func write(to wire: inout Wire) {
         switch self {
-        case .groups(let groups, let cursor): wire.put(Kind.groups, groups, Bytes32(cursor))
         case .queue(let messages, let cursor): wire.put(Kind.queue, messages, Bytes32(cursor))
         case .removed(let count, let cursor): wire.put(Kind.removed, count, Bytes32(cursor))
         case .keyed(let outcome): wire.put(Kind.keyed, outcome)
-        case .retained(let messages, let cursor): wire.put(Kind.retained, messages, Bytes32(cursor))
         }
     }
 
     package static func read(from wire: inout Wire) -> Self {
         switch wire.read() as Kind {
-        case .groups: .groups(wire.read(), cursor: wire.bytes32())
         case .queue: .queue(wire.read(), cursor: wire.bytes32())
         case .removed: .removed(wire.read(), cursor: wire.bytes32())
         case .keyed: .keyed(wire.read())
-        case .retained: .retained(wire.read(), cursor: wire.bytes32())
         }
     }
 }
@@ -90,35 +83,5 @@ extension AdminQueuedMessage {
         message.properties = AdminProperties(encoded: preview.properties) ?? AdminProperties()
         message.payload = preview.payload
         payloadBytes = Int(preview.payloadBytes)
-    }
-}
-
-/// A shared group; see `GroupSummary`.
-package struct AdminGroup: Equatable, Sendable, WireRecord {
-    package var name: [UInt8]
-    package var members: Int
-    package var onlineMembers: Int
-    package var queuedMessages: Int
-    package var queuedBytes: Int
-    package var leasedMessages: Int
-
-    package init(_ summary: GroupSummary) {
-        name = summary.name
-        members = Int(summary.members)
-        onlineMembers = Int(summary.onlineMembers)
-        queuedMessages = Int(summary.queuedMessages)
-        queuedBytes = Int(clamping: summary.queuedBytes)
-        leasedMessages = Int(summary.leasedMessages)
-    }
-
-    package static var blank: Self { Self(GroupSummary()) }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.bytes16(&name)
-        wire.field(&members)
-        wire.field(&onlineMembers)
-        wire.field(&queuedMessages)
-        wire.field(&queuedBytes)
-        wire.field(&leasedMessages)
     }
 }

@@ -2,18 +2,16 @@ import Base
 import MQTT
 
 /// A retained message in a list, with the start of its payload.
-package struct RetainedPreview: Equatable, Sendable, WireRecord {
+package struct RetainedPreview: Equatable, Sendable {
     package static let payloadBytesMax = 1_024
 
-    package private(set) var topic: [UInt8] = []
-    package private(set) var qos = QoS.atMostOnce
-    package private(set) var payload: [UInt8] = []
+    package let topic: [UInt8]
+    package let qos: QoS
+    package let payload: [UInt8]
     /// The sizes of the whole payload and of the stored record.
-    package private(set) var payloadBytes = 0, recordBytes = 0
+    package let payloadBytes, recordBytes: Int
     /// Milliseconds since 1970; 0 for unknown and for never.
-    package private(set) var publishedAt: UInt64 = 0, expiresAt: UInt64 = 0
-
-    private init() {}
+    package let publishedAt, expiresAt: UInt64
 
     package init?(record: RawSpan, expiresAt: UInt64) {
         guard let view = try? MessageRecordView.decode(record) else { return nil }
@@ -25,17 +23,5 @@ package struct RetainedPreview: Equatable, Sendable, WireRecord {
         (payloadBytes, recordBytes) = (count, record.byteCount)
         publishedAt = view.fields.wallTime.milliseconds
         self.expiresAt = expiresAt
-    }
-
-    package static var blank: Self { Self() }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.bytes16(&topic)
-        wire.field(&qos)
-        wire.bytes16(&payload)
-        wire.field(&payloadBytes)
-        wire.field(&recordBytes)
-        wire.field(&publishedAt)
-        wire.field(&expiresAt)
     }
 }

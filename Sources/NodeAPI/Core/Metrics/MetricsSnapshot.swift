@@ -97,7 +97,7 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
 
 /// A worker's report of its own health. That the worker responds at all is the most important
 /// signal. It never leaves the node.
-package struct WorkerHealth: Equatable, Sendable, WireRecord {
+package struct WorkerHealth: Equatable, Sendable {
     package var worker: WorkerIndex
     package var isDraining = false
     /// An operator has drained the node.
@@ -120,22 +120,6 @@ package struct WorkerHealth: Equatable, Sendable, WireRecord {
     package var view = ClusterView()
 
     package init(worker: WorkerIndex) { self.worker = worker }
-
-    package static var blank: Self { Self(worker: WorkerIndex(0)) }
-
-    package mutating func code(_ wire: inout Wire) {
-        wire.field(&worker)
-        wire.field(&isDraining)
-        wire.field(&isOutOfService)
-        wire.number(&toleratedFailures, .u8)
-        wire.field(&isLate)
-        wire.field(&isShortOfMemory)
-        wire.field(&leaderless)
-        wire.field(&obstacles)
-        wire.field(&isDiskFull)
-        wire.field(&isShedding)
-        wire.field(&view)
-    }
 }
 
 extension MetricsSnapshot {

@@ -178,6 +178,10 @@ extension WorkerShell {
         options.adminGateway?.complete(ticket, response)
     }
 
+    func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)? {
+        options.adminGateway?.calls.take(ticket)
+    }
+
     func connectorReport(of queue: [UInt8]) -> [UInt8] {
         options.adminGateway?.connectors.report(of: queue) ?? []
     }

@@ -27,7 +27,7 @@ struct BacklogScan {
 
     init(ofGroups: Bool, _ selection: ConsumerSelection, _ channel: NodeChannel) {
         subject = ofGroups ? "groups that are not declared" : "persistent sessions"
-        guard case .ranges(let ranges) = channel.ask(.ranges) else {
+        guard let ranges = try? channel.call({ $0.status($1) }).ranges else {
             warn("the node is starting or overloaded")
             return
         }

@@ -64,9 +64,7 @@ final class BalancedFleet {
         (ready, shedding) = ([], [])
         for node in 0..<rig.options.nodes where !rig.dead.union(rig.paused).contains(node) {
             let first = rig.workers(of: node).lowerBound
-            guard
-                case .health(let health) = admin.respond(admin.post(.health, to: first), by: first)
-            else { continue }
+            guard let health = admin.health(of: first) else { continue }
             if health.isShedding { shedding.append(node) }
             if !health.isShedding, rig.rigWorkers[first].worker.isReady { ready.append(node) }
         }

@@ -15,7 +15,7 @@ extension FaultInjector {
         guard fault.kind == .upgrade else { return }
         let newest = VersionRange.supported.newest
         world.retry("the upgrade to be finalized") {
-            _ = world.ask(.finalize(newest))
+            world.call { $0.finalize(newest, $1) }
             return rig.rigWorkers.allSatisfy { $0.worker.sendBuffer.versions.active == newest }
         }
     }
@@ -27,7 +27,7 @@ extension FaultInjector {
         let joinsFirst = random.chance(percent: 50)
         if joinsFirst { world.retry("a new node to join") { control.replace(node) } }
         world.retry("a dead node's removal") {
-            _ = world.ask(.nodeRemove(old))
+            world.call { $0.remove(old, isForced: false, $1) }
             return world.members.contains { rig.host(of: $0).nodeRegistry[old]?.standing == .gone }
         }
         if !joinsFirst { world.retry("a new node to join") { control.replace(node) } }
@@ -52,7 +52,7 @@ extension FaultInjector {
         if rig.rigWorkers.allSatisfy({ $0.worker.host.nodeRegistry.voters(of: store) == count }) {
             return true
         }
-        _ = world.ask(.setVoters(store, count))
+        world.call { $0.setVoters(of: store, to: count, $1) }
         return false
     }
 
@@ -102,11 +102,9 @@ extension FaultInjector {
         let before = world.members.map(rig.host)
         let request = RecoveryRequest(lost: Set(lost.map(rig.id)), acceptsDataLoss: true)
         world.retry("the recovery to begin") {
-            guard
-                case .recovery(let response)? = world.ask(
-                    .recover(request), worker: rig.workers(of: world.members[0]).lowerBound)
-            else { return false }
-            return response.verdict == .possible
+            let worker = rig.workers(of: world.members[0]).lowerBound
+            return world.call(worker: worker) { $0.recover(request, $1) }.value?.verdict
+                == .possible
         }
         world.require("a recovered node to be ready") {
             zip(world.members.map(rig.host), before).allSatisfy { $0 !== $1 }

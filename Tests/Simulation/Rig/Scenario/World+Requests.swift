@@ -12,16 +12,28 @@ extension World {
 
     /// Returns nil without a response. With `asked`, that worker forwards the request.
     func ask(_ request: NodeRequest, worker: Int? = nil, at asked: Int? = nil) -> AdminResponse? {
-        guard let worker = worker ?? anyServingNode().map({ rig.anyWorker(of: $0, &random) }) else {
-            return nil
-        }
-        let ticket = admin.post(request, to: worker, at: asked)
-        let own = asked ?? worker
-        let restarts = rig.restartCount(of: own)
+        guard let worker = worker ?? anyWorker() else { return nil }
+        return wait(for: admin.post(request, to: worker, at: asked), by: asked ?? worker)
+    }
+
+    /// Like `ask`, for a call. The response is `done` or a refusal.
+    @discardableResult
+    func call<Value>(worker: Int? = nil, _ body: @escaping RigAdminClient.Call<Value>) -> (
+        response: AdminResponse?, value: Value?
+    ) {
+        guard let worker = worker ?? anyWorker() else { return (nil, nil) }
+        let ticket = admin.post(to: worker, body)
+        return (wait(for: ticket, by: worker), admin.value(ticket, by: worker) as? Value)
+    }
+
+    private func anyWorker() -> Int? { anyServingNode().map { rig.anyWorker(of: $0, &random) } }
+
+    private func wait(for ticket: UInt64, by worker: Int) -> AdminResponse? {
+        let restarts = rig.restartCount(of: worker)
         wait(Self.requestTime) {
-            admin.respond(ticket, by: own) != nil || rig.restartCount(of: own) != restarts
+            admin.respond(ticket, by: worker) != nil || rig.restartCount(of: worker) != restarts
         }
-        return admin.respond(ticket, by: own)
+        return admin.respond(ticket, by: worker)
     }
 
     /// Runs `body` on a thread of some node, as the HTTP API does.

@@ -121,7 +121,7 @@ final class ExpiryWorkload: Workload {
         }
         for number in 0..<Self.topics {
             let topic = Array("brief/news/\(number)".utf8)
-            let response = world.ask(.retainedShow(tenant, topic: topic))
+            let response = world.call { $0.retained(tenant, topic: topic, $1) }.response
             if response != .refused(.notFound) {
                 world.fail(
                     "an expired message is still retained: \(response.map { "\($0)" } ?? "")")
@@ -129,7 +129,7 @@ final class ExpiryWorkload: Workload {
         }
         var list = AdminList(tenant: tenant)
         list.pattern = Array(Self.filter.utf8)
-        guard case .retainedPage(let page) = world.ask(.retainedList(list)) else {
+        guard let page = world.call({ $0.retainedTopics(list, $1) }).value else {
             return world.fail("listing retained messages failed")
         }
         if !page.items.isEmpty { world.fail("expired messages are listed: \(page.items)") }

@@ -104,11 +104,12 @@ final class ResubscribingClient: Workload {
             guard rig.isServing(worker / rig.options.workers) else { return }
             let subscription = AdminSubscription(
                 filter: Array(filter.utf8), options: Self.options)
-            let ticket = admin.post(
+            let ticket =
                 isWanted
-                    ? .subscribe(name, subscription)
-                    : .unsubscribe(name, filter: Array(filter.utf8)),
-                to: worker)
+                ? admin.post(to: worker) { [name] in $0.subscribe(name, subscription, $1) }
+                : admin.post(to: worker) { [name] in
+                    $0.unsubscribe(name, filter: subscription.filter, $1)
+                }
             pendingRequest = .admin(
                 ticket: ticket, worker: worker, restartCount: rig.restartCount(of: worker))
         }
@@ -125,7 +126,7 @@ final class ResubscribingClient: Workload {
             }
         case .admin(let ticket, let worker, let restartCount):
             switch admin.respond(ticket, by: worker) {
-            case .subscribed, .done: end(change, isDone: true, step)
+            case .done: end(change, isDone: true, step)
             case .refused(.notFound) where !change.isWanted: end(change, isDone: true, step)
             case nil where rig.restartCount(of: worker) == restartCount: break
             default: end(change, isDone: false, step)
@@ -143,8 +144,8 @@ final class ResubscribingClient: Workload {
 
     /// The final check. Lists the session's subscriptions, then publishes messages to test them.
     func finish() {
-        let response = world.ask(.subscriptions(name, skip: 0))
-        guard case .subscriptionPage(let page, _) = response else {
+        let (response, value) = world.call { [name] in $0.subscriptions(name, skip: 0, $1) }
+        guard let page = value?.items else {
             return world.fail("\(client.clientID): listing subscriptions gave \(response as Any)")
         }
         let found = page.map { String(decoding: $0.filter, as: UTF8.self) }

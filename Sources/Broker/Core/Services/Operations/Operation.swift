@@ -56,10 +56,6 @@ enum Operation {
     /// Commits a leased QoS 2 message to one member of a shared group.
     case groupTake(GroupLease)
     case groupAcknowledge(GroupMembership, [AcknowledgeCommand.Entry])
-    /// Part of an admin request.
-    case admin(AdminTask)
-    /// A change of cluster membership.
-    case nodeRegistry(NodeRegistryTask)
 
     /// Whether a tenant's window bounds such commands, so that a full queue to the range does not
     /// refuse them: the steps of a SUBSCRIBE or UNSUBSCRIBE, and delayed messages.

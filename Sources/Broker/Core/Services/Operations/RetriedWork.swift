@@ -5,6 +5,4 @@ enum RetriedWork {
     case rare(() -> Void)
     /// No closure, because layers below `SubscriptionHandler` schedule it, and cannot call that.
     case intents(IntentReadyMessage)
-    /// Records in the node registry that other nodes have taken over this node's votes.
-    case nodeLeft
 }

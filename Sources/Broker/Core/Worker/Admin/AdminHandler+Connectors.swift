@@ -9,12 +9,10 @@ extension AdminHandler {
     func carryOut(_ request: ConnectorRequest, _ ticket: UInt64) {
         let queue = request.queue
         let key = InboxKeys.routingKey(queue.inboxName)
-        let operation = Operation.admin(AdminTask(ticket: ticket, step: .data(.connector)))
         var isSent = true
         switch request.action {
-        case .command(let bytes):
-            isSent = services.propose(.inbox, key, operation) { $0.append(bytes) }
-        case .query(let bytes): isSent = services.sendQuery(.inbox, key, operation, bytes)
+        case .command(let bytes): relay(command: bytes, at: key, ticket)
+        case .query(let bytes): relay(query: bytes, at: key, ticket)
         case .credit(let bytes):
             _ = key.withRawSpan { key in
                 services.client.send(
@@ -25,9 +23,14 @@ extension AdminHandler {
             }
             respond(ticket, .done)
         case .subscribe(let epoch, let subscription):
-            isSent = change(.add(subscription), of: queue, epoch, ticket)
+            var change = AdminStoredChange(adding: subscription, to: queue)
+            change.ownerEpoch = epoch
+            let qos = subscription.options.maximumQoS
+            apply(change, responder(ticket) { .subscribed(maximumQoS: qos, isNew: $0) })
         case .unsubscribe(let epoch, let filter):
-            isSent = change(.remove(filter), of: queue, epoch, ticket)
+            var change = AdminStoredChange(removing: filter, from: queue)
+            change.ownerEpoch = epoch
+            apply(change, responder(ticket) { _ in .done })
         case .dropped(let reason, let count, let cause):
             if cause.hasPrefix(ConnectorRequest.gapCause) { services.metrics.streamGaps &+= 1 }
             if let tenant = services.tenants.register(queue.tenant) {
@@ -94,32 +97,5 @@ extension AdminHandler {
         page.workers = UInt16(clamping: services.host.workers)
         respond(ticket, .bytes(page.response))
         return true
-    }
-
-    private func change(
-        _ kind: AdminStoredChange.Kind, of queue: AdminSessionName, _ epoch: OwnerEpoch,
-        _ ticket: UInt64
-    ) -> Bool {
-        let name = queue.inboxName
-        let carrier = IntentCarrier(node: services.address.node, epoch: services.epoch)
-        let command: InboxCommand
-        switch kind {
-        case .add(let wanted):
-            let stored = StoredSubscription(filter: wanted.filter, options: wanted.options.rawValue)
-            command = .subscribe(
-                SubscribeCommand(
-                    session: name, ownerEpoch: epoch, subscriptions: [stored], carrier: carrier))
-        case .remove(let filter):
-            command = .unsubscribe(
-                UnsubscribeCommand(
-                    session: name, ownerEpoch: epoch, filters: [filter], carrier: carrier))
-        }
-        // The deadline rules out the worker's own retry, which would not carry the epoch.
-        let change = AdminStoredChange(
-            ticket: ticket, name: queue, kind: kind, membersMax: 0, deadline: .zero)
-        let task = AdminTask(ticket: ticket, step: .subscribe(change))
-        return services.propose(.inbox, InboxKeys.routingKey(name), .admin(task)) {
-            command.encode(into: &$0)
-        }
     }
 }

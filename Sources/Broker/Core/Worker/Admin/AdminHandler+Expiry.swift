@@ -6,66 +6,49 @@ import Retain
 /// Removes a tenant's idle sessions and old retained messages. The range decides when it applies
 /// the command, so a session that has reconnected or a message that was replaced is never removed.
 extension AdminHandler {
-    // MARK: Sessions
-
     /// The cursor is the first key of a bucket.
-    func expireSessions(_ list: AdminList, _ idleSeconds: UInt32, _ ticket: UInt64) {
+    func expireSessions(
+        _ list: AdminList, idleSeconds: UInt32, _ respond: @escaping Responder<AdminRemoval>
+    ) {
         guard list.cursor.isEmpty || list.cursor.count == 2 else {
-            return respond(ticket, .refused(.malformed))
+            return respond(.failure(.malformed))
         }
         let bucket = list.cursor.reduce(UInt16(0)) { $0 << 8 | UInt16($1) }
-        let command = ExpireTenantCommand(
-            tenant: list.tenant.bytes, idleSeconds: idleSeconds, firstBucket: bucket)
-        propose(.expireTenant(command), at: InboxKeys.bucketStart(bucket), .expireSessions, ticket)
-    }
-
-    func sessionsExpired(_ ticket: UInt64, _ result: RawSpan) {
-        guard let expired = ExpiryResult.decode(result.array) else {
-            return respond(ticket, .refused(.unavailable))
+        let command = InboxCommand.expireTenant(
+            ExpireTenantCommand(
+                tenant: list.tenant.bytes, idleSeconds: idleSeconds, firstBucket: bucket))
+        propose(command.encoded, at: InboxKeys.bucketStart(bucket), respond) { result in
+            guard let expired = ExpiryResult.decode(result.array) else {
+                return respond(.failure(.unavailable))
+            }
+            let cursor = expired.nextBucket.map(InboxKeys.bucketStart) ?? []
+            respond(.success((Int(expired.count), cursor)))
         }
-        let cursor = expired.nextBucket.map(InboxKeys.bucketStart) ?? []
-        respond(ticket, .data(.removed(Int(expired.count), cursor: cursor)))
     }
 
-    // MARK: Retained messages
-
-    func expireRetained(_ list: AdminList, _ ageSeconds: UInt32, _ ticket: UInt64) {
+    func expireRetained(
+        _ list: AdminList, ageSeconds: UInt32, _ respond: @escaping Responder<AdminRemoval>
+    ) {
         var list = list
         list.limit = NodeRequestLimits.retainedPerExpiry
-        listRetained(list, ticket) { position, isWildcard in
-            .data(
-                .retainedCandidates(list, position, isWildcard: isWildcard, ageSeconds: ageSeconds))
+        let tenant = list.tenant.bytes
+        readPage(list, hasRecords: false, respond) { [self] response, page, cursors in
+            let topics = response.items.map { page.array($0.topic) }
+            guard let first = topics.first else { return respond(.success((0, cursors.next))) }
+            var command = RetainCommandEncoder()
+            for topic in topics {
+                command.clear(tenant: tenant, topic: topic, ageSeconds: ageSeconds)
+            }
+            let key = RetainKeys.routingKey(tenant: tenant, topic: first)
+            propose(command.writer.array, to: .retain, at: key, respond) { result in
+                guard let codes = RetainResultDecoder.results(result)?.map(\.code),
+                    codes.allSatisfy(\.isDone)
+                else { return respond(.failure(.unavailable)) }
+                // An absent topic may have moved to the other half of a split, so list this page
+                // again.
+                let cursor = codes.contains(.absent) ? cursors.own : cursors.next
+                respond(.success((codes.count { $0 == .cleared }, cursor)))
+            }
         }
-    }
-
-    func clearOld(
-        _ list: AdminList, _ position: RetainPosition, isWildcard: Bool, ageSeconds: UInt32,
-        _ ticket: UInt64, _ result: RawSpan
-    ) {
-        let listed = retainedPage(position, isWildcard: isWildcard, result)
-        guard case .retainedPage(let page) = listed else { return respond(ticket, listed) }
-        guard let first = page.items.first else {
-            return respond(ticket, .data(.removed(0, cursor: page.cursor)))
-        }
-        var command = RetainCommandEncoder()
-        for item in page.items {
-            command.clear(tenant: list.tenant.bytes, topic: item.topic, ageSeconds: ageSeconds)
-        }
-        let bytes = command.writer.array
-        let key = RetainKeys.routingKey(tenant: list.tenant.bytes, topic: first.topic)
-        let step = DataStep.retainedExpired(cursor: position.encoded, next: page.cursor)
-        let task = AdminTask(ticket: ticket, step: .data(step))
-        if !services.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
-            respond(ticket, .refused(.busy))
-        }
-    }
-
-    func retainedExpired(cursor: [UInt8], next: [UInt8], _ ticket: UInt64, _ result: RawSpan) {
-        guard let codes = RetainResultDecoder.results(result)?.map(\.code),
-            codes.allSatisfy(\.isDone)
-        else { return respond(ticket, .refused(.unavailable)) }
-        // An absent topic may have moved to the other half of a split, so list this page again.
-        let count = codes.count { $0 == .cleared }
-        respond(ticket, .data(.removed(count, cursor: codes.contains(.absent) ? cursor : next)))
     }
 }

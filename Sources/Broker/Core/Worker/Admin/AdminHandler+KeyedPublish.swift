@@ -28,32 +28,30 @@ extension AdminHandler {
         let outbox = Self.outbox(publish.tenant, key)
         var command = OutboxPublishCommand(publisher: outbox, idempotencyKey: key, record: record)
         command.fingerprint = fingerprint
-        propose(.outboxPublish(command), at: InboxKeys.routingKey(outbox), .publishOnce, ticket)
-    }
-
-    func keyedPublishStored(_ ticket: UInt64, _ result: RawSpan) {
-        let outcomes: [InboxStatus: AdminKeyedOutcome] = [
-            .ok: .stored, .duplicate: .duplicate, .keyReused: .keyReused, .quotaExceeded: .keysFull,
-        ]
-        let outcome = OutboxPutResult.decode(result.array)?.items.first.flatMap {
-            outcomes[$0.status]
+        let bytes = InboxCommand.outboxPublish(command).encoded
+        let finish: Responder<AdminKeyedOutcome> = responder(ticket) { .data(.keyed($0)) }
+        propose(bytes, at: InboxKeys.routingKey(outbox), finish) { result in
+            let outcomes: [InboxStatus: AdminKeyedOutcome] = [
+                .ok: .stored, .duplicate: .duplicate, .keyReused: .keyReused,
+                .quotaExceeded: .keysFull,
+            ]
+            let status = OutboxPutResult.decode(result.array)?.items.first?.status
+            finish(status.flatMap { outcomes[$0] }.map { .success($0) } ?? .failure(.unknown))
         }
-        respond(ticket, outcome.map { .data(.keyed($0)) } ?? .refused(.unknown))
     }
 
-    func queryPublishState(_ tenant: TenantName, key: [UInt8], _ ticket: UInt64) {
+    func publishState(
+        _ tenant: TenantName, key: [UInt8], _ respond: @escaping Responder<AdminKeyedOutcome>
+    ) {
         let outbox = Self.outbox(tenant, key)
-        sendQuery(
-            .keyedPublish(outbox, key: key), at: InboxKeys.routingKey(outbox), .publishState, ticket
-        )
-    }
-
-    func publishStateShown(_ ticket: UInt64, _ result: RawSpan) {
-        switch KeyedPublishState.decode(result.array) {
-        case .pending: respond(ticket, .data(.keyed(.pending)))
-        case .complete: respond(ticket, .data(.keyed(.complete)))
-        case .queueFull: respond(ticket, .data(.keyed(.queueFull)))
-        case nil: respond(ticket, .refused(.unknown))
+        let bytes = InboxQuery.keyedPublish(outbox, key: key).encoded
+        query(bytes, at: InboxKeys.routingKey(outbox), respond) { result in
+            switch KeyedPublishState.decode(result.array) {
+            case .pending: respond(.success(.pending))
+            case .complete: respond(.success(.complete))
+            case .queueFull: respond(.success(.queueFull))
+            case nil: respond(.failure(.unknown))
+            }
         }
     }
 

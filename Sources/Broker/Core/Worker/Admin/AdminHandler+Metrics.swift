@@ -7,13 +7,13 @@ import Retain
 
 /// Health and metrics of the worker. They are computed on request, not kept up to date.
 extension AdminHandler {
-    var health: WorkerHealth {
+    func health(_ respond: Responder<WorkerHealth>) {
         var health = WorkerHealth(worker: services.address.worker)
         health.isDraining =
             services.isDraining
             || services.host.nodeRegistry[services.address.node]?.isLeaving == true
         health.isOutOfService = services.draining.isOutOfService
-        health.toleratedFailures = toleratedFailures
+        health.toleratedFailures = clusterStatus.toleratedFailures
         health.isLate = services.overload.isLate(at: services.now)
         health.isShortOfMemory = services.nodeLoad.shares(services.limits).commonPressure != .none
         health.leaderless = worker.leaderless.prefix(100).map { $0 }
@@ -22,13 +22,15 @@ extension AdminHandler {
         health.isDiskFull = services.nodeLoad.isOwnDiskFull && !services.nodeLoad.isDiskFull
         health.isShedding = worker.rebalancer.isShedding
         health.view = services.host.clusterView
-        return health
+        respond(.success(health))
     }
 
     var snapshot: MetricsSnapshot {
         var snapshot = MetricsSnapshot(worker: services.address.worker)
         fillWork(&snapshot)
-        fillNode(&snapshot)
+        let status = clusterStatus
+        fillNode(&snapshot, status)
+        snapshot[.toleratedFailures] = UInt64(status.toleratedFailures)
         fillRanges(&snapshot)
         fillVerification(&snapshot)
         fillMemory(&snapshot)
@@ -80,19 +82,19 @@ extension AdminHandler {
         snapshot[.lateTurns] = services.metrics.lateTurns
     }
 
-    private func fillNode(_ snapshot: inout MetricsSnapshot) {
+    private func fillNode(_ snapshot: inout MetricsSnapshot, _ status: ClusterStatus) {
         snapshot[latency: .puback] = services.metrics.latency.puback
         snapshot[latency: .connect] = services.metrics.latency.connect
         snapshot[latency: .delivery] = services.metrics.latency.delivery
         snapshot[latency: .loopTurn] = services.metrics.latency.turn
         snapshot[.queuedBytes] = UInt64(clamping: services.output.memory.queuedBytes)
         guard services.address.worker == WorkerIndex(0) else { return }
-        let nodes = nodeList
+        let nodes = status.nodes
         snapshot[.nodes] = UInt64(nodes.count)
         snapshot[.nodesUnreachable] = UInt64(nodes.count { !$0.isReachable && !$0.isJoining })
         snapshot[.frontNodes] = UInt64(nodes.count { $0.role == .front && !$0.isJoining })
         snapshot[.storeNodes] = UInt64(nodes.count { $0.role == .store })
-        let zones = zoneList
+        let zones = status.zones
         snapshot[.zones] = UInt64(zones.count)
         snapshot[.zonesNeeded] = UInt64(zones.count { !$0.mayFail })
         snapshot[.diskFree] = services.nodeLoad.diskFree
@@ -114,7 +116,6 @@ extension AdminHandler {
 
     private func fillRanges(_ snapshot: inout MetricsSnapshot) {
         snapshot[.rangesWithoutLeader] = UInt64(worker.leaderless.count)
-        snapshot[.toleratedFailures] = UInt64(toleratedFailures)
         let progress = services.host.replicaProgress
         services.host.forEachMachine { descriptor, machine in
             var replica = MetricsSnapshot.Replica(

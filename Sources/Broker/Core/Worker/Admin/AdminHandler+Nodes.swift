@@ -2,58 +2,62 @@ import Base
 import KV
 import NodeAPI
 
-/// Lists the nodes of the cluster, and proposes changes of membership.
+/// Shows the cluster, and proposes changes of its membership and its settings.
 extension AdminHandler {
-    /// The nodes of the cluster as known to this node. A standalone node lists only itself.
-    var nodeList: [AdminNode] {
-        // A standalone node may have a registry on disk from a time when it was clustered.
-        var nodeRegistry =
-            services.host.isClustered
-            ? services.host.nodeRegistry.nodes.filter { $0.value.standing != .gone } : [:]
-        if nodeRegistry.isEmpty {
-            var own = NodeRegistry.Node()
-            own.epoch = services.epoch
-            own.isOver = false
-            nodeRegistry[services.address.node] = own
+    func status(_ respond: Responder<ClusterStatus>) { respond(.success(clusterStatus)) }
+
+    var clusterStatus: ClusterStatus {
+        let own = services.address.node
+        var status = ClusterStatus(of: own)
+        status.name = services.options.name
+        status.epoch = services.epoch
+        status.isClustered = services.host.isClustered
+        status.ownVersions = services.sendBuffer.versions
+        status.registry = services.host.nodeRegistry
+        status.map = services.client.map
+        status.view = services.host.clusterView
+        status.load = services.host.clusterLoad
+        status.leaderless = Set(
+            (status.map.all.map(\.id) + [.system]).filter { services.host.isWithoutLeader($0) })
+        for node in status.registry.nodes.keys + [own] {
+            status.peers[node] = services.options.peerDirectory[node] ?? .init()
+            if isReachable(node) { status.reachable.insert(node) }
         }
-        let ranges = services.client.map.all
-        var itself = services.options.peerDirectory[services.address.node] ?? .init()
-        itself.clients = UInt32(clamping: services.nodeLoad.clients)
-        itself.isDiskFull = services.nodeLoad.isOwnDiskFull
-        return nodeRegistry.sorted { $0.key < $1.key }.map { node, known in
-            AdminNode(
-                node: node,
-                name: node == services.address.node ? services.options.name : known.name,
-                address: known.address?.description ?? "", epoch: known.epoch,
-                state: known.isOver ? .down : known.isLeaving ? .leaving : .up,
-                isAnswering: node == services.address.node, isDrained: known.isDrained,
-                isReachable: isReachable(node),
-                rangesLed: UInt32(ranges.count { $0.leader?.node == node }),
-                rangesVoted: UInt32(ranges.count { $0.voters.contains(node) }),
-                rangesFollowed: UInt32(ranges.count { $0.learners.contains(node) }),
-                itself: node == services.address.node
-                    ? itself : services.options.peerDirectory[node] ?? .init(),
-                role: known.role)
-        }
+        status.peers[own]?.clients = UInt32(clamping: services.nodeLoad.clients)
+        status.peers[own]?.isDiskFull = services.nodeLoad.isOwnDiskFull
+        return status
     }
 
-    func changeNode(_ command: NodeRegistryCommand, _ ticket: UInt64) {
-        guard services.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
-        if !worker.change(command, .admin(ticket)) { respond(ticket, .refused(.busy)) }
+    /// Whether a node is reachable. The node registry alone is not enough, because it cannot record
+    /// a node's death while the `system` range has no quorum.
+    func isReachable(_ node: NodeID) -> Bool {
+        if node == services.address.node { return true }
+        return services.host.nodeRegistry[node]?.isOver == false
+            && services.cluster.epoch(of: node) != nil
+            && !services.host.clusterView.unreachable.contains(node)
+            && services.options.peerDirectory[node]?.isAlive != false
     }
 
-    /// Evicts a dead node. If a range has no quorum without the node, eviction requires `isForced`,
-    /// because the node may come back.
-    func removeNode(_ node: NodeID, isForced: Bool, _ ticket: UInt64) {
+    // MARK: Membership
+
+    func drain(_ node: NodeID, isDrained: Bool, _ respond: @escaping Responder<Void>) {
+        changeCluster(.drain(node, isDrained: isDrained), respond)
+    }
+
+    func leave(_ node: NodeID, _ respond: @escaping Responder<Void>) {
+        changeCluster(.leave(node), respond)
+    }
+
+    func remove(_ node: NodeID, isForced: Bool, _ respond: @escaping Responder<Void>) {
         if services.host.isClustered, let known = services.host.nodeRegistry[node],
             known.standing != .gone
         {
             // Reject a live node here instead of when the command is applied: the node could die in
             // between, and a range might need it.
-            guard known.isOver else { return respond(ticket, .refused(.nodeAlive)) }
-            if !isForced, isNeeded(node) { return respond(ticket, .refused(.nodeNeeded)) }
+            guard known.isOver else { return respond(.failure(.nodeAlive)) }
+            if !isForced, isNeeded(node) { return respond(.failure(.nodeNeeded)) }
         }
-        changeNode(.remove(node), ticket)
+        changeCluster(.remove(node), respond)
     }
 
     /// Whether some range has no quorum without this dead node, as far as the local node knows.
@@ -64,10 +68,10 @@ extension AdminHandler {
         }
     }
 
-    func recover(_ request: RecoveryRequest, _ ticket: UInt64) {
-        guard services.host.isClustered else { return respond(ticket, .refused(.nodeLast)) }
+    func recover(_ request: RecoveryRequest, _ respond: @escaping Responder<RecoveryResponse>) {
+        guard services.host.isClustered else { return respond(.failure(.nodeLast)) }
         recoveryCount += 1
-        recoveries[recoveryCount] = ticket
+        recoveries[recoveryCount] = respond
         services.sendBuffer.send(
             .recovery, to: WorkerAddress(node: services.address.node, worker: .consensus)
         ) {
@@ -75,18 +79,51 @@ extension AdminHandler {
         }
     }
 
-    static func response(
-        to response: NodeRegistryResponse?, _ status: CompletionStatus
-    ) -> AdminResponse {
-        switch response {
-        case .done: .done
-        case .unknown, .gone: .refused(.notFound)
-        case .alive: .refused(.nodeAlive)
-        case .dead: .refused(.nodeDead)
-        case .last: .refused(.nodeLast)
-        case .outdated: .refused(.nodeNeeded)
-        case .full, .malformed: .refused(.malformed)
-        case nil: .refused(status == .unavailable ? .unavailable : .unknown)
+    // MARK: Settings
+
+    func finalize(_ version: ClusterVersion, _ respond: @escaping Responder<Void>) {
+        let status = clusterStatus
+        guard version > status.activeVersion else { return respond(.success(())) }
+        guard status.ownVersions.supported.contains(version) else {
+            return respond(.failure(.nodeNeeded))
         }
+        changeRegistry(.finalize(version, by: services.address.node), respond)
+    }
+
+    func pauseBalancer(_ isPaused: Bool, _ respond: @escaping Responder<Void>) {
+        // A standalone node keeps a node registry only if it stores its data on disk.
+        guard services.host.isClustered || services.host.isReplicated else {
+            return respond(isPaused ? .failure(.memoryStorage) : .success(()))
+        }
+        changeRegistry(.setBalancerPaused(isPaused), respond)
+    }
+
+    func setVoters(of store: StoreKind, to count: Int, _ respond: @escaping Responder<Void>) {
+        if !services.host.isClustered, count == 1 { return respond(.success(())) }
+        changeCluster(.setVoters(store, count), respond)
+    }
+
+    // MARK: The node registry
+
+    private func changeCluster(_ command: NodeRegistryCommand, _ respond: @escaping Responder<Void>)
+    {
+        guard services.host.isClustered else { return respond(.failure(.nodeLast)) }
+        changeRegistry(command, respond)
+    }
+
+    func changeRegistry(_ command: NodeRegistryCommand, _ respond: @escaping Responder<Void>) {
+        let isProposed = worker.change(command) { response, status in
+            switch response {
+            case .done: respond(.success(()))
+            case .unknown, .gone: respond(.failure(.notFound))
+            case .alive: respond(.failure(.nodeAlive))
+            case .dead: respond(.failure(.nodeDead))
+            case .last: respond(.failure(.nodeLast))
+            case .outdated: respond(.failure(.nodeNeeded))
+            case .full, .malformed: respond(.failure(.malformed))
+            case nil: respond(.failure(AdminFailure(status)))
+            }
+        }
+        if !isProposed { respond(.failure(.busy)) }
     }
 }

@@ -5,48 +5,41 @@ import NodeAPI
 
 /// Lists shared groups, and reads the messages in a queue without changing it.
 extension AdminHandler {
-    func listGroups(_ list: AdminList, _ ticket: UInt64) {
-        guard let cursor = AdminCursor(list.cursor) else {
-            return respond(ticket, .refused(.malformed))
+    func groups(_ list: AdminList, _ respond: @escaping Responder<AdminPage<GroupSummary>>) {
+        guard let cursor = AdminCursor(list.cursor) else { return respond(.failure(.malformed)) }
+        let page = ListQuery(
+            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.pageSize))
+        query(InboxQuery.groups(page).encoded, at: cursor.position, respond) { result in
+            guard let response = GroupsResponse.decode(result.array) else {
+                return respond(.failure(.unavailable))
+            }
+            respond(.success((response.groups, AdminCursor.next(at: response.cursor))))
         }
-        let query = ListQuery(
-            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.limit))
-        sendQuery(.groups(query), at: cursor.position, .groups, ticket)
     }
 
-    func groupsListed(_ ticket: UInt64, _ result: RawSpan) {
-        guard let response = GroupsResponse.decode(result.array) else {
-            return respond(ticket, .refused(.unavailable))
-        }
-        let cursor = response.cursor.isEmpty ? [] : AdminCursor(position: response.cursor).encoded
-        respond(ticket, .data(.groups(response.groups.map(AdminGroup.init), cursor: cursor)))
-    }
-
-    func peekStored(_ list: AdminList, isGroup: Bool, _ ticket: UInt64) {
-        guard let first = Self.position(list.cursor) else {
-            return respond(ticket, .refused(.malformed))
-        }
+    func queue(
+        _ list: AdminList, isGroup: Bool,
+        _ respond: @escaping Responder<AdminPage<AdminQueuedMessage>>
+    ) {
+        guard let first = Self.position(list.cursor) else { return respond(.failure(.malformed)) }
         // The caller must not name an internal record by its generated client ID.
         let name =
             isGroup
             ? SharedName(list.pattern)?.inbox(list.tenant.bytes)
             : SessionName(tenant: list.tenant.bytes, clientID: list.pattern)
         guard let name, name.clientID.count <= UInt16.max, QueueRole(list.pattern).isClient else {
-            return respond(ticket, .refused(.notFound))
+            return respond(.failure(.notFound))
         }
-        sendQuery(
-            .peek(name, from: first, limit: UInt32(list.limit)), at: InboxKeys.routingKey(name),
-            .queue, ticket)
-    }
-
-    func queuePeeked(_ ticket: UInt64, _ result: RawSpan) {
-        let bytes = result.array
-        guard let response = PeekResponse.decode(bytes) else {
-            let isAbsent = InboxResult.status(of: bytes) == .noSession
-            return respond(ticket, .refused(isAbsent ? .notFound : .busy))
+        let peek = InboxQuery.peek(name, from: first, limit: UInt32(list.pageSize))
+        query(peek.encoded, at: InboxKeys.routingKey(name), respond) { result in
+            let bytes = result.array
+            guard let response = PeekResponse.decode(bytes) else {
+                let isAbsent = InboxResult.status(of: bytes) == .noSession
+                return respond(.failure(isAbsent ? .notFound : .busy))
+            }
+            let messages = response.messages.map(AdminQueuedMessage.init)
+            respond(.success((messages, Self.cursor(response.next))))
         }
-        let messages = response.messages.map(AdminQueuedMessage.init)
-        respond(ticket, .data(.queue(messages, cursor: Self.cursor(response.next))))
     }
 
     /// The cursor counts messages from the front, because this queue has no sequence numbers.

@@ -6,18 +6,13 @@ import NodeAPI
 /// Serves the node's supervisor of definitions.
 extension AdminHandler {
     func carryOut(_ request: RepairRequest, _ ticket: UInt64) {
-        let isSent: Bool
         switch request {
-        case .status: return respond(ticket, .bytes(repairStatus.encoded))
+        case .status: respond(ticket, .bytes(repairStatus.encoded))
         case .audit(let command):
-            let task = AdminTask(ticket: ticket, step: .data(.connector))
-            isSent = services.propose(.inbox, command.routingKey, .admin(task)) {
-                InboxCommand.audit(command).encode(into: &$0)
-            }
+            relay(command: InboxCommand.audit(command).encoded, at: command.routingKey, ticket)
         case .finish(let generation):
-            isSent = worker.change(.finishRepair(generation: generation), .admin(ticket))
+            changeRegistry(.finishRepair(generation: generation), responder(ticket) { _ in .done })
         }
-        if !isSent { respond(ticket, .refused(.busy)) }
     }
 
     private var repairStatus: RepairStatus {

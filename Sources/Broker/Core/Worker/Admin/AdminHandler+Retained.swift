@@ -6,35 +6,90 @@ import Retain
 
 /// Admin requests for retained messages.
 extension AdminHandler {
-    /// Queries one page of topics. `step` makes the step that handles the response.
-    func listRetained(
-        _ list: AdminList, readsRecords: Bool = false, _ ticket: UInt64,
-        then step: (RetainPosition, _ isWildcard: Bool) -> AdminStep
+    func retainedTopics(_ list: AdminList, _ respond: @escaping Responder<AdminPage<[UInt8]>>) {
+        readPage(list, hasRecords: false, respond) { response, result, cursors in
+            respond(.success((response.items.map { result.array($0.topic) }, cursors.next)))
+        }
+    }
+
+    func retainedPreviews(
+        _ list: AdminList, _ respond: @escaping Responder<AdminPage<RetainedPreview>>
+    ) {
+        readPage(list, hasRecords: true, respond) { [self] response, result, cursors in
+            var previews: [RetainedPreview] = []
+            for item in response.items {
+                let preview = RetainedPreview(
+                    record: result.extracting(item.record.range),
+                    expiresAt: services.clock.shown(item.expiry))
+                guard let preview else { return respond(.failure(.unavailable)) }
+                previews.append(preview)
+            }
+            respond(.success((previews, cursors.next)))
+        }
+    }
+
+    func retained(
+        _ tenant: TenantName, topic: [UInt8], _ respond: @escaping Responder<AdminRetained>
+    ) {
+        guard Self.hasWildcard(topic) == false else { return respond(.failure(.topicInvalid)) }
+        var list = AdminList(tenant: tenant)
+        list.pattern = topic
+        list.limit = 1
+        readPage(list, hasRecords: true, respond) { [self] response, result, _ in
+            guard let item = response.items.first else { return respond(.failure(.notFound)) }
+            guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
+                return respond(.failure(.unavailable))
+            }
+            respond(.success((message, services.clock.shown(item.expiry))))
+        }
+    }
+
+    func clearRetained(_ tenant: TenantName, topic: [UInt8], _ respond: @escaping Responder<Void>) {
+        guard Self.hasWildcard(topic) == false else { return respond(.failure(.topicInvalid)) }
+        var command = RetainCommandEncoder()
+        command.clear(tenant: tenant.bytes, topic: topic)
+        let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
+        propose(command.writer.array, to: .retain, at: key, respond) { result in
+            let code = RetainResultDecoder.results(result)?.first?.code
+            if code == .cleared { return respond(.success(())) }
+            respond(.failure(code == .absent ? .notFound : .unavailable))
+        }
+    }
+
+    /// Queries one page. `next` also gets the cursors of that page and of the following one.
+    func readPage<Value>(
+        _ list: AdminList, hasRecords: Bool, _ respond: @escaping Responder<Value>,
+        then next: @escaping (RetainResponse, RawSpan, (own: [UInt8], next: [UInt8])) -> Void
     ) {
         guard let isWildcard = Self.hasWildcard(list.pattern) else {
-            return respond(ticket, .refused(.filterInvalid))
+            return respond(.failure(.filterInvalid))
         }
         guard var position = list.cursor.withRawSpan({ RetainPosition($0) }) else {
-            return respond(ticket, .refused(.malformed))
+            return respond(.failure(.malformed))
         }
         if !isWildcard {
             position = RetainPosition(
                 key: RetainKeys.routingKey(tenant: list.tenant.bytes, topic: list.pattern))
         }
-        var query = ByteWriter(capacity: 64)
-        let limit = UInt32(min(list.limit, NodeRequestLimits.pageMax))
-        if readsRecords {
+        var writer = ByteWriter(capacity: 64)
+        if hasRecords {
             RetainQuery.writeMatch(
                 tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
-                messagesMax: limit, into: &query)
+                messagesMax: UInt32(list.pageSize), into: &writer)
         } else {
             RetainQuery.writeList(
                 tenant: list.tenant.bytes, filter: list.pattern, cursor: position.cursor,
-                messagesMax: limit, into: &query)
+                messagesMax: UInt32(list.pageSize), into: &writer)
         }
-        let task = AdminTask(ticket: ticket, step: step(position, isWildcard))
-        if !services.sendQuery(.retain, position.key, .admin(task), query.array) {
-            respond(ticket, .refused(.busy))
+        query(writer.array, to: .retain, at: position.key, respond) { [position] result in
+            guard let response = RetainResponse(result) else {
+                return respond(.failure(.unavailable))
+            }
+            if response.isBusy { return respond(.failure(.busy)) }
+            var following = position
+            let cursor = response.hasMore ? response.cursor : nil
+            let hasMore = isWildcard && following.advance(to: cursor, rangeEnd: response.rangeEnd)
+            next(response, result, (position.encoded, hasMore ? following.encoded : []))
         }
     }
 
@@ -45,94 +100,5 @@ extension AdminHandler {
         }
         guard let parsed, parsed.share == .none else { return nil }
         return parsed.hasWildcard
-    }
-
-    func retainedPage(
-        _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
-    ) -> AdminResponse {
-        guard let response = RetainResponse(result) else { return .refused(.unavailable) }
-        if response.isBusy { return .refused(.busy) }
-        var page = AdminRetainedPage()
-        page.items = response.items.map {
-            AdminRetainedPage.Item(
-                topic: result.array($0.topic), byteCount: $0.recordBytes,
-                expiresAt: services.clock.shown($0.expiry))
-        }
-        if isWildcard { page.cursor = Self.cursor(after: asked, response) }
-        return .retainedPage(page)
-    }
-
-    func retainedPreviews(
-        _ asked: RetainPosition, isWildcard: Bool, _ result: RawSpan
-    ) -> AdminResponse {
-        guard let response = RetainResponse(result) else { return .refused(.unavailable) }
-        if response.isBusy { return .refused(.busy) }
-        var previews: [RetainedPreview] = []
-        for item in response.items {
-            let preview = RetainedPreview(
-                record: result.extracting(item.record.range),
-                expiresAt: services.clock.shown(item.expiry))
-            guard let preview else { return .refused(.unavailable) }
-            previews.append(preview)
-        }
-        return .data(
-            .retained(previews, cursor: isWildcard ? Self.cursor(after: asked, response) : []))
-    }
-
-    /// Empty after the last page.
-    private static func cursor(after asked: RetainPosition, _ response: RetainResponse) -> [UInt8] {
-        var position = asked
-        let next = response.hasMore ? response.cursor : nil
-        return position.advance(to: next, rangeEnd: response.rangeEnd) ? position.encoded : []
-    }
-
-    func showRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
-        guard Self.hasWildcard(topic) == false else {
-            return respond(ticket, .refused(.topicInvalid))
-        }
-        var query = ByteWriter(capacity: 64)
-        RetainQuery.writeMatch(
-            tenant: tenant.bytes, filter: topic, messagesMax: 1, into: &query)
-        let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
-        let task = AdminTask(ticket: ticket, step: .retainedShow)
-        if !services.sendQuery(.retain, key, .admin(task), query.array) {
-            respond(ticket, .refused(.busy))
-        }
-    }
-
-    func retainedShown(_ ticket: UInt64, _ result: RawSpan) {
-        guard let response = RetainResponse(result) else {
-            return respond(ticket, .refused(.unavailable))
-        }
-        if response.isBusy { return respond(ticket, .refused(.busy)) }
-        guard let item = response.items.first else {
-            return respond(ticket, .refused(.notFound))
-        }
-        guard let message = AdminMessage(record: result.extracting(item.record.range)) else {
-            return respond(ticket, .refused(.unavailable))
-        }
-        respond(ticket, .message(message, expiresAt: services.clock.shown(item.expiry)))
-    }
-
-    /// Deletes a retained message without notifying subscribers.
-    func clearRetained(_ tenant: TenantName, _ topic: [UInt8], _ ticket: UInt64) {
-        guard Self.hasWildcard(topic) == false else {
-            return respond(ticket, .refused(.topicInvalid))
-        }
-        var command = RetainCommandEncoder()
-        command.clear(tenant: tenant.bytes, topic: topic)
-        let bytes = command.writer.array
-        let key = RetainKeys.routingKey(tenant: tenant.bytes, topic: topic)
-        let task = AdminTask(ticket: ticket, step: .retainedClear)
-        if !services.propose(.retain, key, .admin(task), { $0.append(bytes) }) {
-            respond(ticket, .refused(.busy))
-        }
-    }
-
-    func retainedCleared(_ ticket: UInt64, _ result: RawSpan) {
-        let code = RetainResultDecoder.results(result)?.first?.code ?? .malformed
-        respond(
-            ticket,
-            code == .cleared ? .done : .refused(code == .absent ? .notFound : .unavailable))
     }
 }

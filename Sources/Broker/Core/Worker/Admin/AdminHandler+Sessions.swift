@@ -11,74 +11,96 @@ import NodeAPI
 extension AdminHandler {
     // MARK: Lists
 
-    func listStored(_ list: AdminList, _ ticket: UInt64) {
-        guard let cursor = AdminCursor(list.cursor) else {
-            return respond(ticket, .refused(.malformed))
-        }
+    func storedSessions(_ list: AdminList, _ respond: @escaping Responder<AdminSessionPage>) {
+        guard let cursor = AdminCursor(list.cursor) else { return respond(.failure(.malformed)) }
         let page = ListQuery(
-            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.limit))
-        let query = InboxQuery.search(page, list.criteria)
+            tenant: list.tenant.bytes, cursor: cursor.position, limit: UInt32(list.pageSize))
         let name = SessionName(tenant: page.tenant, clientID: list.pattern)
         let key = list.search.isExactID ? InboxKeys.routingKey(name) : cursor.position
-        let task = AdminTask(ticket: ticket, step: .storedSessions)
-        if !services.sendQuery(.inbox, key, .admin(task), query.encoded) {
-            respond(ticket, .refused(.busy))
+        query(InboxQuery.search(page, list.criteria).encoded, at: key, respond) { [self] result in
+            guard let response = SearchResponse.decode(result.array) else {
+                return respond(.failure(.unavailable))
+            }
+            let sessions = response.matches.map { match in
+                var session = AdminSession(match.summary, services.clock)
+                session.subscriptions = match.subscriptions.map(AdminSubscription.init)
+                return session
+            }
+            let next = AdminCursor.next(at: response.cursor)
+            respond(.success(AdminSessionPage(sessions: sessions, cursor: next)))
         }
-    }
-
-    func storedListed(_ ticket: UInt64, _ result: RawSpan) {
-        guard let response = SearchResponse.decode(result.array) else {
-            return respond(ticket, .refused(.unavailable))
-        }
-        var page = AdminSessionPage()
-        for match in response.matches {
-            var session = AdminSession(match.summary, services.clock)
-            session.subscriptions = match.subscriptions.map(AdminSubscription.init)
-            page.sessions.append(session)
-        }
-        if !response.cursor.isEmpty {
-            page.cursor = AdminCursor(position: response.cursor).encoded
-        }
-        respond(ticket, .sessionPage(page))
     }
 
     // MARK: One session
 
-    func recordShown(_ name: AdminSessionName, _ ticket: UInt64, _ result: RawSpan) {
-        let summary = SessionSummary.decode(result.array)
-        var record = summary.flatMap { $0.isStored ? AdminSession($0, services.clock) : nil }
-        // Of a clean session, the range knows only the will.
-        if record == nil, let summary, summary.isAttached, summary.hasWill {
-            record = AdminSession(clientID: name.clientID)
-            record?.hasWill = true
-        }
-        queryInbox(
-            .owner(name.inboxName), name,
-            AdminTask(ticket: ticket, step: .owner(record, clientID: name.clientID)))
-    }
-
-    func ownerShown(
-        _ record: AdminSession?, _ clientID: [UInt8], _ ticket: UInt64, _ result: RawSpan
+    /// Queries the range of a session that the caller has named.
+    private func query<Value>(
+        _ inboxQuery: InboxQuery, about name: AdminSessionName,
+        _ respond: @escaping Responder<Value>, then next: @escaping ([UInt8]) -> Void
     ) {
-        var session = record ?? AdminSession(clientID: clientID)
-        if let owner = OwnerResponse.decode(result.array) {
-            session.isOnline = true
-            session.owner = AdminSession.Owner(address: owner.address, token: owner.connectionToken)
-            session.node = owner.address.node
-            session.offlineSince = 0
-            if !session.isStored { session.user = owner.principal }
-        } else if !session.isStored {
-            return respond(ticket, .refused(.notFound))
-        }
-        respond(ticket, .session(session))
+        guard !name.isHidden else { return respond(.failure(.malformed)) }
+        let key = InboxKeys.routingKey(name.inboxName)
+        query(inboxQuery.encoded, at: key, respond) { next($0.array) }
     }
 
-    func subscriptionsShown(_ ticket: UInt64, _ result: RawSpan) {
-        guard let response = SubscriptionsResponse.decode(result.array) else {
-            return respond(ticket, .refused(.notFound))
+    func session(_ name: AdminSessionName, _ respond: @escaping Responder<AdminSession>) {
+        query(.show(name.inboxName), about: name, respond) { [self] record in
+            var session = AdminSession(clientID: name.clientID)
+            if let summary = SessionSummary.decode(record) {
+                // Of a clean session, the range knows only the will.
+                session.hasWill = summary.isAttached && summary.hasWill
+                if summary.isStored { session = AdminSession(summary, services.clock) }
+            }
+            query(.owner(name.inboxName), about: name, respond) { result in
+                guard let owner = OwnerResponse.decode(result) else {
+                    return respond(session.isStored ? .success(session) : .failure(.notFound))
+                }
+                session.isOnline = true
+                session.owner = .init(address: owner.address, token: owner.connectionToken)
+                session.node = owner.address.node
+                session.offlineSince = 0
+                if !session.isStored { session.user = owner.principal }
+                respond(.success(session))
+            }
         }
-        let items = response.subscriptions.map(AdminSubscription.init)
-        respond(ticket, .subscriptionPage(items, hasMore: response.hasMore))
+    }
+
+    func subscriptions(
+        _ name: AdminSessionName, skip: UInt32,
+        _ respond: @escaping Responder<AdminSubscriptionPage>
+    ) {
+        query(.subscriptions(name.inboxName, skip: skip), about: name, respond) { result in
+            guard let response = SubscriptionsResponse.decode(result) else {
+                return respond(.failure(.notFound))
+            }
+            let items = response.subscriptions.map(AdminSubscription.init)
+            respond(.success((items, response.hasMore)))
+        }
+    }
+
+    func terminate(
+        _ name: AdminSessionName, publishesWill: Bool, _ respond: @escaping Responder<Void>
+    ) {
+        let session = name.inboxName
+        let command = InboxCommand.terminate(
+            TerminateCommand(session: session, publishesWill: publishesWill))
+        query(.owner(session), about: name, respond) { [self] shown in
+            propose(command.encoded, at: InboxKeys.routingKey(session), respond) { [self] result in
+                guard let owner = OwnerResponse.decode(shown) else {
+                    let wasStored = InboxResult.status(of: result.array) == .ok
+                    return respond(wasStored ? .success(()) : .failure(.notFound))
+                }
+                // The leader tells the owner to disconnect when it applies the command. If the
+                // range had no leader at that moment, it sent nothing, so this worker does it too.
+                let message = OwnerEvictMessage(
+                    session: session, ownerEpoch: owner.ownerEpoch,
+                    connectionToken: owner.connectionToken, reason: .terminated)
+                services.sendBuffer.send(.ownerEvict, to: owner.address) {
+                    message.encode(into: &$0)
+                }
+                respond(.success(()))
+            }
+        }
     }
 
     // MARK: Connections
@@ -137,40 +159,6 @@ extension AdminHandler {
         let hasMore = total - skip > NodeRequestLimits.pageMax
         let rest = hasMore ? [] : Array(replays(of: session).dropFirst(max(skip - total, 0)))
         return .subscriptionPage(items + rest, hasMore: hasMore)
-    }
-
-    // MARK: Deleting a session
-
-    /// Proposes the deletion once the owner is known. If there is no persistent session, the
-    /// response depends on whether there was an owner.
-    func proposeTerminate(
-        _ name: AdminSessionName, _ publishesWill: Bool, _ ticket: UInt64, _ result: RawSpan
-    ) {
-        let task = AdminTask(
-            ticket: ticket,
-            step: .terminate(name, owner: OwnerResponse.decode(result.array)))
-        let command = InboxCommand.terminate(
-            TerminateCommand(session: name.inboxName, publishesWill: publishesWill))
-        let key = InboxKeys.routingKey(name.inboxName)
-        if !services.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
-            respond(ticket, .refused(.busy))
-        }
-    }
-
-    /// Completes the deletion. The leader tells the owner to disconnect when it applies the
-    /// command. If the range had no leader at that moment, no such message was sent, so this worker
-    /// sends one too.
-    func terminated(
-        _ name: AdminSessionName, _ owner: OwnerResponse?, _ ticket: UInt64, _ result: RawSpan
-    ) {
-        if let owner {
-            let message = OwnerEvictMessage(
-                session: name.inboxName, ownerEpoch: owner.ownerEpoch,
-                connectionToken: owner.connectionToken, reason: .terminated)
-            services.sendBuffer.send(.ownerEvict, to: owner.address) { message.encode(into: &$0) }
-        }
-        let isDone = owner != nil || InboxResult.status(of: result.array) == .ok
-        respond(ticket, isDone ? .done : .refused(.notFound))
     }
 }
 

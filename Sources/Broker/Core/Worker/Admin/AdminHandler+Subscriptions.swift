@@ -5,51 +5,42 @@ import MQTT
 import NodeAPI
 import Policy
 
-/// An administrator's change to the subscriptions of a persistent session.
+/// A change to one subscription of a persistent session, or of the queue of a sink.
 struct AdminStoredChange {
-    /// The kind of change.
-    enum Kind {
-        /// Once the command is proposed to the inbox, this holds the granted options.
-        case add(AdminSubscription)
-        case remove([UInt8])
+    let session: SessionName
+    /// A removal has only the filter.
+    let subscription: StoredSubscription
+    let isAddition: Bool
+    var ownerEpoch = OwnerEpoch.none
+    /// The limits of the session's subscriptions and of a group's members.
+    var filtersMax: UInt32 = 0
+    var membersMax: UInt32 = 0
+
+    init(adding wanted: AdminSubscription, to name: AdminSessionName) {
+        session = name.inboxName
+        subscription = StoredSubscription(
+            filter: wanted.filter, options: wanted.options.rawValue,
+            subscriptionID: wanted.subscriptionID)
+        isAddition = true
     }
 
-    let ticket: UInt64
-    let name: AdminSessionName
-    let kind: Kind
-    let membersMax: UInt32
-    /// The change is retried until this instant while another change of the same filter is in
-    /// progress.
-    let deadline: Instant
-    // Set from the inbox's response.
-    var incarnation: UInt64 = 0
-    var intent: UInt64 = 0
-    var isNew = true
-
-    var filter: [UInt8] {
-        switch kind {
-        case .add(let subscription): subscription.filter
-        case .remove(let filter): filter
-        }
+    init(removing filter: [UInt8], from name: AdminSessionName) {
+        session = name.inboxName
+        subscription = StoredSubscription(filter: filter, options: 0)
+        isAddition = false
     }
 
-    /// The intent that the inbox has recorded for this change.
-    var intents: IntentReadyMessage {
-        var subscription = StoredSubscription(filter: filter, options: 0)
-        if case .add(let wanted) = kind {
-            subscription.options = wanted.options.rawValue
-            subscription.subscriptionID = wanted.subscriptionID
-        }
-        return IntentReadyMessage(
-            session: name.inboxName,
-            intents: [
-                IntentReadyMessage.Intent(
-                    number: intent, isAddition: isAddition, incarnation: incarnation,
-                    subscription: subscription)
-            ])
+    func command(_ carrier: IntentCarrier) -> InboxCommand {
+        isAddition
+            ? .subscribe(
+                SubscribeCommand(
+                    session: session, ownerEpoch: ownerEpoch, filtersMax: filtersMax,
+                    subscriptions: [subscription], carrier: carrier))
+            : .unsubscribe(
+                UnsubscribeCommand(
+                    session: session, ownerEpoch: ownerEpoch, filters: [subscription.filter],
+                    carrier: carrier))
     }
-
-    private var isAddition: Bool { if case .add = kind { true } else { false } }
 }
 
 /// Subscribes and unsubscribes on behalf of a session. The tenant's limits apply. The filter is not
@@ -75,145 +66,133 @@ extension AdminHandler {
         let attach = session.attach(
             at: services.address, services.tenants.settings(for: name),
             services.tenants.queuePolicy(tenant).storedLimits, hasRoom: hasRoom)
-        propose(attach, at: key, .connector, ticket)
+        relay(command: attach.encoded, at: key, ticket)
         _ = services.propose(.inbox, key, .detach) { session.detach.encode(into: &$0) }
+    }
+
+    func subscribe(
+        _ name: AdminSessionName, _ wanted: AdminSubscription,
+        _ respond: @escaping Responder<AdminGrant>
+    ) {
+        subscribe(name, wanted, until: services.now + NodeRequestLimits.changeWaitsMax, respond)
+    }
+
+    private func subscribe(
+        _ name: AdminSessionName, _ wanted: AdminSubscription, until deadline: Instant,
+        _ respond: @escaping Responder<AdminGrant>
+    ) {
+        if let refusal = Self.refusal(of: wanted.filter, name) { return respond(.failure(refusal)) }
+        var granted = wanted
+        guard let parsed = granted.parse(worker.accessChecker.syntax(of: name.tenant)) else {
+            return respond(.failure(.filterInvalid))
+        }
+        if parsed.isShared { return respond(.failure(.sharesNotSupported)) }
+        guard services.hasDiskSpace(nameBytes: name.clientID.count + wanted.filter.count) else {
+            return respond(.failure(.storageFull))
+        }
+        let settings = services.tenants.settings(for: name.tenant)
+        switch granted.granted(by: settings) {
+        case .failure(let refusal): return respond(.failure(refusal))
+        case .success(let options): granted.options = options
+        }
+        var change = AdminStoredChange(adding: granted, to: name)
+        // `noneNew` is a sentinel, so stay below it.
+        change.filtersMax = min(
+            UInt32(clamping: settings.topicFiltersPerSessionMax), SubscribeCommand.noneNew - 1)
+        change.membersMax = UInt32(clamping: settings.sharedGroupMembersMax)
+        let retry = { [self] in subscribe(name, granted, until: deadline, respond) }
+        apply(change, retry: (deadline, retry)) { isNew in
+            respond(isNew.map { (granted.options.maximumQoS, $0) })
+        }
+    }
+
+    func unsubscribe(
+        _ name: AdminSessionName, filter: [UInt8], _ respond: @escaping Responder<Void>
+    ) {
+        if let refusal = Self.refusal(of: filter, name) { return respond(.failure(refusal)) }
+        let deadline = services.now + NodeRequestLimits.changeWaitsMax
+        func attempt() {
+            let change = AdminStoredChange(removing: filter, from: name)
+            apply(change, retry: (deadline, attempt)) { respond($0.map { _ in }) }
+        }
+        attempt()
+    }
+
+    private static func refusal(of filter: [UInt8], _ name: AdminSessionName) -> AdminFailure? {
+        if name.isHidden { return .malformed }
+        // The session must also join the group's inbox, and only its own worker can do that.
+        return SharedName(filter) == nil ? nil : .sharesNotSupported
     }
 
     /// Runs the same steps as a SUBSCRIBE, whether the session is connected or not: the inbox
     /// records the change and an intent, dist updates the route, and the intent is completed.
-    func changeStored(
-        _ name: AdminSessionName, _ kind: AdminStoredChange.Kind, _ ticket: UInt64,
-        deadline: Instant? = nil
+    ///
+    /// `retry` runs while another change of the same filter is in progress. The result is false if
+    /// the change has replaced a subscription.
+    func apply(
+        _ change: AdminStoredChange, retry: (deadline: Instant, run: () -> Void)? = nil,
+        _ respond: @escaping Responder<Bool>
     ) {
-        // Reject shared subscriptions: the session must also join the group's inbox, and only its
-        // own worker can do that.
-        let filter =
-            switch kind {
-            case .add(let subscription): subscription.filter
-            case .remove(let filter): filter
-            }
-        guard SharedName(filter) == nil else {
-            return respond(ticket, .refused(.sharesNotSupported))
-        }
-        let settings = services.tenants.settings(for: name.tenant)
-        var kind = kind
-        let command: InboxCommand
-        switch kind {
-        case .add(var subscription):
-            guard let parsed = subscription.parse(worker.accessChecker.syntax(of: name.tenant))
+        let carrier = IntentCarrier(node: services.address.node, epoch: services.epoch)
+        let key = InboxKeys.routingKey(change.session)
+        propose(change.command(carrier).encoded, at: key, respond) { [self] result in
+            let bytes = result.array
+            guard let response = SubscriptionResult.decode(bytes), let item = response.items.first
             else {
-                return respond(ticket, .refused(.filterInvalid))
+                let isAbsent = InboxResult.status(of: bytes) == .noSession
+                return respond(.failure(isAbsent ? .notFound : .unavailable))
             }
-            if parsed.isShared { return respond(ticket, .refused(.sharesNotSupported)) }
-            guard services.hasDiskSpace(nameBytes: name.clientID.count + filter.count) else {
-                return respond(ticket, .refused(.storageFull))
+            switch item.outcome {
+            case .changed, .replaced: break
+            case .quotaExceeded: return respond(.failure(.sessionFiltersFull))
+            case .absent: return respond(.failure(.notFound))
+            case .busy:
+                if let retry, services.now < retry.deadline, services.isRetried(retry.run) {
+                    return
+                }
+                return respond(.failure(.busy))
             }
-            switch subscription.granted(by: settings) {
-            case .failure(let refusal): return respond(ticket, .refused(refusal))
-            case .success(let options): subscription.options = options
+            let isNew = item.outcome == .changed
+            guard item.intent != 0 else { return respond(.success(isNew)) }
+            changeRoute(of: change, intent: item.intent, incarnation: response.incarnation) {
+                respond($0.map { isNew })
             }
-            kind = .add(subscription)
-            command = .subscribe(
-                SubscribeCommand(
-                    session: name.inboxName, ownerEpoch: .none,
-                    // `noneNew` is a sentinel, so stay below it.
-                    filtersMax: min(
-                        UInt32(clamping: settings.topicFiltersPerSessionMax),
-                        SubscribeCommand.noneNew - 1),
-                    subscriptions: [
-                        StoredSubscription(
-                            filter: subscription.filter, options: subscription.options.rawValue,
-                            subscriptionID: subscription.subscriptionID)
-                    ], carrier: IntentCarrier(node: services.address.node, epoch: services.epoch)))
-        case .remove(let filter):
-            command = .unsubscribe(
-                UnsubscribeCommand(
-                    session: name.inboxName, ownerEpoch: .none, filters: [filter],
-                    carrier: IntentCarrier(node: services.address.node, epoch: services.epoch)))
-        }
-        let change = AdminStoredChange(
-            ticket: ticket, name: name, kind: kind,
-            membersMax: UInt32(clamping: settings.sharedGroupMembersMax),
-            deadline: deadline ?? services.now + NodeRequestLimits.changeWaitsMax)
-        let task = AdminTask(ticket: ticket, step: .subscribe(change))
-        let key = InboxKeys.routingKey(name.inboxName)
-        if !services.propose(.inbox, key, .admin(task), { command.encode(into: &$0) }) {
-            respond(ticket, .refused(.busy))
         }
     }
 
-    func storedChanged(_ change: AdminStoredChange, _ result: RawSpan) {
-        let bytes = result.array
-        guard let response = SubscriptionResult.decode(bytes), let item = response.items.first
-        else {
-            let isAbsent = InboxResult.status(of: bytes) == .noSession
-            return respond(change.ticket, .refused(isAbsent ? .notFound : .unavailable))
+    /// Carries out the intent that the inbox has recorded. After a failure, it is retried later.
+    private func changeRoute(
+        of change: AdminStoredChange, intent: UInt64, incarnation: UInt64,
+        _ respond: @escaping Responder<Void>
+    ) {
+        let subscription = change.subscription
+        let intents = IntentReadyMessage(
+            session: change.session,
+            intents: [
+                IntentReadyMessage.Intent(
+                    number: intent, isAddition: change.isAddition, incarnation: incarnation,
+                    subscription: subscription)
+            ])
+        func fail(_ failure: AdminFailure) {
+            services.retryIntentsLater(intents)
+            respond(.failure(failure))
         }
-        var change = change
-        change.incarnation = response.incarnation
-        change.intent = item.intent
-        switch item.outcome {
-        case .changed: break
-        case .replaced: change.isNew = false
-        case .quotaExceeded: return respond(change.ticket, .refused(.sessionFiltersFull))
-        case .absent: return respond(change.ticket, .refused(.notFound))
-        case .busy:
-            if services.now >= change.deadline
-                || !services.isRetried({ [self] in
-                    changeStored(change.name, change.kind, change.ticket, deadline: change.deadline)
-                })
-            {
-                respond(change.ticket, .refused(.busy))
+        let operation = Operation.rare { [self] completion, result in
+            guard completion.status == .done else { return fail(AdminFailure(completion.status)) }
+            let code = RouteResultDecoder.codes(result)?.first
+            guard code?.isDone == true else {
+                return fail(code == .groupFull ? .groupFull : .unknown)
             }
-            return
+            services.complete(IntentTask(intents, isOwn: true))
+            respond(.success(()))
         }
-        guard change.intent != 0 else { return respondToChanged(change) }
-        proposeRoute(of: change)
-    }
-
-    private func proposeRoute(of change: AdminStoredChange) {
-        let task = AdminTask(ticket: change.ticket, step: .route(change))
-        let accepted: Bool
-        switch change.kind {
-        case .add(let subscription):
-            let route = worker.subscriptionHandler.storedRoute(
-                change.name.inboxName, change.incarnation, subscription.filter,
-                subscription.options.rawValue, subscription.subscriptionID)
-            accepted = worker.subscriptionHandler.changeRoute(route, .admin(task)) {
-                $0.add(route, membersMax: change.membersMax)
-            }
-        case .remove(let filter):
-            let route = worker.subscriptionHandler.storedRoute(
-                change.name.inboxName, change.incarnation, filter, 0, 0)
-            accepted = worker.subscriptionHandler.changeRoute(route, .admin(task)) {
-                $0.remove(route)
-            }
+        let route = worker.subscriptionHandler.storedRoute(
+            change.session, incarnation, subscription.filter, subscription.options,
+            subscription.subscriptionID)
+        let isProposed = worker.subscriptionHandler.changeRoute(route, operation) {
+            change.isAddition ? $0.add(route, membersMax: change.membersMax) : $0.remove(route)
         }
-        if !accepted {
-            services.retryIntentsLater(change.intents)
-            respond(change.ticket, .refused(.unknown))
-        }
-    }
-
-    func storedRouteChanged(_ change: AdminStoredChange, _ result: RawSpan) {
-        let code = RouteResultDecoder.codes(result)?.first
-        guard code?.isDone == true else {
-            services.retryIntentsLater(change.intents)
-            return respond(
-                change.ticket, .refused(code == .groupFull ? .groupFull : .unknown))
-        }
-        services.complete(IntentTask(change.intents, isOwn: true))
-        respondToChanged(change)
-    }
-
-    private func respondToChanged(_ change: AdminStoredChange) {
-        switch change.kind {
-        case .add(let subscription):
-            respond(
-                change.ticket,
-                .subscribed(maximumQoS: subscription.options.maximumQoS, isNew: change.isNew))
-        case .remove: respond(change.ticket, .done)
-        }
+        if !isProposed { fail(.unknown) }
     }
 
     // MARK: Transient sessions

@@ -113,7 +113,9 @@ extension Worker {
             !services.cluster.isRegisteringName,
             !isDraining
         else { return }
-        let isProposed = change(.setName(address.node, services.options.name), .name)
+        let isProposed = change(.setName(address.node, services.options.name)) {
+            [unowned self] _, _ in services.cluster.isRegisteringName = false
+        }
         services.cluster.isRegisteringName = isProposed
     }
 

@@ -1,25 +1,6 @@
 import Base
 import KV
 
-/// The origin of a node registry change that this worker has proposed. It determines who gets the
-/// result.
-enum NodeRegistryTask {
-    /// This node is registering its own address.
-    case own
-    /// This node is registering its zone or its role.
-    case zoneOrRole
-    /// This node is registering its name.
-    case name
-    /// A node is asking to join. It retries by itself if necessary.
-    case guest
-    /// The same for a front node.
-    case front(FrontRequest)
-    /// An admin request, identified by its ticket.
-    case admin(UInt64)
-    /// This node is leaving and has handed its votes over to other nodes.
-    case left
-}
-
 /// A node that asks to join. A front node has no ID yet.
 package enum Joiner {
     case storing(NodeID)
@@ -75,11 +56,17 @@ extension Worker {
         guard address.worker == WorkerIndex(0), services.options.isClustered,
             let known = host.nodeRegistry[address.node]
         else { return }
+        let command: NodeRegistryCommand
         if known.zone != services.options.zone {
-            _ = change(.setZone(address.node, services.options.zone), .zoneOrRole)
+            command = .setZone(address.node, services.options.zone)
         } else if host.isKnown, host.nodeRegistry.lacksRole(services.options.role, of: address.node)
         {
-            _ = change(.setRole(address.node, services.epoch, services.options.role), .zoneOrRole)
+            command = .setRole(address.node, services.epoch, services.options.role)
+        } else {
+            return
+        }
+        _ = change(command) { [unowned self] response, _ in
+            if response == nil { registerOwnZoneAndRole() }
         }
     }
 
@@ -102,15 +89,19 @@ extension Worker {
             host.nodeRegistry[address.node]?.address != advertised
         else { return }
         let isBootstrapped = host.nodeRegistry.votersMax > 0
-        let isProposed = change(
+        let command: NodeRegistryCommand =
             isBootstrapped
-                ? .admit(address.node, advertised)
-                : .found(
-                    services.options.initialMembers.sorted { $0.key < $1.key }.map {
-                        ($0.key, $0.value)
-                    },
-                    votersMax: services.options.votersMax, copiesMax: services.options.copiesMax),
-            .own)
+            ? .admit(address.node, advertised)
+            : .found(
+                services.options.initialMembers.sorted { $0.key < $1.key }.map {
+                    ($0.key, $0.value)
+                },
+                votersMax: services.options.votersMax, copiesMax: services.options.copiesMax)
+        let isProposed = change(command) { [unowned self] response, _ in
+            services.cluster.endRegistering()
+            // A successful change comes back as a registry update. If there was no response, retry.
+            if response == nil { registerOwnAddress() }
+        }
         if isProposed { services.cluster.beginRegistering() }
     }
 
@@ -157,12 +148,12 @@ extension Worker {
     private func admit(_ joiner: Joiner, from address: ListenAddress) {
         switch joiner {
         case .storing(let node):
-            if host.nodeRegistry[node] == nil { _ = change(.admit(node, address), .guest) }
+            if host.nodeRegistry[node] == nil { _ = change(.admit(node, address)) { _, _ in } }
         case .front(let request):
-            guard host.isKnown, services.cluster.fronts.beginAdmission(request, host.nodeRegistry),
-                !change(.admitFront(request, address), .front(request))
+            guard host.isKnown, services.cluster.fronts.beginAdmission(request, host.nodeRegistry)
             else { return }
-            services.cluster.fronts.endAdmission(request)
+            let end = { [unowned self] in services.cluster.fronts.endAdmission(request) }
+            if !change(.admitFront(request, address), then: { _, _ in end() }) { end() }
         }
     }
 
@@ -180,36 +171,29 @@ extension Worker {
     /// does the end of this node epoch also end the node's membership.
     package func proposeNodeLeft() {
         guard host.nodeRegistry[address.node]?.standing == .leaves else { return }
-        if !change(.left(address.node), .left) { services.retryLater(.nodeLeft) }
+        let retry = { [unowned self] in
+            services.retryLater { [unowned self] in proposeNodeLeft() }
+        }
+        let isProposed = change(.left(address.node)) { response, _ in
+            if response != .done { retry() }
+        }
+        if !isProposed { retry() }
     }
 
     // MARK: Registry changes
 
-    func change(_ command: NodeRegistryCommand, _ task: NodeRegistryTask) -> Bool {
-        services.propose(.system, NodeRegistryCommand.key, .nodeRegistry(task)) {
+    /// Returns false if the proposal was rejected; `handle` is then not called. The response is nil
+    /// if the `system` range has given none.
+    func change(
+        _ command: NodeRegistryCommand,
+        then handle: @escaping (NodeRegistryResponse?, CompletionStatus) -> Void
+    ) -> Bool {
+        services.propose(.system, NodeRegistryCommand.key) {
             command.encode(into: &$0)
-        }
-    }
-
-    func nodeRegistryResponded(
-        _ task: NodeRegistryTask, _ completion: Completion, _ result: RawSpan
-    ) {
-        let response: NodeRegistryResponse? =
-            completion.status == .done && result.byteCount == 1
-            ? NodeRegistryResponse(rawValue: result.unsafeLoad(fromByteOffset: 0, as: UInt8.self))
-            : nil
-        switch task {
-        case .own:
-            services.cluster.endRegistering()
-            // A successful change comes back as a registry update. If there was no response, retry.
-            if response == nil { registerOwnAddress() }
-        case .zoneOrRole: if response == nil { registerOwnZoneAndRole() }
-        case .name: services.cluster.isRegisteringName = false
-        case .guest: break
-        case .front(let request): services.cluster.fronts.endAdmission(request)
-        case .admin(let ticket):
-            admin.respond(ticket, AdminHandler.response(to: response, completion.status))
-        case .left: if response != .done { services.retryLater(.nodeLeft) }
+        } then: { completion, result in
+            let bytes = completion.status == .done ? result.array : []
+            let response = bytes.count == 1 ? NodeRegistryResponse(rawValue: bytes[0]) : nil
+            handle(response, completion.status)
         }
     }
 }

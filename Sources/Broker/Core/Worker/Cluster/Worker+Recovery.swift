@@ -19,8 +19,7 @@ extension Worker {
     func receiveRecovery(_ body: RawSpan, from sender: WorkerAddress) {
         switch sender.node == address.node ? try? RecoveryMessage(body) : nil {
         case .response(let number, let response):
-            guard let ticket = admin.recoveries.removeValue(forKey: number) else { return }
-            admin.respond(ticket, .recovery(response))
+            admin.recoveries.removeValue(forKey: number)?(.success(response))
         case .expel, .create: host.receive(.recovery, body, from: sender, now: now)
         case .inquiry:
             services.cluster.recordRecoveryInquiry(at: now)

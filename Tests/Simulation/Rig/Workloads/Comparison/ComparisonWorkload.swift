@@ -154,12 +154,12 @@ final class ComparisonWorkload: Workload {
         let (began, node, asked) = (
             elapsed, rig.id(of: healthy[0]), rig.workers(of: healthy[1]).lowerBound
         )
-        _ = world.admin.post(.nodeDrain(node, isDrained: true), to: asked)
+        world.admin.post(to: asked) { $0.drain(node, isDrained: true, $1) }
         world.wait(Self.drainTimeMax) {
             !world.workers(of: healthy[0]).contains(where: \.host.leadsForOthers)
         }
         experience.record(.drain, from: began, to: elapsed)
-        _ = world.admin.post(.nodeDrain(node, isDrained: false), to: asked)
+        world.admin.post(to: asked) { $0.drain(node, isDrained: false, $1) }
     }
 
     // MARK: Observing

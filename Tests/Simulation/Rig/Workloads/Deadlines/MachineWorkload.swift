@@ -124,10 +124,8 @@ final class MachineWorkload: Workload {
         publish(1, on: world.random.pick(world.members))
         let wanted = rig.wallTime.shifted(
             byMilliseconds: fault.nodes.count > 1 ? Int64(fault.amount) : 0)
-        guard
-            case .message(let message, _) = world.ask(
-                .retainedShow(tenant, topic: Array("meter".utf8)))
-        else {
+        let shown = world.call { $0.retained(tenant, topic: Array("meter".utf8), $1) }
+        guard let message = shown.value?.message else {
             return expect(false, "the retained message is missing")
         }
         let error = WallTime(milliseconds: message.publishedAt).lead(over: wanted)

@@ -66,8 +66,7 @@ final class NodeProbe {
         obstacles = rig.isServing(node) ? [] : ["not running"]
         toleratedFailures = .max
         for worker in rig.workers(of: node) where rig.isServing(node) {
-            let ticket = admin.post(.health, to: worker)
-            guard case .health(let health) = admin.respond(ticket, by: worker) else {
+            guard let health = admin.health(of: worker) else {
                 obstacles.append("no response")
                 continue
             }

@@ -188,7 +188,9 @@ final class WillClient {
             guard rig.isServing(worker / rig.options.workers) else { return }
             let publishesWill = random.chance(percent: 50)
             let name = AdminSessionName(tenant: tenant, clientID: Array(client.clientID.utf8))
-            let ticket = admin.post(.terminate(name, publishesWill: publishesWill), to: worker)
+            let ticket = admin.post(to: worker) {
+                $0.terminate(name, publishesWill: publishesWill, $1)
+            }
             request = (ticket, worker, now)
             end(.isEnded(publishesWill: publishesWill))
         default:

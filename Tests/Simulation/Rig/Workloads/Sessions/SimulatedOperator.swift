@@ -53,7 +53,8 @@ final class SimulatedOperator {
             if let payload = pendingRequest.payload, response == .published(.delivered) {
                 journal.recordAcknowledged(payload, at: step)
             }
-            if case .session(let session) = response { follow(session, step, &random) }
+            let value = admin.value(pendingRequest.ticket, by: pendingRequest.worker)
+            if let session = value as? AdminSession { follow(session, step, &random) }
         } else if !isQuiet, random.chance(percent: 2) {
             begin(step, actors, &random, &journal)
         }
@@ -71,6 +72,16 @@ final class SimulatedOperator {
         pendingRequest = PendingRequest(
             ticket: ticket, worker: asked, step: step, restartCount: rig.restartCount(of: asked),
             payload: payload)
+    }
+
+    private func call<Value>(
+        _ step: Int, _ random: inout SeededRandom, _ body: @escaping RigAdminClient.Call<Value>
+    ) {
+        let worker = random.below(rig.rigWorkers.count)
+        guard rig.isServing(worker / rig.options.workers) else { return }
+        pendingRequest = PendingRequest(
+            ticket: admin.post(to: worker, body), worker: worker, step: step,
+            restartCount: rig.restartCount(of: worker))
     }
 
     private func begin(
@@ -94,12 +105,12 @@ final class SimulatedOperator {
             post(
                 .publish(AdminPublish(tenant: tenant, message: message)), step, payload: payload,
                 &random)
-        case 3: post(.storedSessions(list), step, &random)
+        case 3: call(step, &random) { $0.storedSessions(list, $1) }
         case 4:
             post(.connectedSessions(list), step, at: random.below(rig.rigWorkers.count), &random)
-        case 5: post(.subscriptions(somebody, skip: 0), step, &random)
+        case 5: call(step, &random) { $0.subscriptions(somebody, skip: 0, $1) }
         case 6: post(.snapshot, step, &random)
-        default: post(.session(somebody), step, &random)
+        default: call(step, &random) { $0.session(somebody, $1) }
         }
     }
 
@@ -127,7 +138,7 @@ final class SimulatedOperator {
         let workers = rig.options.workers
         for node in 0..<rig.options.nodes {
             let stored = pages { list in
-                self.world.ask(.storedSessions(list), worker: node * workers)
+                self.world.call(worker: node * workers) { $0.storedSessions(list, $1) }.value
             }
             var connected: [AdminSession] = []
             for other in 0..<rig.options.nodes {
@@ -135,7 +146,7 @@ final class SimulatedOperator {
                     let worker = AdminWorkerCursor(list.cursor).map { Int($0.worker.rawValue) } ?? 0
                     return self.world.ask(
                         .connectedSessions(list), worker: other * workers + worker,
-                        at: other == node ? nil : node * workers)
+                        at: other == node ? nil : node * workers)?.sessionPage
                 }
             }
             compare(stored, clients.filter(\.isStored).map(\.client), "stored", node)
@@ -144,16 +155,10 @@ final class SimulatedOperator {
         }
     }
 
-    private func pages(_ ask: (AdminList) -> AdminResponse?) -> [AdminSession] {
+    private func pages(_ ask: (AdminList) -> AdminSessionPage?) -> [AdminSession] {
         var list = AdminList(tenant: tenant)
         list.limit = 7
-        var found: [AdminSession] = []
-        while case .sessionPage(let page) = ask(list) {
-            found += page.sessions
-            if page.cursor.isEmpty { break }
-            list.cursor = page.cursor
-        }
-        return found
+        return RigAdminClient.pages(of: list, ask)
     }
 
     private func compare(
