@@ -19,7 +19,7 @@ struct ConnectionLifetime {
     private let pair: WorkerPair
     private var front: WorkerPair.Side { pair.front }
     private var store: WorkerPair.Side { pair.store }
-    private var connected: Int { Int(front.worker.metrics.sessionsLive) }
+    private var connected: Int { Int(front.worker.metrics[.sessionsLive]) }
 
     init(count: Int, _ meter: TurnMeter) {
         self.count = count

@@ -52,7 +52,7 @@ struct DeferredAuthorizationTests {
             #expect(got == (0..<10).filter { ($0 % 3 == 0) == (topic == "slow/a") })
         }
         #expect(authoriser.asked.count { if case .publish = $0 { true } else { false } } == 10)
-        #expect(access.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics.publishesIn } == 10)
+        #expect(access.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics[.publishesIn] } == 10)
         #expect(all.flatMap(\.complaints) == [])
     }
 

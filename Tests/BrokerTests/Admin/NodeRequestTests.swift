@@ -612,7 +612,7 @@ struct NodeRequestTests {
         for bytes: [UInt8] in [[9, 9, 9], [1], [2] + Array(repeating: 0, count: 20)] {
             bytes.withUnsafeBytes { worker.receiveOutside($0) }
         }
-        #expect(worker.metrics.damagedFrames == 3)
+        #expect(worker.metrics[.damagedFrames] == 3)
         var unknown = NodeRequest.snapshot.envelope(ticket: 99, to: worker.address)
         unknown[unknown.count - 1] = 200
         unknown.withUnsafeBytes { worker.receiveOutside($0) }

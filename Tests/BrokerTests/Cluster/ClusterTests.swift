@@ -97,13 +97,13 @@ struct ClusterTests {
             _ = packet.withUnsafeMutableBytes { rigWorker.worker.receive(slot, $0) }
         }
         rigWorker.worker.beginTurn(now: rig.now, wallTime: rig.wallTime)
-        let stale = rigWorker.worker.metrics.publishesStale
+        let stale = rigWorker.worker.metrics[.publishesStale]
         try publish(from: publishers[0])
-        #expect(rigWorker.worker.metrics.publishesStale == stale)
+        #expect(rigWorker.worker.metrics[.publishesStale] == stale)
         // Simulate a process stall after the turn has begun.
         rigWorker.worker.recordRead(at: rig.now + .seconds(60))
         try publish(from: publishers[1])
-        #expect(rigWorker.worker.metrics.publishesStale == stale + 1)
+        #expect(rigWorker.worker.metrics[.publishesStale] == stale + 1)
         _ = rigWorker.worker.endTurn()
     }
 

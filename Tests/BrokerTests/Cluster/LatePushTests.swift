@@ -33,7 +33,7 @@ struct LatePushTests {
             client.connect(to: owner, cleanStart: false, expirySeconds: 60)
         }
 
-        var lostCount: UInt64 { rig.rigWorkers[owner].worker.metrics.deliveriesLost }
+        var lostCount: UInt64 { rig.rigWorkers[owner].worker.metrics[.deliveriesLost] }
 
         /// Sends a leader's resync request. Returns whether the connection was announced.
         func elect(_ leader: Int) -> Bool {

@@ -49,10 +49,10 @@ struct LeasedRouteCacheTests {
         /// Publishes, and returns whether a route query was needed.
         @discardableResult
         func publish(_ topic: String, _ payload: String = "") -> Bool {
-            let parked = rig.rigWorkers[publisherNode].worker.metrics.parked
+            let parked = rig.rigWorkers[publisherNode].worker.metrics[.parked]
             publisher.publish(topic, payload, qos: .atLeastOnce)
             settle { publisher.sending.isEmpty }
-            return rig.rigWorkers[publisherNode].worker.metrics.parked > parked
+            return rig.rigWorkers[publisherNode].worker.metrics[.parked] > parked
         }
 
         /// Publishes until the topic's plan comes from the cache.
@@ -97,9 +97,9 @@ struct LeasedRouteCacheTests {
         stage.rig.isolated = [stage.publisherNode]
         stage.subscribe("a")
         let worker = stage.rig.rigWorkers[stage.publisherNode].worker
-        let taken = worker.metrics.publishesIn
+        let taken = worker.metrics[.publishesIn]
         stage.publisher.publish("a", "after", qos: .atLeastOnce)
-        stage.settle { worker.metrics.publishesIn > taken }
+        stage.settle { worker.metrics[.publishesIn] > taken }
         stage.rig.isolated = []
         stage.settle { stage.subscriber.received.last?.payload == "after" }
     }

@@ -72,9 +72,9 @@ struct PartialReplicaTests {
             rig.isolated = [4]
             let asked = subscriber.subscribe([topic], retainHandling: .doNotSend)
             #expect(rig.settle(all) { subscriber.responses[asked] != nil })
-            let taken = rig.rigWorkers[4].worker.metrics.publishesIn
+            let taken = rig.rigWorkers[4].worker.metrics[.publishesIn]
             publisher.publish(topic, topic, qos: .atLeastOnce)
-            #expect(rig.settle(all) { rig.rigWorkers[4].worker.metrics.publishesIn > taken })
+            #expect(rig.settle(all) { rig.rigWorkers[4].worker.metrics[.publishesIn] > taken })
             rig.isolated = []
             #expect(rig.settle(all) { subscriber.received.last?.payload == topic })
         }

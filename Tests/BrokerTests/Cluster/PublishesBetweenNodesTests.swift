@@ -38,7 +38,7 @@ struct PublishesBetweenNodesTests {
         "a batch arrives once and in order, in fewer frames than messages", arguments: QoS.allCases)
     func together(qos: QoS) {
         begin(qos)
-        let before = rig.rigWorkers[1].worker.metrics.deliveriesReceived
+        let before = rig.rigWorkers[1].worker.metrics[.deliveriesReceived]
         publisher.sendRaw(PublishBatchTests.publishes(.v311, "a/b", qos, 1..<60))
         #expect(rig.settle([publisher, receiver]) { receiver.received.count >= 60 })
         _ = rig.settle([publisher, receiver], 50) { false }
@@ -46,7 +46,7 @@ struct PublishesBetweenNodesTests {
         #expect(receiver.received.allSatisfy { $0.qos == qos })
         #expect(receiver.complaints == [])
         #expect(publisher.codes.count == (qos == .atMostOnce ? 0 : 60))
-        #expect(rig.rigWorkers[1].worker.metrics.deliveriesReceived - before < 30)
+        #expect(rig.rigWorkers[1].worker.metrics[.deliveriesReceived] - before < 30)
     }
 
     @Test(
@@ -82,7 +82,7 @@ struct PublishesBetweenNodesTests {
             })
         let whole = try #require(frames.max { $0.count < $1.count })
         let worker = rig.rigWorkers[1].worker
-        let before = worker.metrics.damagedFrames
+        let before = worker.metrics[.damagedFrames]
         var random = SeededRandom(seed: 34)
         for _ in 0..<3_000 {
             var frame = whole
@@ -98,7 +98,7 @@ struct PublishesBetweenNodesTests {
             }
             _ = rig.reply(of: 1, to: frame, from: 0)
         }
-        #expect(worker.metrics.damagedFrames - before > 300)
+        #expect(worker.metrics[.damagedFrames] - before > 300)
     }
 
     private func deliveries(in mail: [UInt8]) -> [[UInt8]] {

@@ -156,7 +156,7 @@ struct RangeOutageTests {
         }
         publisher.publish("c", "2", qos: .exactlyOnce)
         stage.settle([publisher]) {
-            workers[1 - home].metrics.groupPushes == 3 && publisher.sending.isEmpty
+            workers[1 - home].metrics[.groupPushes] == 3 && publisher.sending.isEmpty
         }
         stage.rig.isolated = [home]
         leaver.sendDeferred()

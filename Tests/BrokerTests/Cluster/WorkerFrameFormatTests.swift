@@ -71,7 +71,7 @@ struct WorkerFrameFormatTests {
         }
         #expect(missing.isEmpty, "seen: \(seen)", sourceLocation: location)
         rig.pass(2)
-        #expect(rig.rig.rigWorkers.allSatisfy { $0.worker.metrics.damagedFrames == 0 })
+        #expect(rig.rig.rigWorkers.allSatisfy { $0.worker.metrics[.damagedFrames] == 0 })
         return last
     }
 

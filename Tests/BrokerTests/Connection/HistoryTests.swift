@@ -45,7 +45,7 @@ struct HistoryTests {
         let stage = try stage()
         let watchers = [stage.client("clean", to: 1), stage.client("stored", to: 2, expiry: 60)]
         for watcher in watchers { _ = stage.subscribe(watcher, "status") }
-        let read = { stage.rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics.publishesIn) } }
+        let read = { stage.rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics[.publishesIn]) } }
         for round in 1...8 {
             let device = device(stage, to: round % 3, qos: qos, retain: retain)
             stage.settle(watchers) { read() == round }

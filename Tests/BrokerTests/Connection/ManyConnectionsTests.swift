@@ -22,11 +22,11 @@ struct ManyConnectionsTests {
         let devices = storm(8 * WorkerLimits.connectingMax, stage.rig, expiry: 60)
         stage.pass([], turns: 3)
         _ = stage.client("quiet", user: "quiet/u")
-        #expect(worker.metrics.sessionsLive < devices.count / 2)
+        #expect(worker.metrics[.sessionsLive] < devices.count / 2)
         var most = 0
         stage.settle([]) {
             most = max(most, worker.load.operations)
-            return worker.metrics.storedLive == devices.count
+            return worker.metrics[.storedSessionsAttached] == devices.count
         }
         #expect(most == WorkerLimits.connectingMax)
     }
@@ -36,7 +36,7 @@ struct ManyConnectionsTests {
         let stage = try RigStage(workers: 1) { $0.hostFaultPercent = 100 }
         let devices = storm(WorkerLimits.connectingMax + 10, stage.rig)
         stage.pass([], turns: 1)
-        stage.settle([]) { stage.rig.rigWorkers[0].worker.metrics.packetsIn == devices.count }
+        stage.settle([]) { stage.rig.rigWorkers[0].worker.metrics[.packetsIn] == devices.count }
         stage.rig.skip(.seconds(WorkerLimits.connectTimeoutSeconds * 3 / 4))
         stage.settle(devices) { devices.allSatisfy { $0.connack != nil } }
         #expect(devices.count { $0.connack?.reasonCode == .serverBusy } == 10)
@@ -55,7 +55,7 @@ struct ManyConnectionsTests {
         #expect(worker.load.operations < 2 * WorkerLimits.connectingMax)
         #expect(worker.acceptPause > .zero)
         rig.setHostFaults(percent: 0)
-        #expect(rig.run(10_000) { worker.metrics.sessionsLive == count })
+        #expect(rig.run(10_000) { worker.metrics[.sessionsLive] == count })
         #expect(worker.acceptPause == .zero)
     }
 
@@ -64,7 +64,7 @@ struct ManyConnectionsTests {
         let stage = try RigStage(workers: 2)
         let (rig, worker) = (stage.rig, stage.rig.rigWorkers[0].worker)
         let count = storm(WorkerLimits.announcedPerTurn + 10, rig).count
-        stage.settle([]) { worker.metrics.sessionsLive == count }
+        stage.settle([]) { worker.metrics[.sessionsLive] == count }
         let request = SendBuffer()
         request.send(.ownerResyncRequest, to: worker.address) {
             OwnerResyncRequest(
@@ -81,8 +81,8 @@ struct ManyConnectionsTests {
         #expect(Rig.count(.ownerAnnounce, in: Array(turns.joined())) == count)
 
         rig.skip(.seconds(100))
-        stage.settle([]) { worker.metrics.sessionsLive < count }
-        #expect(worker.metrics.sessionsLive >= count - WorkerLimits.timersPerTurn)
-        stage.settle([]) { worker.metrics.sessionsLive == 0 }
+        stage.settle([]) { worker.metrics[.sessionsLive] < count }
+        #expect(worker.metrics[.sessionsLive] >= count - WorkerLimits.timersPerTurn)
+        stage.settle([]) { worker.metrics[.sessionsLive] == 0 }
     }
 }

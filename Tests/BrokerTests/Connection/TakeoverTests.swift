@@ -152,7 +152,7 @@ struct TakeoverTests {
             worker.mail($0, from: worker.address)
         }
         stage.pass([client], turns: 100)
-        #expect(worker.metrics.damagedFrames == 0)
+        #expect(worker.metrics[.damagedFrames] == 0)
         let publisher = stage.client("publisher", to: 1)
         publisher.publish("a/b", "x", qos: .atLeastOnce)
         stage.settle([client, publisher]) { !client.received.isEmpty }

@@ -20,15 +20,15 @@ struct TurnBudgetTests {
             #expect(rig.publish(client, client === publisher ? "a" : "b", "first") != "no answer")
         }
         let worker = rig.rig.rigWorkers[0].worker
-        var before = worker.metrics.publishesOut
+        var before = worker.metrics[.publishesOut]
         for number in 0..<60 { publisher.publish("a", "\(number)") }
         neighbour.publish("b", "between", qos: .atLeastOnce)
         var most: UInt64 = 0
         var heardAfter: UInt64?
         let start = before
         rig.settle {
-            most = max(most, worker.metrics.publishesOut - before)
-            before = worker.metrics.publishesOut
+            most = max(most, worker.metrics[.publishesOut] - before)
+            before = worker.metrics[.publishesOut]
             if heardAfter == nil, neighbour.sending.isEmpty { heardAfter = before - start }
             return readers.allSatisfy { $0.received.count == 61 }
         }
@@ -54,13 +54,13 @@ struct TurnBudgetTests {
         let publisher = rig.connect("publisher")
         #expect(rig.publish(publisher, "a", "first") == "0x0")
         let worker = rig.rig.rigWorkers[0].worker
-        var before = worker.metrics.publishesIn
+        var before = worker.metrics[.publishesIn]
         let end = before + 60
         for number in 0..<60 { publisher.publish("a", "\(number)", qos: qos) }
         var most: UInt64 = 0
         let isRead = rig.settle {
-            most = max(most, worker.metrics.publishesIn - before)
-            before = worker.metrics.publishesIn
+            most = max(most, worker.metrics[.publishesIn] - before)
+            before = worker.metrics[.publishesIn]
             return before == end
         }
         #expect(isRead)

@@ -296,10 +296,10 @@ struct FanOutSliceTests {
         let publisher = rig.connect("publisher")
         // The first publish caches the topic's routes.
         #expect(rig.publish(publisher, "a", "first") == "0x0")
-        let before = rig.rig.rigWorkers[0].worker.metrics.publishesIn
+        let before = rig.rig.rigWorkers[0].worker.metrics[.publishesIn]
         for number in 0..<150 { publisher.publish("a", "\(number)") }
         rig.pass(4)
-        let taken = Int(rig.rig.rigWorkers[0].worker.metrics.publishesIn - before)
+        let taken = Int(rig.rig.rigWorkers[0].worker.metrics[.publishesIn] - before)
         #expect(taken <= WorkerLimits.fanOutAheadMax)
         #expect(
             rig.settle {

@@ -138,6 +138,6 @@ struct MemoryAccountTests {
             node.pass(2)
         }
         #expect(healthy.delivery()?.payload.count == 600_000)
-        #expect(node.rig.rigWorkers[0].worker.metrics.clientsShed == 0)
+        #expect(node.rig.rigWorkers[0].worker.metrics[.clientsShed] == 0)
     }
 }

@@ -58,7 +58,7 @@ struct OverloadTests {
         #expect(rig.take(sleeper).suffix(3) == [0xE0, 1, 0x89])
         #expect(!rig.isOpen(sleeper))
         #expect(rig.isOpen(reader) && rig.isOpen(publisher))
-        #expect(rig.rigWorkers[0].worker.metrics.clientsShed == 1)
+        #expect(rig.rigWorkers[0].worker.metrics[.clientsShed] == 1)
     }
 
     @Test("under memory pressure, drops are counted and publishers are read ten times a second")
@@ -295,7 +295,7 @@ struct OverloadTests {
         #expect(consumed == packets.count / total * WorkerLimits.retainingMax)
         _ = rigWorker.worker.endTurn()
         publisher.send(Array(packets[consumed...]))
-        let areRetained = node.rig.run { rigWorker.worker.metrics.retainedSet == UInt64(total) }
+        let areRetained = node.rig.run { rigWorker.worker.metrics[.retainedSet] == UInt64(total) }
         #expect(areRetained)
         publisher.send([0xC0, 0])
         publisher.expectResponses(.pingresp)

@@ -51,7 +51,7 @@ struct MixedTopicBatchTests {
         }
         for receiver in receivers { _ = stage.subscribe(receiver, "plant/+/heat") }
         warm(stage, Self.devices, publisher, receivers)
-        let frames = stage.rig.rigWorkers[1].worker.metrics.deliveriesReceived
+        let frames = stage.rig.rigWorkers[1].worker.metrics[.deliveriesReceived]
         publisher.sendRaw(Self.read(Self.devices, version, qos))
         stage.pass([publisher] + receivers, turns: 100)
         for receiver in receivers {
@@ -60,7 +60,7 @@ struct MixedTopicBatchTests {
         }
         #expect(publisher.codes.count == (qos == .atMostOnce ? 0 : 12))
         // One frame for the first packet and one for the batch.
-        #expect(stage.rig.rigWorkers[1].worker.metrics.deliveriesReceived - frames == 2)
+        #expect(stage.rig.rigWorkers[1].worker.metrics[.deliveriesReceived] - frames == 2)
     }
 
     @Test("a topic with other receivers ends the batch", arguments: [1, 3])

@@ -174,11 +174,11 @@ struct PublishBatchTests {
                 + Self.publishes(version, "a/b", .atMostOnce, 42..<60))
         #expect(rig.settle(all) { receivers.allSatisfy { $0.received.count == 58 } })
         let after = rig.rigWorkers[0].worker.metrics
-        #expect(after.packetsIn - before.packetsIn == 59)
-        #expect(after.publishesIn - before.publishesIn == 59)
-        #expect(after.publishesOut - before.publishesOut == 57 * 3)
+        #expect(after[.packetsIn] - before[.packetsIn] == 59)
+        #expect(after[.publishesIn] - before[.publishesIn] == 59)
+        #expect(after[.publishesOut] - before[.publishesOut] == 57 * 3)
         let size = Self.publishes(version, "a/b", .atMostOnce, 10..<11).count
-        #expect(after.bytesOut - before.bytesOut == UInt64((57 * size - 9) * 3))
+        #expect(after[.publishBytesOut] - before[.publishBytesOut] == UInt64((57 * size - 9) * 3))
         for receiver in receivers {
             #expect(receiver.received.map(\.payload) == numbers(0..<40) + numbers(42..<60))
             #expect(receiver.complaints == [])
@@ -208,13 +208,13 @@ struct PublishBatchTests {
         rest(rig, all)
         #expect(publisher.codes.count == 60)
         let after = worker.metrics
-        #expect(after.publishesIn - before.publishesIn == 59)
-        #expect(after.publishesOut - before.publishesOut == 59 * 3)
+        #expect(after[.publishesIn] - before[.publishesIn] == 59)
+        #expect(after[.publishesOut] - before[.publishesOut] == 59 * 3)
         // One acknowledgement to the publisher per message and, for QoS 2, one PUBREL to each
         // receiver.
         let isTwice = qos == .exactlyOnce
-        #expect(after.packetsOut - before.packetsOut == (isTwice ? 59 * 4 : 59))
-        #expect(after.packetsIn - before.packetsIn == (isTwice ? 59 * 7 : 59 * 4))
+        #expect(after[.packetsOut] - before[.packetsOut] == (isTwice ? 59 * 4 : 59))
+        #expect(after[.packetsIn] - before[.packetsIn] == (isTwice ? 59 * 7 : 59 * 4))
         let events = worker.eventTotals
         func counted(_ kind: EventKind) -> UInt64 {
             events.value(kind, of: .standard) - eventsBefore.value(kind, of: .standard)
@@ -278,7 +278,7 @@ struct PublishBatchTests {
         #expect(rig.settle(all) { zip(receivers, asked).allSatisfy { $0.responses[$1] != nil } })
         publisher.sendRaw(Self.publishes(version, "a/b", qos, 0..<1))
         #expect(rig.settle(all) { receivers.allSatisfy { $0.received.count == 1 } })
-        let sent = rig.rigWorkers[0].worker.metrics.deliveriesSent
+        let sent = rig.rigWorkers[0].worker.metrics[.deliveriesSent]
         publisher.sendRaw(
             Self.publishes(version, "a/b", qos, 1..<30)
                 + Self.publishes(version, "a/c", qos, 30..<32)
@@ -290,7 +290,7 @@ struct PublishBatchTests {
             #expect(receiver.received.allSatisfy { $0.qos == qos })
             #expect(receiver.complaints == [])
         }
-        #expect(rig.rigWorkers[0].worker.metrics.deliveriesSent - sent == 47 * 2)
+        #expect(rig.rigWorkers[0].worker.metrics[.deliveriesSent] - sent == 47 * 2)
         if qos != .atMostOnce { #expect(publisher.codes.count == 50) }
     }
 

@@ -27,11 +27,11 @@ struct RoutePatchTests {
         }
         #expect(mail == 0)
 
-        let parked = workers[other].metrics.parked
+        let parked = workers[other].metrics[.parked]
         publisher.publish("a/b", "after", qos: .atLeastOnce)
         stage.settle([publisher, subscriber]) { publisher.sending.isEmpty }
         stage.pass([subscriber])
         #expect(subscriber.received.map(\.payload) == ["after"])
-        #expect(workers[other].metrics.parked == parked, "the cached plan was patched")
+        #expect(workers[other].metrics[.parked] == parked, "the cached plan was patched")
     }
 }

@@ -72,7 +72,7 @@ struct DeniedMemberTests {
         let sent = publish(.atLeastOnce)
         stage.pass([only], turns: 200)
         func pushes() -> UInt64 {
-            stage.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics.groupPushes }
+            stage.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics[.groupPushes] }
         }
         let before = pushes()
         stage.rig.skip(WorkerLimits.groupCreditInterval)

@@ -91,10 +91,10 @@ struct GroupOrderTests {
         publisher.publish(0..<30)
         #expect(rig.settle { member.received.count == 30 })
         rig.pass(500)
-        let leased = rig.rig.rigWorkers[0].worker.metrics.groupPushes
+        let leased = rig.rig.rigWorkers[0].worker.metrics[.groupPushes]
         #expect(leased > 0)
         #expect(rig.publish(publisher, "q") == "0x0")
         #expect(rig.settle { member.received.count == 31 })
-        #expect(rig.rig.rigWorkers[0].worker.metrics.groupPushes == leased)
+        #expect(rig.rig.rigWorkers[0].worker.metrics[.groupPushes] == leased)
     }
 }

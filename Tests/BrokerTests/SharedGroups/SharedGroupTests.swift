@@ -172,7 +172,7 @@ struct SharedGroupTests {
         #expect(rig.settle(all) { publisher.isConnected })
         publisher.publish("jobs/a", "once", qos: .exactlyOnce)
         #expect(rig.settle(all) { publisher.sending.isEmpty && member.received.count == 1 })
-        #expect(rig.rigWorkers.contains { $0.worker.metrics.groupPushes > 0 })
+        #expect(rig.rigWorkers.contains { $0.worker.metrics[.groupPushes] > 0 })
     }
 
     /// Encodes the PUBLISH packets of one read, with packet IDs starting at 1.

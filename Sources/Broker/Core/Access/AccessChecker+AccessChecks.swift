@@ -18,7 +18,7 @@ extension AccessChecker {
             topic: String(decoding: topic, as: UTF8.self), qos: packet.qos.rawValue,
             retain: packet.retain)
         guard let verdict = authorize([action], session)?.first else {
-            services.metrics.publishesIn &-= 1
+            services.metrics[.publishesIn] &-= 1
             return .awaitsAuthorization
         }
         switch settled(verdict, session) {

@@ -274,8 +274,8 @@ extension Deliverer {
 
     @inline(__always)
     private func recordOutput(_ session: SessionHandle, _ count: Int) {
-        services.metrics.publishesOut &+= 1
-        services.metrics.bytesOut &+= UInt64(count)
+        services.metrics[.publishesOut] &+= 1
+        services.metrics[.publishBytesOut] &+= UInt64(count)
         if session.pointee.flags.contains(.metersOutput) { services.meterOutput(count, session) }
         checkOutput(session)
     }
@@ -338,7 +338,7 @@ extension Deliverer {
             QueuedMessage(
                 record: record, qos: options.qos, retain: options.retain,
                 subscriptionIDs: options.subscriptionIDs.copied()))
-        services.metrics.queued &+= 1
+        services.metrics[.queued] &+= 1
         if !session.pointee.flags.contains(.reportedNearlyFull), !options.isReplay,
             queue.hasBecomeNearlyFull(session, by: record.count)
         {

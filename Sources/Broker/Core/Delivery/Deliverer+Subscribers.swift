@@ -58,8 +58,8 @@ extension Deliverer {
             copiedBytes &+= frame.count
             checkOutput(session)
         }
-        services.metrics.publishesOut &+= UInt64(copied)
-        services.metrics.bytesOut &+= UInt64(copiedBytes)
+        services.metrics[.publishesOut] &+= UInt64(copied)
+        services.metrics[.publishBytesOut] &+= UInt64(copiedBytes)
         services.metrics.latency.recordDeliveries(
             copied, publishedAt: message.publishedAt, now: services.messageTime)
         services.events.count(.qos0Pushed, message.tenant, by: copied)

@@ -437,7 +437,7 @@ extension GroupHandler {
                 QueuedMessage(
                     record: flight.record, qos: delivery.qos, retain: delivery.retain,
                     subscriptionIDs: delivery.subscriptionIDs, flight: share.addWaiting(flight)))
-            services.metrics.queued &+= 1
+            services.metrics[.queued] &+= 1
             return
         }
         sendShared(&message, delivery, flight, share, session)

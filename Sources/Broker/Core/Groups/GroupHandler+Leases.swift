@@ -22,7 +22,7 @@ extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     func receiveGroupPush(_ body: RawSpan) {
         guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         let member = SessionRef(token: push.connectionToken)
@@ -43,9 +43,10 @@ extension GroupHandler {
                 return services.disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }
-            services.metrics.groupPushes &+= UInt64(push.entries.count)
+            services.metrics[.groupPushes] &+= UInt64(push.entries.count)
             guard membership.leader.acceptsPush(in: push.term) else {
-                services.metrics.deliveriesLost &+= UInt64(push.entries.count { $0.sequence == 0 })
+                services.metrics[.deliveriesLost] &+= UInt64(
+                    push.entries.count { $0.sequence == 0 })
                 return
             }
             for entry in push.entries

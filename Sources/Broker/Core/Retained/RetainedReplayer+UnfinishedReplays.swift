@@ -80,7 +80,7 @@ extension RetainedReplayer {
             guard
                 let task = try? ReplayTask(replay, session: session.ref, now: services.messageTime)
             else {
-                services.metrics.damagedFrames &+= 1
+                services.metrics[.damagedFrames] &+= 1
                 continue
             }
             services.replays.start(task, session)

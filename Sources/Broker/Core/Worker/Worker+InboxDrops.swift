@@ -12,7 +12,7 @@ extension Worker {
             let name = dropped.session.tenant.withRawSpan({ TenantName(bytes: $0) }),
             let tenant = services.tenants.register(name)
         else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         // The reader of a sink's queue is no client, so only its dropped messages are reported.

@@ -42,9 +42,10 @@ extension Worker {
         services.sessions.checkInvariants(&findings)
         let live = services.sessions.all.filter { $0.pointee.phase == .live }
         findings.expectCount(
-            Int(truncatingIfNeeded: services.metrics.sessionsLive), is: live.count, "live sessions")
+            Int(truncatingIfNeeded: services.metrics[.sessionsLive]), is: live.count,
+            "live sessions")
         findings.expectCount(
-            Int(truncatingIfNeeded: services.metrics.storedLive),
+            Int(truncatingIfNeeded: services.metrics[.storedSessionsAttached]),
             is: live.count { $0.pointee.windows.isStored }, "live persistent sessions")
         findings.expect(services.input.reading == nil, "A connection is being read between turns.")
     }

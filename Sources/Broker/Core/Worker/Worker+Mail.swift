@@ -21,10 +21,10 @@ extension Worker {
             switch isFenced ? FencedMail(kind, body) : .handled {
             case .handled: handle(kind, body, from: sender)
             case .ignored: break
-            case .lost: services.metrics.deliveriesLost &+= 1
+            case .lost: services.metrics[.deliveriesLost] &+= 1
             }
         }
-        if !isWhole { services.metrics.damagedFrames &+= 1 }
+        if !isWhole { services.metrics[.damagedFrames] &+= 1 }
         if router.isLeaseReviewDue { router.reviewRouteLeases() }
         drainCompletions()
     }
@@ -110,7 +110,7 @@ extension Worker {
     func receiveOutboxOutcome(_ body: RawSpan) {
         guard let (token, outcome) = body.withUnsafeBytes({ OutboxOutcome.decode(message: $0) })
         else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         // The response to the outbox put may have arrived in the same mail, so process it first.
@@ -129,7 +129,7 @@ extension Worker {
 
     func receiveLeaderCommand(_ body: RawSpan) {
         guard let message = body.withUnsafeBytes({ LeaderCommandMessage.decode($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         if let request = ForgetSourcesCommand(requestIn: message) {

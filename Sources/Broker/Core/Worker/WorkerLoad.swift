@@ -28,7 +28,7 @@ extension Worker {
         load.operations = services.operations.count
         load.queries = router.openQueryCount
         load.parkedBytes = router.parkedBytes
-        load.subscriptions = Int(services.metrics.subscriptions)
+        load.subscriptions = Int(services.metrics[.subscriptions])
         return load
     }
 }

@@ -84,7 +84,7 @@ extension ConnectionHandler {
         }
         services.output.settle(session)
         services.output.tracer?.forget(session)
-        services.metrics.connectionsClosed &+= 1
+        services.metrics[.connectionsClosed] &+= 1
         services.sessions.remove(index)
     }
 
@@ -144,8 +144,8 @@ extension ConnectionHandler {
     /// The phase changes last, because the steps must know whether the client had its CONNACK.
     private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
-            services.metrics.sessionsLive &-= 1
-            if session.pointee.windows.isStored { services.metrics.storedLive &-= 1 }
+            services.metrics[.sessionsLive] &-= 1
+            if session.pointee.windows.isStored { services.metrics[.storedSessionsAttached] &-= 1 }
             // A queued message can go back to its group only while the session is a member.
             groupHandler.recordSessionEnd(session)
         }

@@ -11,7 +11,7 @@ extension ConnectionHandler {
     /// administrator has terminated the session.
     func receiveEvict(_ bytes: RawSpan, from leader: WorkerAddress) {
         guard let message = bytes.withUnsafeBytes({ OwnerEvictMessage.decode($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         if message.reason == .slowConsumer || message.reason == .queueFull

@@ -19,7 +19,7 @@ extension ConnectionHandler {
         services.coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
-        services.metrics.connectionsAccepted &+= 1
+        services.metrics[.connectionsAccepted] &+= 1
         if isTooFast { session.pointee.flags.insert(.tooFast) }
         armConnectTimer(
             session,

@@ -337,10 +337,10 @@ extension ConnectionHandler {
         if packet.version == .v5 {
             connack.properties = packet.connackProperties(cold, &tenant.pointee.settings, session)
         }
-        services.metrics.sessionsLive &+= 1
+        services.metrics[.sessionsLive] &+= 1
         services.metrics.latency.recordConnect(
             nanoseconds: cold.handshake.nanosecondsSinceRead(at: services.now))
-        if session.pointee.windows.isStored { services.metrics.storedLive &+= 1 }
+        if session.pointee.windows.isStored { services.metrics[.storedSessionsAttached] &+= 1 }
         if !sessionPresent { services.recordSessionStart(session) }
         let limit = Int(session.pointee.packetSizeMax)
         guard services.send(session, { connack.encode(packet.version, limit: limit, into: &$0) })

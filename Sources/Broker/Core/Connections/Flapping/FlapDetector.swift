@@ -56,7 +56,7 @@ final class FlapDetector {
 
     func receiveFlapReport(_ body: RawSpan) {
         guard let report = try? FlapReport(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         let settings = services.tenants.settings(for: report.tenant)

@@ -62,7 +62,7 @@ extension ConnectionHandler {
         case .releaseUnknown:
             services.sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
-        case .ignore: services.metrics.strayAcknowledgements &+= 1
+        case .ignore: services.metrics[.strayAcknowledgements] &+= 1
         case .wrongKind:
             services.disconnect(
                 session, .protocolError,

@@ -37,7 +37,7 @@ extension ConnectionHandler {
             let packets = run(of: type, UnsafeRawBufferPointer(rebasing: buffer[start...]))
             return packets.isEmpty ? 0 : take(type, packets, session)
         }
-        services.metrics.packetsIn &+= UInt64(count)
+        services.metrics[.packetsIn] &+= UInt64(count)
         return count == 0 ? nil : start &+ count &* AckEncoding.plainSize
     }
 

@@ -15,20 +15,20 @@ extension ConnectionHandler {
         services.input.beginReading(index)
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
-        let publishesBefore = services.metrics.publishesIn
+        let publishesBefore = services.metrics[.publishesIn]
         let directBefore = services.metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
         services.input.wakeUps.recordRead(from: index)
-        if services.metrics.publishesIn != publishesBefore, services.input.wakeUps.isAutomatic {
+        if services.metrics[.publishesIn] != publishesBefore, services.input.wakeUps.isAutomatic {
             services.input.wakeUps.recordPublishes(
-                Int(truncatingIfNeeded: services.metrics.publishesIn &- publishesBefore),
+                Int(truncatingIfNeeded: services.metrics[.publishesIn] &- publishesBefore),
                 from: index,
                 isDirect: services.metrics.directDeliveries != directBefore, at: services.now)
         }
         if isTraced { services.output.tracer?.consumed(consumed, session) }
         services.input.endReading()
         services.sessions.countInput(
-            consumed, messages: services.metrics.publishesIn &- publishesBefore, session)
+            consumed, messages: services.metrics[.publishesIn] &- publishesBefore, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }
@@ -77,7 +77,7 @@ extension ConnectionHandler {
                     continue
                 }
                 offset &+= header.totalSize
-                services.metrics.packetsIn &+= 1
+                services.metrics[.packetsIn] &+= 1
                 handle(header, span, session)
                 if session.pointee.flags.contains(.metersInput) {
                     services.meterInput(header.totalSize, session)
@@ -100,7 +100,7 @@ extension ConnectionHandler {
         }
         if session.pointee.pause.isFor(.repeatsPacket), session.pointee.phase != .closing {
             // Leave the last packet unconsumed. It is handled again after the pause.
-            services.metrics.packetsIn &-= 1
+            services.metrics[.packetsIn] &-= 1
             return last
         }
         // A closing connection consumes all remaining input without parsing it.
@@ -255,7 +255,7 @@ extension ConnectionHandler {
     /// version, the response is a CONNACK while connecting, a DISCONNECT (5.0) once connected, or
     /// nothing.
     func refuse(_ packet: InvalidPacket, _ session: SessionHandle) {
-        services.metrics.badPackets &+= 1
+        services.metrics[.badPackets] &+= 1
         let fault = packet.fault
         let cause = packet.cause(sizeOption: packetSizeOption(session))
         let statement = "\(fault.what) \(fault.statement(in: session.pointee.windows.version))"

@@ -66,7 +66,7 @@ extension Deliverer {
     func receivePush(_ bytes: RawSpan, from sender: WorkerAddress) {
         let message = bytes.withUnsafeBytes { PushedEntries($0) }
         guard let message else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         receive(message, nil, from: sender)
@@ -76,7 +76,7 @@ extension Deliverer {
     /// send it immediately share one copy of its record.
     func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
         guard let (record, messages) = bytes.withUnsafeBytes({ PushedEntries.shared($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         // Smaller records are copied into the output instead of being shared.
@@ -117,7 +117,7 @@ extension Deliverer {
             let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in
                 if entry.sequence == 0, !isInOrder {
-                    services.metrics.deliveriesLost &+= 1
+                    services.metrics[.deliveriesLost] &+= 1
                     return true
                 }
                 guard stored.take(entry) else { return true }

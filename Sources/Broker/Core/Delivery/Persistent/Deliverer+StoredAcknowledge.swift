@@ -193,7 +193,7 @@ extension Deliverer {
         _ session: SessionHandle
     ) {
         guard result?.statuses.first == .ok else {
-            services.metrics.outcomesUnknown &+= 1
+            services.metrics[.outcomesUnknown] &+= 1
             services.disconnect(
                 session, .serverBusy,
                 .disconnect(.inboxTransientError(reason: "acknowledgement")))

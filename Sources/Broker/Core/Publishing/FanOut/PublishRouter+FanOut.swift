@@ -13,7 +13,7 @@ extension PublishRouter {
         services.recordDisted(&message, plan)
         guard !plan.isEmpty else {
             if !ReservedTopics.isBrokerStatistic(message.topicName) {
-                services.metrics.unmatched &+= 1
+                services.metrics[.unmatched] &+= 1
             }
             if case .none = origin { return }
             finish(origin, .noMatchingSubscribers)
@@ -220,7 +220,7 @@ extension PublishRouter {
         _ progress: inout FanOutProgress, returning message: GroupReturn? = nil,
         _ write: (inout ByteWriter) -> Void
     ) {
-        services.metrics.deliveriesSent &+= UInt64(count)
+        services.metrics[.deliveriesSent] &+= UInt64(count)
         let block = sendBuffer.block(to: address)
         let start = block.bytes.count
         block.bytes.append(bigEndian: UInt32(0))
@@ -278,7 +278,7 @@ extension PublishRouter {
             let flags = DeliveryFlags(rawValue: try reader.readUInt8(body))
             let count = Int(try reader.readUInt16(body))
             let tokens = try reader.take(count * 8)
-            services.metrics.deliveriesReceived &+= 1
+            services.metrics[.deliveriesReceived] &+= 1
             if flags.contains(.groupMember), count == 1 {
                 let token = body.unsafeLoadUnaligned(
                     fromByteOffset: Int(tokens.offset), as: UInt64.self)
@@ -307,7 +307,7 @@ extension PublishRouter {
                 }
             }
         } catch {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
         }
     }
 
@@ -327,7 +327,7 @@ extension PublishRouter {
                 let batch = isOwn ? EncodedPublishBatch(rest) : EncodedPublishBatch(foreign: rest),
                 !tokens.isEmpty
             else {
-                services.metrics.damagedFrames &+= 1
+                services.metrics[.damagedFrames] &+= 1
                 return
             }
             return receiveBatch(batch, tokens, isAwaited: isAwaited, from: sender)
@@ -376,7 +376,7 @@ extension PublishRouter {
     func receiveDeliveryDone(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         guard let count = try? reader.readUInt32(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         for _ in 0..<count {
@@ -435,7 +435,7 @@ extension PublishRouter {
     /// to their groups.
     func forgetDeliveries(of node: NodeID) {
         let lost = awaited.removeAll(from: node) + deferred.removeAll(to: node)
-        services.metrics.deliveriesLost &+= UInt64(
+        services.metrics[.deliveriesLost] &+= UInt64(
             lost.count { $0.tracker != departures.roundTracker })
         for block in sendBuffer.blocks where block.address.node == node {
             block.hasDeliveries = false

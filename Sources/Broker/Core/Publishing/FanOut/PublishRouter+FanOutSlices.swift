@@ -275,7 +275,7 @@ extension PublishRouter {
     func receiveDeliveryDeferred(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         guard let number = try? reader.readUInt32(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         let message = awaited.firstReturn(from: sender)
@@ -290,7 +290,7 @@ extension PublishRouter {
     func receiveDeliveryFinished(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         guard let number = try? reader.readUInt32(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         if let delivery = deferred.remove(at: sender, number) { fanOutLegDone(delivery.tracker) }

@@ -168,7 +168,7 @@ extension PublishRouter {
     }
 
     func insertFailed(_ task: InsertTask, _ outcome: PublishOutcome) {
-        services.metrics.insertsRefused &+= 1
+        services.metrics[.insertsRefused] &+= 1
         reportUndelivered(task, outcome)
         guard let tracker = task.tracker else { return }
         // The connection must stop publishing now, and not only when the other legs have ended.
@@ -241,7 +241,7 @@ extension PublishRouter {
                 } else {
                     // The session's own intents will remove this route; that just has not happened
                     // yet.
-                    services.metrics.staleRoutes &+= 1
+                    services.metrics[.staleRoutes] &+= 1
                 }
             case .qos0NotQueued: isTaken = true
             case .denied, .filtered: countDenied(task, index, isRoutine: result[index] == .filtered)

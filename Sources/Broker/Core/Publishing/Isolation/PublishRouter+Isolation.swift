@@ -218,7 +218,7 @@ extension PublishRouter {
 
     func receiveIsolation(_ body: RawSpan, from sender: WorkerAddress) {
         guard let message = try? IsolationMessage(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         switch message {

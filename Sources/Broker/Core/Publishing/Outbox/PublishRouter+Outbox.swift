@@ -21,7 +21,7 @@ extension PublishRouter {
     /// Queues a message of a local outbox for fan-out, in source order.
     func receiveOutboxReady(_ bytes: RawSpan) {
         guard let ready = bytes.withUnsafeBytes({ OutboxReadyMessage.decode($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         let source = ready.source
@@ -61,7 +61,7 @@ extension PublishRouter {
     private func startOutbox(_ ready: OutboxReadyMessage) {
         let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
         guard let name else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         let task = OutboxTask(publisher: ready.publisher, source: ready.source)
@@ -170,7 +170,7 @@ extension PublishRouter {
             // The inbox resends the message after its timeout. Receivers that already have it drop
             // the duplicate.
             outboxQueues[task.source.identity]?.giveUp(task.source.sequence)
-            services.metrics.outcomesUnknown &+= 1
+            services.metrics[.outcomesUnknown] &+= 1
         }
     }
 

@@ -46,7 +46,7 @@ extension PublishRouter {
             .notLeader, .keyReused, nil:
             // It is unknown whether the message was stored. Disconnect without an acknowledgement,
             // so that the client reconnects and resends it.
-            services.metrics.outcomesUnknown &+= 1
+            services.metrics[.outcomesUnknown] &+= 1
             services.disconnect(
                 session, .serverBusy, .disconnect(.inboxTransientError(reason: "outbox")))
         }
@@ -137,7 +137,7 @@ extension PublishRouter {
     /// Disconnects the client, because the packet ID may still be stored and the next message with
     /// that ID would be mistaken for a duplicate.
     private func resumedReleaseFailed(_ session: SessionHandle) {
-        services.metrics.outcomesUnknown &+= 1
+        services.metrics[.outcomesUnknown] &+= 1
         services.disconnect(
             session, .serverBusy,
             .disconnect(.inboxTransientError(reason: "packet id release")))
@@ -150,7 +150,7 @@ extension PublishRouter {
             services.sendAcknowledgement(
                 .pubcomp, session, packetID: packetID, reasonCode: .success)
         } else {
-            services.metrics.outcomesUnknown &+= 1
+            services.metrics[.outcomesUnknown] &+= 1
             services.disconnect(
                 session, .serverBusy, .disconnect(.inboxTransientError(reason: "PUBREL")))
         }

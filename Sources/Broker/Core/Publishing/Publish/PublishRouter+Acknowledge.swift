@@ -11,7 +11,7 @@ extension PublishRouter {
         _ serial: UInt32, count: UInt32 = 1, _ outcome: PublishOutcome, _ session: SessionHandle
     ) {
         if case .unknown = outcome {
-            services.metrics.outcomesUnknown &+= 1
+            services.metrics[.outcomesUnknown] &+= 1
             CoverageMark.publishOutcomeUnknown.reach()
             services.disconnect(
                 session, .serverBusy,

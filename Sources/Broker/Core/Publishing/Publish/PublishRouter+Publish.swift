@@ -43,7 +43,7 @@ extension PublishRouter {
             return queryEarlierWill(session)
         }
         if packet.qos == .atMostOnce { session.pointee.flags.insert(.publishedQoS0) }
-        services.metrics.publishesIn &+= 1
+        services.metrics[.publishesIn] &+= 1
         run.end()
         let tenant = services.tenants[session.pointee.tenant]
         if tenant.pointee.settings.publishesPerSecond != 0,
@@ -110,7 +110,7 @@ extension PublishRouter {
     func handleRepeated(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {
-        services.metrics.publishesIn &+= 1
+        services.metrics[.publishesIn] &+= 1
         let topic = prefixedTopic(packet, bytes)
         guard let origin = origin(of: packet, topic, session) else { return }
         withMessage(packet, header, topic, bytes, session) { message in
@@ -397,7 +397,7 @@ extension PublishRouter {
     /// Rejects a QoS 1 PUBLISH that reuses the packet identifier of an unfinished QoS 2 exchange.
     /// MQTT 5.0 has a reason code for this. 3.x has none, so the connection is closed.
     private func refuseIdentifier(_ serial: UInt32?, _ session: SessionHandle) {
-        services.metrics.badPackets &+= 1
+        services.metrics[.badPackets] &+= 1
         if let serial {
             completePublish(serial, .packetIdentifierInUse, session)
         } else {

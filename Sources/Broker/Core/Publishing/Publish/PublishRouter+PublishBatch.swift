@@ -111,8 +111,8 @@ extension PublishRouter {
             sizeMax: min(terms.packetSize, WorkerLimits.sharedPayloadMin - 1), waits: waits,
             session)
         guard batch.count > 0 else { return nil }
-        services.metrics.packetsIn &+= UInt64(batch.count)
-        services.metrics.publishesIn &+= UInt64(batch.count)
+        services.metrics[.packetsIn] &+= UInt64(batch.count)
+        services.metrics[.publishesIn] &+= UInt64(batch.count)
         services.events.count(.disted, session.pointee.tenant, by: batch.count)
         return batch
     }
@@ -215,8 +215,8 @@ extension PublishRouter {
             services.output.wrote(packets.count, messages: count, session)
             deliverer.checkOutput(session)
         }
-        services.metrics.publishesOut &+= UInt64(count &* receivers.count)
-        services.metrics.bytesOut &+= UInt64(packets.count &* receivers.count)
+        services.metrics[.publishesOut] &+= UInt64(count &* receivers.count)
+        services.metrics[.publishBytesOut] &+= UInt64(packets.count &* receivers.count)
         services.events.count(qos.pushed, tenant, by: count &* receivers.count)
     }
 

@@ -266,7 +266,7 @@ extension PublishRouter {
     private func reportRetained(_ task: RetainTask, _ code: RetainCode) {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         guard !ReservedTopics.isBrokerStatistic(message.topicName) else { return }
-        services.metrics.retainedSet &+= 1
+        services.metrics[.retainedSet] &+= 1
         let topic = message.topicText
         let qos = Int(message.qos.rawValue)
         let size = message.payload.count

@@ -7,7 +7,7 @@ extension PublishRouter {
     func renewCacheLeases() {
         guard client.queriesLeadersForRoutes,
             routing.shouldRenewLeases(
-                publishCount: services.metrics.publishesIn &+ services.metrics.parked,
+                publishCount: services.metrics[.publishesIn] &+ services.metrics[.parked],
                 at: services.now)
         else { return }
         for range in client.map[.dist] {
@@ -21,7 +21,7 @@ extension PublishRouter {
 
     func receiveCacheLeaseGrant(_ body: RawSpan, from grantor: WorkerAddress) {
         guard let grant = try? CacheLeaseGrant(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         guard grant.epoch == services.epoch, client.queriesLeadersForRoutes else { return }
@@ -34,7 +34,7 @@ extension PublishRouter {
 
     func receiveCacheInvalidation(_ body: RawSpan, from grantor: WorkerAddress) {
         guard let invalidation = try? CacheInvalidation(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         if client.queriesLeadersForRoutes { routing.record(invalidation, from: grantor) }

@@ -102,7 +102,7 @@ extension PublishRouter {
             refuseUnrouted(publish.message(), publish.origin, .resourceExhausted)
             return .finished
         }
-        services.metrics.parked &+= 1
+        services.metrics[.parked] &+= 1
         return .busy
     }
 

@@ -63,7 +63,7 @@ extension PublishRouter {
             return false
         }
         if message.qos == .atMostOnce {
-            services.metrics.publishesStale &+= 1
+            services.metrics[.publishesStale] &+= 1
             return false
         }
         return !routeLease.covers(message, at: services.clock.readTime)

@@ -74,7 +74,7 @@ extension PublishRouter {
         guard let token = try? reader.readUInt64(body), let state = try? reader.readUInt8(body),
             let room = MemberRoom(rawValue: state)
         else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         groupOrder.record(RemoteMember(address: sender, token: token), room)

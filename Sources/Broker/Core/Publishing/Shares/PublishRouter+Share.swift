@@ -370,7 +370,7 @@ extension PublishRouter {
             }
             fanOutLegDone(tracker)
         } catch {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             fanOutLegFailed(tracker, .unknown)
         }
     }

@@ -24,7 +24,7 @@ extension WorkerServices {
     func receiveGatheringNotice(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
         guard let notice = (try? reader.readUInt8(body)).flatMap(GatheringNotice.init) else {
-            metrics.damagedFrames &+= 1
+            metrics[.damagedFrames] &+= 1
             return
         }
         if let response = input.wakeUps.receive(notice, at: now, nodeLoad) {

@@ -21,7 +21,7 @@ struct LatencyMetrics: Sendable {
     private var acknowledged: UInt64 = 0
     private var acknowledgedBefore: UInt64 = 0
     private var deliveredBefore: UInt64 = 0
-    /// The part of `WorkerMetrics.publishesOut` that has been recorded or left out.
+    /// The part of the metric `publishesOut` that has been recorded or left out.
     private var deliveriesSeen: UInt64 = 0
 
     /// A short form of an instant, in units of 1,024 ns. It wraps around after 73 minutes.

@@ -5,7 +5,7 @@ extension WorkerServices {
     /// Called once in each turn of the loop, after `recordTurnDuration` and the last `endTurn`.
     @inline(__always)
     func closeTurnMetrics() {
-        metrics.latency.closeTurn(publishesOut: metrics.publishesOut)
+        metrics.latency.closeTurn(publishesOut: metrics[.publishesOut])
     }
 
     /// Records a message that has been written to one client. Retained messages for a new

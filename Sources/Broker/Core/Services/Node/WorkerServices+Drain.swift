@@ -37,11 +37,11 @@ extension WorkerServices {
     func turnAway(_ session: SessionHandle) {
         let reason = "the node is drained"
         // Do not rotate by session index: successive rejected clients reuse the same index.
-        let turn = Int(metrics.connectsShed & 0xFFFF)
+        let turn = Int(metrics[.connectsShed] & 0xFFFF)
         guard let reference = serverReference(for: session, turn: turn) else {
             return rejectAtAdmission(.serverUnavailable, EventCause(reason), session)
         }
-        metrics.connectsShed &+= 1
+        metrics[.connectsShed] &+= 1
         writeConnack(
             session, .v5, .useAnotherServer, reason: reason, serverReference: Array(reference.utf8))
         closeConnection(

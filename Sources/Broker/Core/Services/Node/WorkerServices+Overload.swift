@@ -22,7 +22,7 @@ extension WorkerServices {
         metrics.busyNanoseconds &+= length
         metrics.latency.recordTurn(nanoseconds: length)
         guard overload.isTooLong(turn: length) else { return }
-        metrics.lateTurns &+= 1
+        metrics[.lateTurns] &+= 1
         if let event = overload.recordLateTurn(length, now: now) { report(event) }
     }
 
@@ -111,7 +111,7 @@ extension WorkerServices {
     }
 
     func rejectAtAdmission(_ code: ReasonCode, _ cause: EventCause, _ session: SessionHandle) {
-        metrics.connectsShed &+= 1
+        metrics[.connectsShed] &+= 1
         refuseConnect(
             session, code, .disconnect(.serverBusy(reason: cause.text)), reason: cause.text,
             because: cause)
@@ -162,7 +162,7 @@ extension WorkerServices {
     }
 
     private func shedSlowReader(_ session: SessionHandle, _ verdict: MemoryShares.Verdict) {
-        metrics.clientsShed &+= 1
+        metrics[.clientsShed] &+= 1
         disconnect(
             session, .serverBusy, .disconnect(.serverBusy(reason: verdict.cause.text)),
             because: verdict.cause)

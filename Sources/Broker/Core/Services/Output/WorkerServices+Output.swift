@@ -16,7 +16,7 @@ extension WorkerServices {
     @discardableResult
     func send<Outcome>(_ session: SessionHandle, _ write: (inout ByteWriter) -> Outcome) -> Bool {
         guard output.writePacket(session, { _ = write(&$0) }) else { return false }
-        metrics.packetsOut &+= 1
+        metrics[.packetsOut] &+= 1
         return true
     }
 
@@ -29,7 +29,7 @@ extension WorkerServices {
             type, session.pointee.windows.version, packetID: packetID, reasonCode: reasonCode,
             to: output.reserve(AckEncoding.shortSizeMax, session))
         output.wrote(size, session)
-        metrics.packetsOut &+= 1
+        metrics[.packetsOut] &+= 1
     }
 
     /// Sends `count` success acknowledgements. `packetID` returns each packet id in network byte
@@ -47,7 +47,7 @@ extension WorkerServices {
                 of: packetID(number), toByteOffset: number &* size &+ 2, as: UInt16.self)
         }
         output.wrote(count &* size, session)
-        metrics.packetsOut &+= UInt64(count)
+        metrics[.packetsOut] &+= UInt64(count)
     }
 
     @inline(__always)
@@ -55,7 +55,7 @@ extension WorkerServices {
         let packet = (PacketType.pingresp.rawValue << 4, UInt8(0))
         output.reserve(2, session).storeBytes(of: packet, as: (UInt8, UInt8).self)
         output.wrote(2, session)
-        metrics.packetsOut &+= 1
+        metrics[.packetsOut] &+= 1
     }
 
     func writeConnack(

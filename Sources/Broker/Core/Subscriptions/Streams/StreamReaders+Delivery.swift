@@ -111,7 +111,7 @@ extension StreamReaders {
         }
         subscription.reader = reader
         subscription.recordPage(taken: taken, isCutShort: isCutShort, isLast: page.isLast)
-        services.metrics.streamMessages &+= UInt64(taken)
+        services.metrics[.streamMessages] &+= UInt64(taken)
         if isNewGap { reportGap(in: subscription.filter.name, session) }
         planNotice(subscription)
         parkIfAtEnd(subscription)

@@ -10,7 +10,7 @@ extension StreamReaders {
 
     /// The number of missed messages is unknown, so a gap counts as one drop.
     func reportGap(in stream: String, _ session: SessionHandle) {
-        services.metrics.streamGaps &+= 1
+        services.metrics[.streamGaps] &+= 1
         let cause = EventCause(
             "the stream '\(stream)' no longer has messages that this reader has not "
                 + "read; see its keep"

@@ -97,7 +97,7 @@ final class StreamReaders {
         else { return nil }
         bySession[session.ref, default: []].append(new)
         countByTenant[new.tenant.index, default: 0] += 1
-        services.metrics.streamReaders &+= 1
+        services.metrics[.streamReaders] &+= 1
         schedule(new)
         armTimer()
         return new
@@ -110,7 +110,7 @@ final class StreamReaders {
             bySession[subscription.session] = nil
         }
         countByTenant[subscription.tenant.index]? -= 1
-        services.metrics.streamReaders &-= 1
+        services.metrics[.streamReaders] &-= 1
         for tail in subscription.tails.values { tail.remove(subscription) }
     }
 

@@ -11,7 +11,7 @@ extension SubscriptionHandler {
     /// or when a session ends.
     func receiveIntentReady(_ body: RawSpan) {
         guard let message = body.withUnsafeBytes({ IntentReadyMessage.decode($0) }) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         carryOut(IntentTask(message, isOwn: false))

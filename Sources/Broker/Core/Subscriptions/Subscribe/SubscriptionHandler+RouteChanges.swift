@@ -62,7 +62,7 @@ extension SubscriptionHandler {
         // A leftover route points to an unused token. It wastes resources but delivers nothing, and
         // is removed when this node's epoch ends.
         let isRetried = services.isRetried { [self] in removeRoute(vacated) }
-        if !isRetried { services.metrics.routesLeftBehind &+= 1 }
+        if !isRetried { services.metrics[.routesLeftBehind] &+= 1 }
     }
 
     /// Called when a route change has taken effect on all nodes, or was rejected.

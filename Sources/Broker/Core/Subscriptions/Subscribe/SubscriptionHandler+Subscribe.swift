@@ -137,7 +137,7 @@ extension SubscriptionHandler {
             return false
         } catch {
             guard error.isMalformed(in: session.pointee.windows.version) else { return false }
-            services.metrics.badPackets &+= 1
+            services.metrics[.badPackets] &+= 1
             let text = "malformed topic filter: \(error.what)"
             let name = String(decoding: bytes.array(filter), as: UTF8.self)
             services.disconnect(

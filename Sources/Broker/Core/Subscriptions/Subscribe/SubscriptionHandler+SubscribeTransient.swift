@@ -27,7 +27,7 @@ extension SubscriptionHandler {
                 if isTaken { giveBackSubscription(filter, session) }
             } else {
                 session.pointee.filters.append(change.token.slot)
-                services.metrics.subscriptions &+= 1
+                services.metrics[.subscriptions] &+= 1
             }
             addRoute(task, position, change.token, session)
             groupHandler.join(task, position, slot: change.token.slot, session)

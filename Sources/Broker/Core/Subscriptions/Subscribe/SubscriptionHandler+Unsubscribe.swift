@@ -96,7 +96,7 @@ extension SubscriptionHandler {
     }
 
     private func forget(_ slot: UInt32, _ session: SessionHandle) {
-        services.metrics.subscriptions &-= 1
+        services.metrics[.subscriptions] &-= 1
         services.unsubscriptions &+= 1
         if let position = session.pointee.filters.firstIndex(of: slot) {
             session.pointee.filters.remove(at: position)
@@ -105,7 +105,7 @@ extension SubscriptionHandler {
 
     /// Removes one subscription of a session that is ending.
     func dropFilter(_ slot: UInt32, _ session: SessionHandle) {
-        services.metrics.subscriptions &-= 1
+        services.metrics[.subscriptions] &-= 1
         if let filter = services.filters.filter(slot: slot)?.filter {
             giveBackSubscription([UInt8](filter), session)
         }

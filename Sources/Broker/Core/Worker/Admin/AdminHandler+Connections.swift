@@ -12,7 +12,8 @@ extension AdminHandler {
         var bytes = 0
         let listsStored = list.search.network != nil
         let hasCandidates =
-            listsStored || services.metrics.sessionsLive > services.metrics.storedLive
+            listsStored
+            || services.metrics[.sessionsLive] > services.metrics[.storedSessionsAttached]
         let cursor = scan(list, hasCandidates: hasCandidates) { session, cost in
             let isStored = session.pointee.windows.isStored
             guard listsStored || !isStored else { return true }

@@ -32,7 +32,7 @@ extension AdminHandler {
             change.ownerEpoch = epoch
             apply(change, responder(ticket) { _ in .done })
         case .dropped(let reason, let count, let cause):
-            if cause.hasPrefix(ConnectorRequest.gapCause) { services.metrics.streamGaps &+= 1 }
+            if cause.hasPrefix(ConnectorRequest.gapCause) { services.metrics[.streamGaps] &+= 1 }
             if let tenant = services.tenants.register(queue.tenant) {
                 let record = services.record(tenant, queue.clientID, because: EventCause(cause)) {
                     .session(.storedDropped(reason: reason))

@@ -31,10 +31,10 @@ extension AdminHandler {
 
     func receiveRequest(_ body: RawSpan, from sender: WorkerAddress) {
         guard let envelope = NodeRequest.decode(envelope: body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
-        services.metrics.adminRequests &+= 1
+        services.metrics[.adminRequests] &+= 1
         let requester = RemoteRequestTable.Requester(address: sender, ticket: envelope.ticket)
         guard let request = envelope.request, envelope.address == services.address else {
             return sendResponse(.refused(.malformed), to: requester)
@@ -59,7 +59,7 @@ extension AdminHandler {
     func receiveResponse(_ body: RawSpan) {
         var reader = ByteReader(body)
         guard let ticket = try? reader.readUInt64(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         guard forwarded.remove(ticket) else { return }

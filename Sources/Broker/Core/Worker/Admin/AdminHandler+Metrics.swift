@@ -40,46 +40,14 @@ extension AdminHandler {
     }
 
     private func fillWork(_ snapshot: inout MetricsSnapshot) {
-        snapshot[.connectionsAccepted] = services.metrics.connectionsAccepted
-        snapshot[.connectionsClosed] = services.metrics.connectionsClosed
+        for metric in MetricID.allCases { snapshot[metric] = services.metrics[metric] }
         snapshot[.connectionsOpen] = UInt64(services.sessions.count)
-        snapshot[.sessionsLive] = services.metrics.sessionsLive
-        snapshot[.storedSessionsAttached] = services.metrics.storedLive
-        snapshot[.subscriptions] = services.metrics.subscriptions
-        snapshot[.packetsIn] = services.metrics.packetsIn
-        snapshot[.packetsOut] = services.metrics.packetsOut
-        snapshot[.badPackets] = services.metrics.badPackets
-        snapshot[.publishesIn] = services.metrics.publishesIn
-        snapshot[.publishesOut] = services.metrics.publishesOut
-        snapshot[.publishBytesOut] = services.metrics.bytesOut
-        snapshot[.unmatched] = services.metrics.unmatched
-        snapshot[.queued] = services.metrics.queued
-        snapshot[.parked] = services.metrics.parked
         snapshot[.parkedBytes] = UInt64(worker.router.parkedBytes)
-        snapshot[.strayAcknowledgements] = services.metrics.strayAcknowledgements
-        snapshot[.deliveriesSent] = services.metrics.deliveriesSent
-        snapshot[.deliveriesReceived] = services.metrics.deliveriesReceived
-        snapshot[.deliveriesLost] =
-            services.metrics.deliveriesLost &+ services.host.metrics.qos0Lost
-        snapshot[.publishesStale] = services.metrics.publishesStale
-        snapshot[.groupPushes] = services.metrics.groupPushes
-        snapshot[.streamReaders] = services.metrics.streamReaders
-        snapshot[.streamMessages] = services.metrics.streamMessages
-        snapshot[.streamGaps] = services.metrics.streamGaps
-        snapshot[.staleRoutes] = services.metrics.staleRoutes
-        snapshot[.insertsRefused] = services.metrics.insertsRefused
-        snapshot[.routesLeftBehind] = services.metrics.routesLeftBehind
-        snapshot[.outcomesUnknown] = services.metrics.outcomesUnknown
-        snapshot[.damagedFrames] = services.metrics.damagedFrames
-        snapshot[.retainedSet] = services.metrics.retainedSet
+        snapshot[.deliveriesLost] &+= services.host.metrics.qos0Lost
         snapshot[.publishesOpen] = UInt64(worker.router.openPublishCount)
         snapshot[.operationsOpen] = UInt64(services.operations.count)
         snapshot[.routeQueriesOpen] = UInt64(worker.router.openQueryCount)
         snapshot[.eventsOverflowed] = UInt64(services.events.discardedCount)
-        snapshot[.adminRequests] = services.metrics.adminRequests
-        snapshot[.connectsShed] = services.metrics.connectsShed
-        snapshot[.clientsShed] = services.metrics.clientsShed
-        snapshot[.lateTurns] = services.metrics.lateTurns
     }
 
     private func fillNode(_ snapshot: inout MetricsSnapshot, _ status: ClusterStatus) {
@@ -171,7 +139,7 @@ extension AdminHandler {
         snapshot[.memoryNames] = UInt64(clamping: services.sessions.nameBytes)
         snapshot[.memoryColdStates] =
             UInt64(clamping: services.sessions.coldStateBytes)
-            + services.metrics.storedLive * UInt64(StoredState.byteCount)
+            + services.metrics[.storedSessionsAttached] * UInt64(StoredState.byteCount)
         snapshot[.memoryWills] = UInt64(clamping: services.sessions.wills.byteCount)
         snapshot[.memoryMessages] = UInt64(clamping: services.output.memory.recordBytes)
         snapshot[.memoryStoreChanges] = UInt64(clamping: services.host.layerBytes)

@@ -29,15 +29,15 @@ final class AdminHandler: NodeControl {
     func receiveLocal(_ bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
         if let ticket = NodeRequest.ticket(ofCall: bytes) {
-            services.metrics.adminRequests &+= 1
+            services.metrics[.adminRequests] &+= 1
             services.port.takeCall(ticket)?(self)
             return
         }
         guard let envelope = NodeRequest.decode(envelope: RawSpan(_unsafeBytes: bytes)) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
-        services.metrics.adminRequests &+= 1
+        services.metrics[.adminRequests] &+= 1
         if envelope.address != services.address { return passOn(bytes, envelope) }
         guard let request = envelope.request else {
             return respond(envelope.ticket, .refused(.malformed))

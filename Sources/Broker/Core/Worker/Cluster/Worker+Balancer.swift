@@ -18,7 +18,7 @@ extension Worker {
 
     func reportBalancerDecisions(_ body: RawSpan) {
         guard let update = try? LoadUpdate(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         for decision in update.decisions {

@@ -124,7 +124,7 @@ extension Worker {
 
     func receiveMove(_ body: RawSpan) {
         guard let moved = try? MovedNode(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         services.port.nodeMoved(moved)

@@ -72,7 +72,7 @@ extension Worker {
     /// client IDs in that range.
     func announceOwners(_ body: RawSpan) {
         guard var wanted = try? OwnerResyncRequest(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         guard services.cluster.accept(wanted, client, now: now) else { return }

@@ -31,7 +31,7 @@ extension Worker {
             // Restart the node: lanes, session cursors and routes may be ahead of the state that
             // the recovered ranges hold.
             services.port.nodeWasFenced()
-        case .request, .poll, .report, .coverage, nil: services.metrics.damagedFrames &+= 1
+        case .request, .poll, .report, .coverage, nil: services.metrics[.damagedFrames] &+= 1
         }
     }
 }

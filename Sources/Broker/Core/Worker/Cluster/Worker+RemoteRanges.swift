@@ -6,7 +6,7 @@ import KV
 extension Worker {
     func receiveRangeReport(_ body: RawSpan, from sender: WorkerAddress) {
         guard var report = try? RangeReport(body) else {
-            services.metrics.damagedFrames &+= 1
+            services.metrics[.damagedFrames] &+= 1
             return
         }
         guard sender.node != address.node else { return correctUsage(by: report) }

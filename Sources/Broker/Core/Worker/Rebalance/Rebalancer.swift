@@ -57,7 +57,7 @@ final class Rebalancer {
 
     func receiveRebalance(_ body: RawSpan, from sender: WorkerAddress) {
         switch try? RebalanceMessage(body) {
-        case nil: services.metrics.damagedFrames &+= 1
+        case nil: services.metrics[.damagedFrames] &+= 1
         case .run(let run):
             merge(run)
             if let own = member.run, own.isNewer(than: run) {
@@ -137,7 +137,7 @@ final class Rebalancer {
     private var shedReport: ShedReport {
         var report = shedder.report
         let limits = services.limits
-        report.clients = Int(services.metrics.sessionsLive)
+        report.clients = Int(services.metrics[.sessionsLive])
         report.capacity = min(
             limits.descriptors, limits.connections > 0 ? limits.connections : .max)
         report.address = services.options.peerDirectory[services.address.node]?.clientAddress ?? ""
