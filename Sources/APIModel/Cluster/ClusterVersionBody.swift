@@ -30,7 +30,6 @@ package struct ClusterVersionBody: ResponseBody {
 /// The cluster version before and after an upgrade was finalized.
 package struct FinalizedUpgradeBody: ResponseBody {
     package let previousVersion, activeVersion: UInt8
-    /// Present while the repair after an earlier recovery goes on.
 
     package init(previousVersion: UInt8, activeVersion: UInt8) {
         self.previousVersion = previousVersion

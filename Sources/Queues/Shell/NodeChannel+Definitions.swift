@@ -28,8 +28,8 @@ extension NodeChannel {
             let most = configuration.snapshot.count(of: Record.kind)
             throw QueueError(
                 .quotaExceeded,
-                "the cluster has no room for \(record.subject) beside \(most) of its kind; delete "
-                    + "some")
+                "the cluster has no room for \(record.subject) beside \(most) of its kind; "
+                    + "delete some")
         case .applied(let revision, _):
             let deadline = now + ManagementLimits.requestTime
             while configuration.snapshot.revision < revision {

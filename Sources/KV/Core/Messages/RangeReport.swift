@@ -7,8 +7,8 @@ import Base
 ///   version u8 = 1 | descriptor | has holdings u8 | count u16, then for each:
 ///   tenant: length u16, name | persistent sessions, stored bytes, subscriptions,
 ///   shared subscriptions, retained topics, retained bytes: u64 each
-///    unless all are 0, for each: delayed, other bytes u64
-///    unless all are 0, for each: stream bytes u64
+///   unless all are 0, for each: delayed, other bytes u64
+///   unless all are 0, for each: stream bytes u64
 /// ```
 package struct RangeReport: Equatable, WireRecord {
     package static let formatVersion: UInt8 = 1

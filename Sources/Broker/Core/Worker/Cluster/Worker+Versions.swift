@@ -11,9 +11,7 @@ extension Worker {
             let command = neededCommand(for: versions)
         else { return }
         services.cluster.isRegisteringVersions = true
-        let isProposed = services.propose(.system, NodeRegistryCommand.key, command.encode) {
-            [unowned self] _, _ in reviewVersionsLater()
-        }
+        let isProposed = change(command) { [unowned self] _, _ in reviewVersionsLater() }
         if !isProposed { reviewVersionsLater() }
     }
 
