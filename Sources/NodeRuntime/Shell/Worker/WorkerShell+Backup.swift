@@ -10,10 +10,12 @@ extension WorkerShell {
     func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal? {
         guard let store = options.store else { return .noStore }
         let address = WorkerAddress(node: options.node, worker: loop.worker)
-        let isQueued = store.exports.run { [handle = loop.handle] exports, now in
+        let isQueued = store.exports.run {
+            [handle = loop.handle, unfinished = unfinishedUpgradeFromRelease6] exports, now in
             let response: BackupResponse
             do throws(StoreError) {
-                response = try request.perform(on: exports, of: store, at: address, now: now)
+                response = try request.perform(
+                    on: exports, of: store, at: address, version: unfinished, now: now)
             } catch {
                 response = .failed("node \(address.node.rawValue): \(error)")
             }
@@ -23,11 +25,23 @@ extension WorkerShell {
         }
         return isQueued ? nil : .busy
     }
+
+    /// The active version, while an upgrade from 0.6.0 waits for a member. No row records that
+    /// origin yet, so a restore must learn it from the backup's version.
+    private var unfinishedUpgradeFromRelease6: ClusterVersion? {
+        guard let active = worker.host.nodeRegistry.activeVersion,
+            active < VersionRange.supported.oldest,
+            options.configurationStore.snapshot.comesFromRelease6
+        else { return nil }
+        return active
+    }
 }
 
 extension BackupRequest {
+    /// `version` replaces that of the exported range.
     fileprivate func perform(
-        on exports: StateExports, of store: NodeStore, at address: WorkerAddress, now: Instant
+        on exports: StateExports, of store: NodeStore, at address: WorkerAddress,
+        version: ClusterVersion?, now: Instant
     ) throws(StoreError) -> BackupResponse {
         switch self {
         case .open(let kind, _, let barrier):
@@ -50,7 +64,7 @@ extension BackupRequest {
                     .init(
                         node: address.node, number: number,
                         cluster: store.directory.identity.cluster.description,
-                        clusterVersion: max(state.version, store.directory.format),
+                        clusterVersion: version ?? max(state.version, store.directory.format),
                         end: state.descriptor.bounds.end, time: time, term: state.logTerm))
             }
         case .read(let number, let offset):
