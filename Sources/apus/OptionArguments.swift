@@ -52,7 +52,7 @@ struct OptionArguments: ParsableArguments {
             set + (data.map { ["dataDirectory=" + $0] } ?? []))
         sources += environment.options + arguments.options
         var outcome = ConfigurationDecoder.decode(sources)
-        outcome.errors = errors + arguments.errors + outcome.errors
+        outcome.errors = errors + environment.errors + arguments.errors + outcome.errors
         outcome.warnings = environment.warnings + outcome.warnings
         return outcome
     }

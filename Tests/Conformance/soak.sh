@@ -3,7 +3,7 @@
 #
 #   Tests/Conformance/soak.sh [SEEDS [SECONDS [OPTION...]]]     20 seeds of 10 seconds by default
 #
-# APUS_POLLERS chooses the pollers, and BINARY the program. APUS_PORTS="tcp=1883" uses a broker
+# POLLERS chooses the pollers, and BINARY the program. APUS_PORTS="tcp=1883" uses a broker
 # that already runs on this machine.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -14,7 +14,7 @@ if [[ ${APUS_PORTS:-} =~ tcp=([0-9]+) ]]; then
     exec Tests/Checker/soak.py "${arguments[@]}" --broker "127.0.0.1:${BASH_REMATCH[1]}"
 fi
 status=0
-for poller in ${APUS_POLLERS:-epoll io_uring}; do
+for poller in ${POLLERS:-epoll io_uring}; do
     Tests/Checker/soak.py "${arguments[@]}" --poller "$poller" || status=1
 done
 exit "$status"

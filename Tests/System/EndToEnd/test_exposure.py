@@ -39,6 +39,13 @@ class ExposureTests(harness.ClusterTest):
         for content in (text, text + "\n", bytes(range(0, 256, 8)) + b"\r\n"):
             self.assertEqual(warnings(content), "")
 
+    def test_misspelt_variable_stops_the_check_and_the_start(self):
+        for command in (["check"], ["serve", "--print-config"]):
+            done = harness.apus(*command, environment={"APUS_AUTHORIZATION__FILE": "rules"})
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("did you mean APUS_AUTHORISATION__FILE?", done.stderr)
+            self.assertEqual(harness.apus(*command, environment={"APUS_PORT": "tcp://10.0.0.1:1883"}).returncode, 0)
+
     def test_log_says_that_the_api_needs_no_key(self):
         harness.wait_until(lambda: "every process on this host is an administrator" in self.node.log)
 

@@ -103,6 +103,9 @@ package enum ConfigurationPages {
             `d`. Options marked "reload" take effect on SIGHUP; the others need a restart. Paths are
             relative to the working directory.
 
+            An unknown variable is an error if its name has `__` or resembles an option. Other
+            unknown variables, such as the `APUS_PORT` of Kubernetes, get a warning.
+
             In a variable, a tenant's name keeps its case (`APUS_TENANTS__Acme__MaximumQoS`), unless
             it has capitals only, which stand for lowercase.
 

@@ -8,24 +8,28 @@ package enum OptionSources {
     package static let prefix = "APUS_"
 
     /// Parses `APUS_…` variables. `__` separates path components (`APUS_LISTENERS__TCP__ADDRESS`).
-    /// Case and single underscores are ignored (`APUS_DATA_DIRECTORY`). An unknown variable causes
-    /// a warning, not an error, because other programs also set variables: Kubernetes sets
-    /// `APUS_PORT` for a service called apus.
+    /// Case and single underscores are ignored (`APUS_DATA_DIRECTORY`). A misspelt option is an
+    /// error. Any other unknown variable causes a warning, because other programs also set
+    /// variables: Kubernetes sets `APUS_PORT` for a service called apus.
     package static func environment(
         _ variables: [(name: String, value: String)]
-    ) -> (options: [OptionValue], warnings: [OptionError]) {
+    ) -> (options: [OptionValue], warnings: [OptionError], errors: [OptionError]) {
         var options: [OptionValue] = []
         var warnings: [OptionError] = []
+        var errors: [OptionError] = []
         for (name, value) in variables.sorted(by: { $0.name < $1.name })
         where name.hasPrefix(prefix) {
             let mark = OptionOrigin.environment(name: name)
-            guard let path = path(of: String(name.dropFirst(prefix.count))) else {
+            let option = String(name.dropFirst(prefix.count))
+            if let path = path(of: option) {
+                options.append(.map([nest(path[...], value, mark)], mark))
+            } else if let problem = UnknownVariable(name: option, value: value).problem {
+                errors.append(OptionError(mark, problem))
+            } else {
                 warnings.append(OptionError(mark, "is not a known option and is ignored"))
-                continue
             }
-            options.append(.map([nest(path[...], value, mark)], mark))
         }
-        return (options, warnings)
+        return (options, warnings, errors)
     }
 
     /// Parses the `key=value` arguments of `--set`.
@@ -89,11 +93,11 @@ package enum OptionSources {
         SettingTable.rows.first { squash($0.name) == squash(name) }?.name
     }
 
-    private static func squash(_ name: String) -> String {
+    static func squash(_ name: String) -> String {
         String(name.lowercased().filter { $0 != "_" && $0 != "." })
     }
 
-    private static func steps(of name: String) -> [String] {
+    static func steps(of name: String) -> [String] {
         var steps: [String] = [""]
         var rest = name[...]
         while !rest.isEmpty {
