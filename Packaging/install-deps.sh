@@ -8,7 +8,7 @@
 #   Packaging/install-deps.sh --mosquitto  also the broker that `make differential` compares with
 #   Packaging/install-deps.sh --connectors  also the destinations of `make end-to-end` and `make connector-outages`
 #   Packaging/install-deps.sh --databases  also the servers of `make real-destinations`
-#   Packaging/install-deps.sh --haproxy  also the proxy that `make end-to-end` puts in front of a node
+#   Packaging/install-deps.sh --haproxy  also the proxies that `make end-to-end` puts in front of a node
 #   Packaging/install-deps.sh --tls-clients  also the TLS libraries with which `make end-to-end` connects
 #   Packaging/install-deps.sh --shells   also fish, in which `make end-to-end` tries the completions
 #   Packaging/install-deps.sh --examples  also the programs that `make examples` runs
@@ -76,6 +76,7 @@ fi
 
 if [ "${1:-}" = "--haproxy" ]; then
     PATH="$PATH:/usr/sbin" need_command haproxy haproxy
+    PATH="$PATH:/usr/sbin" need_command nginx nginx
 fi
 
 if [ "${1:-}" = "--tls-clients" ]; then
@@ -127,6 +128,7 @@ fi
 if [ "${1:-}" = "--console" ]; then
     need_command chromium chromium
     need_command chromedriver chromium-driver
+    PATH="$PATH:/usr/sbin" need_command nginx nginx
     /usr/bin/python3 -c 'import selenium' 2>/dev/null || missing+=(python3-selenium)
 fi
 

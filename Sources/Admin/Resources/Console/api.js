@@ -19,7 +19,7 @@ export class APIError extends Error {
   }
 }
 
-const statuses = { unauthorized: 401, notFound: 404, preconditionFailed: 412 };
+const statuses = { badRequest: 400, unauthorized: 401, notFound: 404, preconditionFailed: 412 };
 
 /**
  * @param {unknown} error
@@ -60,9 +60,29 @@ export function queryText(query) {
   return pairs.length > 0 ? `?${pairs.join("&")}` : "";
 }
 
+export const proxyWarning = "The proxy in front of this node decodes %2F, so a request for a name "
+  + "with a slash would reach another record. Make it pass on the path unchanged, as in the "
+  + "manual's section HTTP proxies, and then reload this page.";
+
+/** @type {boolean | undefined} */
+let decodesSlashes;
+
+/**
+ * Whether a proxy turns %2F into a slash. The probe's path exists only if it is decoded. Throws if
+ * the response does not tell.
+ */
+export async function proxyDecodesSlashes() {
+  if (decodesSlashes !== undefined) return decodesSlashes;
+  decodesSlashes = await send("GET", "api/v1%2Fwhoami").then(() => true, (error) => {
+    if (hasStatus(error, "notFound") || hasStatus(error, "badRequest")) return false;
+    throw error;
+  });
+  return decodesSlashes;
+}
+
 /**
  * Sends a request and returns its JSON, or the ArrayBuffer of a binary response. A refused key also
- * raises the event `keyrefused` on the window.
+ * raises the event `keyrefused` on the window. A name that a proxy would change is not requested.
  * @param {string} method
  * @param {string} path below /api/v1
  * @param {Query} query
@@ -71,14 +91,25 @@ export function queryText(query) {
  * @returns {Promise<any>}
  */
 export async function request(method, path, query = {}, body, extraHeaders) {
+  if (path.includes("%2F") && await proxyDecodesSlashes()) throw new Error(proxyWarning);
+  return send(method, `api/v1${path}${queryText(query)}`, body, extraHeaders);
+}
+
+/**
+ * @param {string} method
+ * @param {string} url relative, so that the console also works under a path prefix of a proxy
+ * @param {object} [body]
+ * @param {Record<string, string>} [extraHeaders]
+ * @returns {Promise<any>}
+ */
+async function send(method, url, body, extraHeaders) {
   const headers = new Headers(extraHeaders);
   const key = currentKey();
   if (key) headers.set("Authorization", `Bearer ${key}`);
   if (body) headers.set("Content-Type", "application/json");
   const timeout = new AbortController();
   setTimeout(() => timeout.abort(), timeoutMilliseconds);
-  // The URL is relative, so the console also works under a path prefix of a proxy.
-  const response = await fetch(`api/v1${path}${queryText(query)}`, {
+  const response = await fetch(url, {
     method, headers, body: JSON.stringify(body), signal: timeout.signal,
     // Lets a closing tab stop its trace.
     keepalive: method === "DELETE",

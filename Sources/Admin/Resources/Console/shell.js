@@ -1,6 +1,7 @@
 // The frame around the pages: the menu, the heading, the tabs and the choice of the tenant.
 
 import { currentTenant, hasRole, seesCluster, selectTenant } from "./access.js";
+import { proxyDecodesSlashes, proxyWarning } from "./api.js";
 import { closeDialogs } from "./dialog.js";
 import { el, fill } from "./dom.js";
 import { button, form, tenantInput } from "./forms.js";
@@ -50,6 +51,10 @@ export function showShell(root, caller, signal, signOut) {
       el("div", {}, brand(), toggle, menu, account(caller, signOut))),
     main, tenantSuggestions(signal)));
 
+  const proxyNotice = el("div", { hidden: true }, notice("warn", proxyWarning));
+  // If the check fails, the next request for a name with a slash repeats it.
+  proxyDecodesSlashes().then((decodes) => { proxyNotice.hidden = !decodes; }, () => undefined);
+
   let visit = new AbortController();
   function open() {
     visit.abort();
@@ -66,7 +71,7 @@ export function showShell(root, caller, signal, signOut) {
       query, tenant: currentTenant(), listedTenant: caller.tenant ?? (query.tenant || undefined),
       signal: visit.signal, reload: () => go(page.name, currentLocation().query),
     };
-    fill(main, heading(page, context), tabs(page), body(page, context));
+    fill(main, heading(page, context), proxyNotice, tabs(page), body(page, context));
   }
 
   open();
