@@ -36,7 +36,7 @@ listeners:
 # Without access rules, every user may use all topics of its tenant.
 # Write rules in the web console, or store a file with: sudo apus ctl rules import FILE
 
-# Keys for the HTTP API, which would otherwise trust every user and proxy on this machine.
+# Keys for the HTTP API. Without keys and logins, it trusts every user and proxy on this machine.
 # The first key is in /etc/apus/admin.key, where `sudo apus ctl` finds it.
 # Add a key with: sudo apus ctl keys create NAME --role viewer
 admin:

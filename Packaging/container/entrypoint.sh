@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs `apus` with the given arguments. A new node without admin.apiKeyFile first gets an API key,
-# which stays in the volume. A node that already has data keeps its API as it is.
+# which stays in the volume. A node that already has data gets none here; if it has logins, it
+# generates its own in its data directory.
 set -eu
 digests=/var/lib/apus/api-keys
 key=/var/lib/apus/admin.key

@@ -1,6 +1,7 @@
 import Base
 import CommandLines
 import EventLoops
+import FoundationEssentials
 import MQTT
 import PerfLoad
 
@@ -151,6 +152,7 @@ extension LoadOptions {
                 throw ValidationError("--admin must be an IPv4 address and port, as 127.0.0.1:8091")
             }
             admin = probe
+            admin?.key = ProcessInfo.processInfo.environment["APUSCTL_API_KEY"] ?? ""
         }
         loops = run.loops
         poller = run.poller

@@ -1,6 +1,7 @@
 import Base
 import EventLoops
 import NodeAPI
+import NodeSetup
 import Policy
 
 /// The HTTP listener's own state: API keys, the version, request counts and cached metrics.
@@ -22,6 +23,7 @@ package final class AdminState: Sendable {
     let keyUses = KeyUseRecorder()
     let requests: RequestTable
     private let keys: Guarded<APIKeyTable>
+    private let generated = Guarded<GeneratedKey?>(nil)
     private let bodyLimit: Guarded<Int>
     private let counts = Guarded(Counts())
     /// The most recent metrics that each loop reported.
@@ -51,6 +53,12 @@ package final class AdminState: Sendable {
     package var bodyBytesMax: Int { bodyLimit.withLock { $0 } }
 
     package var keyTable: APIKeyTable { keys.withLock { $0 } }
+
+    /// Counts only while `keyTable` is empty.
+    package var generatedKey: GeneratedKey? {
+        get { generated.withLock { $0 } }
+        set { generated.withLock { $0 = newValue } }
+    }
 
     /// `requestCount` is the number of requests since the start. `openCount` is the number in
     /// flight.

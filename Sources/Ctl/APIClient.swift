@@ -8,19 +8,25 @@ import JSONCoding
 /// A request is bounded by `bodyBytesMax`, and by `--timeout`, which restarts while a body moves.
 /// The client never retries, because not every request is idempotent.
 struct APIClient {
+    /// An API key, and the file that it was read from.
+    struct Key {
+        let secret: String
+        let path: String?
+    }
+
     private static let bodyBytesMax = 64 << 20
 
     let address: APIAddress
     /// The common options of the command line that made this client.
     let options: CtlOptions
-    private let key: String?
+    private let key: Key?
     private var extraTime = Duration.zero
     /// The start of every URL. Its host is the name that the node's certificate must have.
     private let base: String
     private let transport: HTTPTransport
 
     /// `tls` is set if the address is an `https` URL.
-    init(address: APIAddress, key: String?, options: CtlOptions, tls: ClientTLS?) {
+    init(address: APIAddress, key: Key?, options: CtlOptions, tls: ClientTLS?) {
         self.address = address
         self.key = key
         self.options = options
@@ -41,6 +47,9 @@ struct APIClient {
         client.extraTime = time
         return client
     }
+
+    /// Asks the node whether it refuses the key. Any other failure is left to the next request.
+    func isKeyRefused() -> Bool { (try? request(.get, "whoami", nil, []))?.status == 401 }
 
     /// Sends a request and returns the JSON response, or `null` if it has no body. `path` is
     /// relative to `/api/v1/`.
@@ -79,7 +88,7 @@ struct APIClient {
     ) throws(CtlError) -> HTTPExchange.Response {
         var headers = [("Host", address.authority)] + further
         if body != nil { headers.append(("Content-Type", "application/json")) }
-        if let key { headers.append(("Authorization", "Bearer \(key)")) }
+        if let key { headers.append(("Authorization", "Bearer \(key.secret)")) }
         var exchange = HTTPExchange(
             method, url: base + path, headers: headers, body: body?.encoded ?? [],
             timeout: options.timeout.duration + extraTime, responseBytesMax: Self.bodyBytesMax)
@@ -94,9 +103,12 @@ struct APIClient {
             if problem?.code == "keyExpired", let detail = problem?.detail {
                 return CtlError(.unauthorized, detail)
             }
-            let fault = key == nil ? "an API key is required" : "the API key was rejected"
+            let source = key?.path.map { " in \($0)" } ?? ""
+            let fault = key == nil ? "an API key is required" : "the API key\(source) was rejected"
             let hint = key == nil ? InstalledKey.hint : ""
-            return CtlError(.unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint)
+            let reason = problem?.detail.map { ". The node says: \($0)" } ?? ""
+            return CtlError(
+                .unauthorized, "\(fault): see --key-file and APUSCTL_API_KEY" + hint + reason)
         }
         guard let detail = problem?.detail, let code = problem?.code else {
             let hint = status == 400 && !address.usesTLS ? " If it uses TLS, use https://." : ""

@@ -128,27 +128,37 @@ struct CtlOptions: ParsableArguments {
             throw CtlError(.usage, "\(shown) is neither http[s]://HOST:PORT nor unix:PATH")
         }
         guard timeout.isValidTimeout else { throw CtlError(.usage, Seconds.timeoutProblem) }
-        return APIClient(
-            address: address, key: try key(), options: self,
-            tls: try tls.load(for: address))
+        let tls = try tls.load(for: address)
+        let clients = try keys().map {
+            APIClient(address: address, key: $0, options: self, tls: tls)
+        }
+        // A host may have the keys of several nodes, of which only one is running.
+        return clients.dropLast().first { !$0.isKeyRefused() } ?? clients.last
+            ?? APIClient(address: address, key: nil, options: self, tls: tls)
     }
 
-    /// Reads the API key. It is never passed as an argument, because other users can read a
-    /// process's arguments.
-    private func key() throws(CtlError) -> String? {
+    /// Reads the given API key, or else those that are installed. A key is never passed as an
+    /// argument, because other users can read a process's arguments.
+    private func keys() throws(CtlError) -> [APIClient.Key] {
         let environment = ProcessInfo.processInfo.environment
-        var text = environment["APUSCTL_API_KEY"] ?? ""
-        // The installed key goes only to the default address, so that it never leaves this host.
+        // An installed key goes only to the default address, so that it never leaves this host.
         let usesDefaults =
             (url ?? environment["APUSCTL_URL"] ?? environment["APUSCTL_API_KEY"]) == nil
-        if let keyFile = keyFile ?? (usesDefaults ? InstalledKey.readablePath : nil) {
-            text = try CtlError.reading {
-                let bytes = try FileBytes.read(keyFile, limit: Self.keyBytesMax)
-                // An empty file means no key.
-                return SecretFile.text(bytes).isEmpty
-                    ? "" : try SecretFile.line(bytes, path: keyFile)
+        let paths = keyFile.map { [$0] } ?? (usesDefaults ? InstalledKey.readablePaths : [])
+        guard !paths.isEmpty else { return try key(environment["APUSCTL_API_KEY"] ?? "", nil) }
+        var keys: [APIClient.Key] = []
+        for path in paths {
+            let text = try CtlError.reading {
+                let bytes = try FileBytes.read(path, limit: Self.keyBytesMax)
+                return SecretFile.text(bytes).isEmpty ? "" : try SecretFile.line(bytes, path: path)
             }
+            keys += try key(text, path)
         }
+        return keys
+    }
+
+    /// Empty text means no key.
+    private func key(_ text: String, _ path: String?) throws(CtlError) -> [APIClient.Key] {
         let key = text.trimmed
         guard key.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
             throw CtlError(
@@ -156,6 +166,6 @@ struct CtlOptions: ParsableArguments {
                 "the API key contains invalid characters; use the key exactly as 'apus apikey' "
                     + "printed it")
         }
-        return key.isEmpty ? nil : key
+        return key.isEmpty ? [] : [APIClient.Key(secret: key, path: path)]
     }
 }

@@ -42,7 +42,7 @@ struct APIKeyCommand: ParsableCommand {
     }
 
     func run() throws {
-        let key = "apus_" + String(hexEncoding: SecureRandom.bytes(32))
+        let key = APIKeyTable.newKey { SecureRandom.bytes($0) }
         let before = try EntryFile.read(file)
         // Replacing a key must not widen its access, so the old entry has to be readable.
         let exists = try EntryFile.attempt {

@@ -17,6 +17,7 @@ final class AdminPorts: NodeService {
     private(set) var listeners: [(name: String, address: String)] = []
     private let configuration: Configuration
     private let state: AdminState
+    private let access: AccessControl
     private let adminGateway: AdminGateway
     private let certificates: CertificateStore
     private let log: ProcessLog
@@ -30,6 +31,7 @@ final class AdminPorts: NodeService {
         }
         warnings = keys.warnings.messages
         self.configuration = configuration
+        access = assembly.access
         adminGateway = assembly.adminGateway
         certificates = assembly.certificates
         self.log = log
@@ -39,6 +41,19 @@ final class AdminPorts: NodeService {
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
             certificates: certificates.contexts,
             requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)))
+        // The listeners open before the data directory, and must refuse requests from the start.
+        let (directory, isRequired) = (
+            configuration.dataDirectory, configuration.admin.protectsLogins
+        )
+        state.generatedKey = GeneratedKey(in: directory, isRequired: isRequired, creating: false)
+        guard configuration.generatesAPIKey else { return }
+        assembly.options.directoryIsReady = { [state] in
+            let key = GeneratedKey(in: directory, isRequired: true, creating: true)
+            state.generatedKey = key
+            if let failure = key.failure {
+                log.write(.error, "the API accepts only stored keys: \(failure)")
+            }
+        }
     }
 
     private static func requestLimits(_ loan: DescriptorLoan) -> RequestLimits {
@@ -70,7 +85,8 @@ final class AdminPorts: NodeService {
         }
     }
 
-    /// Reloads the key file. If it is invalid, the old keys stay in effect.
+    /// Reloads the keys. If the key file is invalid, its old keys stay in effect, but new logins
+    /// still close the API.
     func reload(_ configuration: Configuration) throws -> ServiceReload {
         for listener in configuration.listeners
         where listener.kind == .http
@@ -79,10 +95,26 @@ final class AdminPorts: NodeService {
             log.write(
                 .warning, "listener \(listener.name): turning TLS on or off requires a restart")
         }
-        state.reload(
-            keys: try APIKeyTable.read(configuration.admin.apiKeyFile),
-            bodyBytesMax: configuration.admin.bodyBytesMax)
+        let keys = Result { try APIKeyTable.read(configuration.admin.apiKeyFile) }
+        let failure = reloadGeneratedKey(configuration, beside: (try? keys.get()) ?? state.keyTable)
+        state.reload(keys: try keys.get(), bodyBytesMax: configuration.admin.bodyBytesMax)
+        if let failure { throw failure }
         return .applied
+    }
+
+    /// Returns the reason why a key that is needed is missing.
+    private func reloadGeneratedKey(_ fresh: Configuration, beside fileKeys: APIKeyTable)
+        -> PolicyFileError?
+    {
+        // Old logins stay in force after a failed reload, and on a listener that needs a restart.
+        let hasLogins = fresh.admin.protectsLogins || !access.inspector.isAnonymousOnly
+        let isNeeded = hasLogins && fileKeys.isEmpty && !listeners.isEmpty
+        let key = GeneratedKey(
+            in: configuration.dataDirectory, isRequired: hasLogins, creating: isNeeded)
+        state.generatedKey = key
+        guard isNeeded else { return nil }
+        if key.failure == nil { log.write(.notice, StartLines.generatedKey(configuration)) }
+        return key.failure
     }
 
     func stop() {

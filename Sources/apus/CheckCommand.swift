@@ -38,6 +38,9 @@ struct CheckCommand: ParsableCommand {
         for error in errors { Terminal.printError("error: \(error)") }
         if !errors.isEmpty { throw ExitCode.failure }
         print(verdict(hasOverrides: !outcome.origins.isEmpty))
+        if outcome.configuration.generatesAPIKey {
+            print("Note: \(StartLines.generatedKey(outcome.configuration)).")
+        }
         if let notice = StartLines.missingHTTP(outcome.configuration) { print("Note: \(notice).") }
     }
 

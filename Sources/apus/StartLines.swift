@@ -33,9 +33,8 @@ enum StartLines {
         }
         for line in consoleLines(configuration, report) { log.write(.notice, line) }
         for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
-        if configuration.admin.apiKeyFile.isEmpty,
-            configuration.listeners.contains(where: { $0.kind == .http })
-        {
+        if configuration.generatesAPIKey { log.write(.notice, generatedKey(configuration)) }
+        if !configuration.requiresAPIKey, missingHTTP(configuration) == nil {
             log.write(
                 .notice,
                 "API: no key is required, so every process on this host is an administrator; set "
@@ -49,6 +48,12 @@ enum StartLines {
         for finding in Preflight.findings(resources, configuration) {
             log.write(.warning, "preflight: \(finding)")
         }
+    }
+
+    static func generatedKey(_ configuration: Configuration) -> String {
+        "the API and /metrics require a key, because the node has logins; it keeps a generated key "
+            + "in \(GeneratedKey.path(in: configuration.dataDirectory)). Give scripts and scrapers "
+            + "a key from 'apus ctl keys create'"
     }
 
     /// Configuring an MQTT listener turns off the default HTTP listener, which is easy to miss.

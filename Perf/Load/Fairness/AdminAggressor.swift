@@ -26,8 +26,8 @@ final class AdminAggressor {
         guard options.aggression.needsAdmin else { return nil }
         guard let admin = load.admin, admin.status("GET", "/api/v1/tenants") == 200 else {
             throw ScenarioError(
-                "--aggressor \(options.aggression.rawValue) needs --admin, with the address of an "
-                    + "API that requires no key")
+                "--aggressor \(options.aggression.rawValue) needs --admin, and an administrator's "
+                    + "key in APUSCTL_API_KEY if that API requires one")
         }
         self.admin = admin
         self.options = options

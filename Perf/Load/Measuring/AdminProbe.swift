@@ -12,6 +12,8 @@ package struct AdminProbe: Sendable {
 
     package let address: IPAddress
     package let port: UInt16
+    /// The API key, or empty to send none.
+    package var key = ""
 
     package init(address: IPAddress, port: UInt16) {
         self.address = address
@@ -87,6 +89,7 @@ package struct AdminProbe: Sendable {
         guard descriptor >= 0 else { return nil }
         // A broker without API keys requires its loopback address in the Host header.
         var head = "\(method) \(path) HTTP/1.1\r\nHost: \(address):\(port)\r\nConnection: close\r\n"
+        if !key.isEmpty { head += "Authorization: Bearer \(key)\r\n" }
         if bodyBytes > 0 {
             head += "Content-Type: application/json\r\nContent-Length: \(bodyBytes)\r\n"
         }

@@ -5,11 +5,11 @@ import Policy
 package struct Caller: Equatable, Sendable {
     /// How the caller was identified.
     package enum Source: String, Sendable {
-        /// By a key in `admin.apiKeyFile`.
+        /// By a key in `admin.apiKeyFile`, or by the node's `GeneratedKey`.
         case file
         /// By a key in the replicated configuration.
         case store
-        /// The node has no keys, and the request came from its own host.
+        /// The node requires no key, and the request came from its own host.
         case local
         /// The route needs no key.
         case anonymous

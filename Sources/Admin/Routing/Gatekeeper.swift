@@ -1,5 +1,6 @@
 import Base
 import HTTP
+import NodeSetup
 import Policy
 
 /// Identifies the caller of each request to one listener. Thread-safe.
@@ -24,10 +25,13 @@ struct Gatekeeper: Sendable {
         -> Caller
     {
         let fileKeys = state.keyTable
-        // Without a key file, this host is served without a key, under its loopback names only.
-        let servesHost = fileKeys.isEmpty && isLocalListener
+        let generated = fileKeys.isEmpty ? state.generatedKey : nil
+        // Without a key file and without logins, this host is served without a key, under its
+        // loopback names only.
+        let servesHost = fileKeys.isEmpty && generated?.isRequired != true && isLocalListener
         let key = route.isOpen ? nil : Self.key(in: request.fields)
-        if let key, let caller = try owner(of: key, fileKeys) {
+        let ownKeys = (try? generated?.table.get()) ?? fileKeys
+        if let key, let caller = try owner(of: key, ownKeys, servesHost: servesHost) {
             guard let end = caller.expiresAt, end <= .current else { return caller }
             refusals.note(route, origin)
             throw .unauthorized(
@@ -43,8 +47,14 @@ struct Gatekeeper: Sendable {
         let detail =
             servesHost && ignoresKey
             ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
-            : "a valid API key is required; send Authorization: Bearer KEY"
+            : "a valid API key is required; send Authorization: Bearer KEY" + Self.hint(generated)
         throw .unauthorized("keyInvalid", "\(detail) (client: \(origin.text))")
+    }
+
+    private static func hint(_ generated: GeneratedKey?) -> String {
+        guard let generated, generated.isRequired else { return "" }
+        if let failure = generated.failure { return ". The node has no key of its own: \(failure)" }
+        return ". This node has logins, so use a stored key or the one in \(generated.path)"
     }
 
     private static func key(in headers: [HTTPField]) -> String? {
@@ -53,17 +63,19 @@ struct Gatekeeper: Sendable {
         return headers["x-api-key"]
     }
 
-    /// Looks in the key file first, whose keys also work while the cluster has no quorum.
-    private func owner(of key: String, _ fileKeys: APIKeyTable) throws(Problem) -> Caller? {
-        if let entry = fileKeys.entry(of: key) {
+    /// Looks at the node's own keys first, which also work while the cluster has no quorum.
+    private func owner(of key: String, _ ownKeys: APIKeyTable, servesHost: Bool) throws(Problem)
+        -> Caller?
+    {
+        if let entry = ownKeys.entry(of: key) {
             return Caller(name: entry.name, source: .file, role: entry.role, tenant: entry.tenant)
         }
         guard store.isCurrent else {
             throw .unauthorized(
                 "keyInvalid",
-                "the key is not in admin.apiKeyFile, and the node has not yet received the stored "
-                    + "keys from its cluster; retry later, or "
-                    + (fileKeys.isEmpty ? "send no key from the node's host" : "use a file key"))
+                "the key is not in admin.apiKeyFile or admin.key, and the node has not yet "
+                    + "received the stored keys from its cluster; retry later, or "
+                    + (servesHost ? "send no key from the node's host" : "use a file key"))
         }
         return store.snapshot.apiKey(withSecret: key).map {
             Caller(

@@ -49,7 +49,7 @@ enum Safeguard: Int, CaseIterable {
         case .accessRules:
             !configuration.authorisation.file.isEmpty
                 || !configuration.authorisation.http.url.isEmpty
-        case .apiKeys: !configuration.admin.apiKeyFile.isEmpty
+        case .apiKeys: configuration.requiresAPIKey
         }
     }
 

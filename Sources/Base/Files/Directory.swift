@@ -51,7 +51,7 @@ package enum Directory {
     }
 
     /// Resolves a relative path against the working directory. Returns nil for an absolute path.
-    static func absolute(_ path: String) -> String? {
+    package static func absolute(_ path: String) -> String? {
         guard !path.hasPrefix("/"), let directory = getcwd(nil, 0) else { return nil }
         defer { free(directory) }
         let start = String(cString: directory)

@@ -9,6 +9,7 @@ import Base
 ///   identity   cluster, node, and the node epoch, which increases with every start
 ///   nodes      the cluster's nodes and their last known addresses; absent on a standalone node
 ///   disposable present if the cluster needs nothing in here; says whether the node is drained
+///   admin.key  the API key of a node with logins: see `GeneratedKey`
 ///   outdated, forked   see `ConflictMarker`
 ///   synced     see `MarkFile`       memory      see `NodeMemory`
 ///   log/       the entry log        state/      applied state
@@ -273,8 +274,11 @@ package final class DataDirectory: Sendable {
         do throws(FileError) {
             names = try Directory.names(in: path)
             guard names.contains("format") else {
-                // These files may be left over from a crash during the node's first start.
-                let own = ["lock", "identity", "identity.new", "format.new"]
+                // These files may be left over from a crash during the node's first start, or from
+                // a node with `storage: memory`.
+                let own = [
+                    "lock", "identity", "identity.new", "format.new", "admin.key", "admin.key.new",
+                ]
                 if let other = names.first(where: { !own.contains($0) && $0 != "lost+found" }) {
                     throw FileError(
                         path: path,

@@ -99,7 +99,7 @@ package struct MosquittoMigration {
             port += 1
         }
         output.set("listeners.http", "127.0.0.1:\(port)")
-        let key = "apus_" + String(hexEncoding: SecureRandom.bytes(32))
+        let key = APIKeyTable.newKey { SecureRandom.bytes($0) }
         let line = APIKeyTable.line(name: "admin", key: key) ?? ""
         output.add(Self.keyFile, Array((key + "\n").utf8))
         output.add("apikeys", Array((line + "\n").utf8), option: "admin.apiKeyFile")

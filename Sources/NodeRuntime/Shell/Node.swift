@@ -99,6 +99,9 @@ package struct NodeOptions: Sendable {
     /// Restarts the process after the state store was found damaged. Called on any thread. If it is
     /// nil, the process exits instead.
     package var restartAfterDamage: (@Sendable (_ reason: String) -> Void)?
+    /// Called when other files may be written to the data directory, before the node waits for its
+    /// cluster. With storage in memory, the directory may not exist.
+    package var directoryIsReady: @Sendable () -> Void = {}
     /// How often each range is verified. Zero disables the schedule.
     package var verifyInterval = Duration.zero
     /// Called when other nodes have taken over this node's replicas, so that it can shut down

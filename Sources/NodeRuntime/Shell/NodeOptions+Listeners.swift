@@ -64,10 +64,11 @@ extension NodeOptions {
         notice: @escaping @Sendable (String) -> Void = { _ in },
         boot: @escaping @Sendable () -> Instant
     ) throws(StoreError) {
-        guard configuration.storage == .disk else { return }
+        guard configuration.storage == .disk else { return directoryIsReady() }
         let directory = try DataDirectory(
             configuration.dataDirectory,
             newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
+        directoryIsReady()
         let begins = try enterCluster(directory, configuration.cluster, notice: notice)
         let workers = loops.workers
         let rangeCounts = rangeCounts

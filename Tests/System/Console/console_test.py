@@ -26,13 +26,18 @@ class ConsoleTest(harness.ClusterTest):
         self.assertEqual(self.browser.count("img[src=x], body script, iframe, b:not(.legend b)"), 0)
 
     def load(self, node):
-        """Opens the console without a key, in the light theme."""
+        """Opens the console in the light theme. It signs in only if the node has generated a key."""
         self.browser.driver.get(node.url + "/healthz")
         self.browser.run("sessionStorage.clear(); localStorage.setItem('apus.theme', 'light')")
         self.browser.driver.get(node.url + "/")
+        if node.generated_key:
+            self.enter_key(node.generated_key)
 
     def sign_in(self, key):
         self.load(self.node)
+        self.enter_key(key)
+
+    def enter_key(self, key):
         self.browser.fill(key=key + Keys.ENTER)
         self.browser.control("Sign out")
 

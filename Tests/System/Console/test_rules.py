@@ -102,6 +102,7 @@ class MigratedRuleTests(RuleTest):
     def test_the_new_user_gets_its_topic_once_the_file_is_stored_and_the_devices_keep_theirs(self):
         sections = self.migrate()
         self.configure(sections)
+        self.load(self.node)
         self.add_user("dashboard")
         self.draft_rule()
         self.browser.expect("pattern write pumps/%u/temperature")

@@ -66,7 +66,8 @@ def measure(aggressor, node_count, arguments):
             add_users(nodes)
         if aggressor in ("logins", "callback"):
             command += ["-P", PASSWORD]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        environment = harness.ENVIRONMENT | {"APUSCTL_API_KEY": nodes[0].key or ""}
+        done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     found = SUMMARY.search(done.stdout)
     if not found:
         print(done.stdout[-2000:], done.stderr[-2000:], file=sys.stderr)

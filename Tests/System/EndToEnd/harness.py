@@ -116,6 +116,21 @@ class Node:
         return self._log_file.read_text(errors="replace")
 
     @property
+    def generated_key(self):
+        """The API key that a node with logins writes unless it has a key file, or None."""
+        file = self.data / "admin.key"
+        return file.read_text().strip() if file.exists() else None
+
+    @property
+    def key(self):
+        """The key that a test has set, or else the generated one."""
+        return self._key or self.generated_key
+
+    @key.setter
+    def key(self, key):
+        self._key = key
+
+    @property
     def url(self):
         return f"{'https' if self.tls else 'http'}://{self.listeners['http']}"
 

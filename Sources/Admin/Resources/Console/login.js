@@ -41,8 +41,11 @@ export function loginPage(signedIn, reason) {
       submitButton("Sign in")),
     muted("The browser keeps the key until you sign out or close the console's last tab."),
     disclosure("How do I get a key?",
+      el("p", {}, withCode("A node that has logins and no key file keeps a key in `admin.key` in "
+        + "its data directory, by default `data/admin.key`.")),
       el("p", {}, "An administrator can create one on the page API keys. Or run this on a node:"),
       codeBlock("sudo apus ctl keys create NAME --role admin"),
-      el("p", {}, withCode("For the very first key, run `apus apikey FILE NAME` with the file of "
-        + "`admin.apiKeyFile`. Then reload the node, with `systemctl reload apus` or SIGHUP.")))));
+      el("p", {}, withCode("To add a key to the file of `admin.apiKeyFile`, run "
+        + "`apus apikey FILE NAME`. Then reload the node, with `systemctl reload apus` "
+        + "or SIGHUP.")))));
 }

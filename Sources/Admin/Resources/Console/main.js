@@ -31,8 +31,9 @@ async function signIn(caller) {
     closeDialogs();
     showLogin(reason);
   }
-  window.addEventListener(
-    "keyrefused", () => signOut("Your API key is no longer valid."), { signal: session.signal });
+  const refusal = caller.source === "local" ? "The node now requires an API key."
+    : "Your API key is no longer valid.";
+  window.addEventListener("keyrefused", () => signOut(refusal), { signal: session.signal });
   shareKey(session.signal, signOut);
   showShell(root, caller, session.signal, () => {
     signOutOtherTabs();

@@ -44,7 +44,7 @@ package enum AccessSummary {
             [
                 admission(listener, configuration.authentication(of: listener)),
                 unusedTLS(listener),
-                proxiedAPI(listener, configuration.admin),
+                proxiedAPI(listener, configuration),
             ].compactMap { $0 }
         } + unusedAnonymous(configuration) + ExternalAccessRules.warnings(configuration)
     }
@@ -106,9 +106,10 @@ package enum AccessSummary {
     }
 
     private static func proxiedAPI(
-        _ listener: ListenerConfiguration, _ admin: Configuration.Admin
+        _ listener: ListenerConfiguration, _ configuration: Configuration
     ) -> String? {
-        guard listener.kind == .http, !listener.trustedNetworks.isEmpty, admin.apiKeyFile.isEmpty
+        guard listener.kind == .http, !listener.trustedNetworks.isEmpty,
+            !configuration.requiresAPIKey
         else { return nil }
         return
             "listener \(listener.name) serves only /healthz and /readyz through its proxy: the API "

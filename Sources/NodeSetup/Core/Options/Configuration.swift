@@ -256,6 +256,9 @@ package struct Configuration: Equatable, Sendable {
     package struct Admin: Equatable, Sendable {
         /// The path of the API key file. If empty, the API is served on loopback only.
         package var apiKeyFile = ""
+        /// Whether any listener has a login method, so that the API needs a key even without a key
+        /// file. Derived by the decoder, also from the listeners that a store node does not open.
+        package var protectsLogins = false
         package var bodyBytesMax = 12_582_912
         package var servesBifroMQ = false
     }

@@ -36,6 +36,8 @@ package struct ConfigurationDecoder {
         }
         decoder.finishListeners()
         decoder.deriveDefaults()
+        decoder.outcome.configuration.admin.protectsLogins =
+            !decoder.outcome.configuration.isAnonymousOnly
         decoder.check()
         return decoder.outcome
     }

@@ -287,7 +287,7 @@ package enum OptionTable {
         .text(
             "admin.apiKeyFile", \.admin.apiKeyFile, "a path", .reload,
             "API key file, created by `apus apikey`. Without it, the API is served on loopback "
-                + "only."),
+                + "only, and a node with logins generates `admin.key` in its data directory."),
         .bytes(
             "admin.bodyBytesMax", \.admin.bodyBytesMax, 1_024...268_435_456, .reload,
             "Maximum size of an HTTP API request body."),

@@ -85,6 +85,11 @@ package struct APIKeyTable: Equatable, Sendable {
 
     package func name(of key: String) -> String? { entry(of: key)?.name }
 
+    /// Generates a key. `random` returns the requested number of unpredictable bytes.
+    package static func newKey(random: (Int) -> [UInt8]) -> String {
+        "apus_" + String(hexEncoding: random(32))
+    }
+
     /// Returns the file line for a key, or nil if `name` is not a valid key name.
     package static func line(
         name: String, key: String, role: APIRole = .admin, tenant: TenantName? = nil
