@@ -42,7 +42,7 @@ PROGRAMS = ".build-ci/programs"
 RECOVERING = ".ci/recovering.sh"
 # These variables would make a step check less than its name says.
 NARROWING_VARIABLES = [
-    "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "APUS_POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
+    "APUS_CORE", "APUS_TESTS", "APUS_BINARY", "POLLERS", "APUS_PORTS", "APUS_CONFORMANCE_HOSTS", "BINARY",
     "CHECKER", "PREBUILT", "FILTER", "ARGS", "MAKEFLAGS", "TESTS", "SEED", "SEEDS", "NODES", "EACH",
     "MINUTES", "PARTS", "PATCHED", "CHECKS", "SKIP",
 ]

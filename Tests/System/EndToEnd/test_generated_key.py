@@ -1,7 +1,9 @@
 """A node with logins requires an API key, and generates one unless it has a key file."""
 
 import json
+import re
 import stat
+import subprocess
 import unittest
 
 import harness
@@ -126,6 +128,25 @@ class GeneratedKeyTests(unittest.TestCase):
         done = harness.apus("ctl", "whoami", "--url", node.url, environment={"APUS_DATA_DIRECTORY": str(node.data)})
         self.assertEqual(done.returncode, 4)
         self.assertIn(str(node.data / "admin.key"), done.stderr)
+
+    @unittest.skipIf(subprocess.run(["unshare", "--net", "--mount", "true"]).returncode, "needs namespaces")
+    def test_ctl_finds_the_key_of_the_node_at_the_default_address_beside_an_outdated_one(self):
+        # The namespaces have their own default port and their own /var/lib.
+        script = """
+            ip link set lo up; mount -t tmpfs none /var/lib
+            "$0" serve --data /var/lib/apus --set loops=1 --set authentication.order=store 2>/dev/null &
+            trap 'kill -9 $!' EXIT
+            "$0" health --wait
+            mkdir data; echo outdated > data/admin.key
+            "$0" ctl whoami
+            mv /var/lib/apus/admin.key /var/lib
+            APUS_DATA_DIRECTORY=/var/lib "$0" ctl whoami
+            "$0" ctl whoami"""
+        environment = harness.ENVIRONMENT | {"PATH": harness.ENVIRONMENT["PATH"] + ":/usr/sbin:/sbin"}
+        done = subprocess.run(["unshare", "--net", "--mount", "sh", "-ec", script, harness.BINARY], env=environment,
+                              cwd=self.cluster.directory, capture_output=True, text=True, timeout=120)
+        self.assertEqual((done.returncode, len(re.findall(r"(?im)^role\W+admin", done.stdout))), (4, 2), done)
+        self.assertIn("data/admin.key was rejected", done.stderr)
 
     def test_check_announces_the_key_which_permits_no_public_listener(self):
         logins = ["check", "--data", self.cluster.directory / "data", "--set=authentication.order=store"]
