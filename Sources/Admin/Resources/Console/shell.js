@@ -51,7 +51,7 @@ export function showShell(root, caller, signal, signOut) {
       el("div", {}, brand(), toggle, menu, account(caller, signOut))),
     main, tenantSuggestions(signal)));
 
-  const proxyNotice = el("div", { hidden: true }, notice("warn", proxyWarning));
+  const proxyNotice = el("div", { class: "banner", hidden: true }, notice("warn", proxyWarning));
   // If the check fails, the next request for a name with a slash repeats it.
   proxyDecodesSlashes().then((decodes) => { proxyNotice.hidden = !decodes; }, () => undefined);
 
