@@ -85,15 +85,16 @@ struct PostgresLogin {
         options = [
             "dbname": settings.database,
             "user": settings.user, "application_name": application, "client_encoding": "UTF8",
-            "sslmode": settings.usesTLS ? "verify-full" : "disable", "gssencmode": "disable",
+            "sslmode": settings.usesTLS ? "verify-full" : "prefer", "gssencmode": "disable",
             "passfile": Self.noFile, "sslcrl": Self.noFile, "keepalives_idle": "30",
         ]
         options["password"] = settings.password ?? ""
         options["sslcert"] = settings.certificate ?? Self.noFile
         options["sslkey"] = settings.key ?? Self.noFile
-        options["sslrootcert"] =
-            settings.authorities
-            ?? Self.systemAuthorities.first(where: FileBytes.exists) ?? Self.noFile
+        let authorities =
+            settings.authorities ?? Self.systemAuthorities.first(where: FileBytes.exists)
+        // With CAs, `prefer` would verify the server, and do without TLS if that fails.
+        options["sslrootcert"] = (settings.usesTLS ? authorities : nil) ?? Self.noFile
         guard let defaults = call.conndefaults() else { return }
         defer { call.conninfoFree(defaults) }
         var option = defaults

@@ -250,6 +250,10 @@ class PostgresLoginTests(ServiceTest):
         self.use(tls=True, authoritiesFile=self.certificate.chain)
         self.assertEqual(self.code(), 0)
 
+    def test_tls_is_used_if_the_database_offers_it(self):
+        self.use(query=QUERY.replace("WHERE", "WHERE (SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()) AND"))
+        self.assertEqual(self.code(), 0)
+
     def check_fleet_and_outage(self, server):
         self.database.add_fleet(100)
         self.database.add_rule("ann", "allow", "all", "a")

@@ -71,7 +71,10 @@ package struct PostgresConfiguration: Equatable, Sendable {
         .text("database", \.database, "a name", .reload, "The database with the users."),
         .text("user", \.user, "a name", .reload, "The role with which Apus connects."),
         .text("passwordFile", \.passwordFile, "a path", .reload, "File with the role's password."),
-        .flag("tls", \.usesTLS, .reload, "Connects with TLS, and verifies the server."),
+        .flag(
+            "tls", \.usesTLS, .reload,
+            "Requires TLS, and verifies the server. Otherwise TLS is used if the server offers "
+                + "it, without verification."),
         .text(
             "authoritiesFile", \.authoritiesFile, "a path", .reload,
             "CA certificates in PEM format that verify the server. Defaults to the system's."),

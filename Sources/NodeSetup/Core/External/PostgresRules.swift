@@ -72,8 +72,8 @@ package enum PostgresRules {
         if !options.rulesQuery.isEmpty, !others.isEmpty { warnings.append(uncovered(others)) }
         if !options.usesTLS, !options.address.allSatisfy(isLocal) {
             warnings.append(
-                "\(group) has no TLS, so anyone on the network path can read and forge password "
-                    + "hashes; set 'tls: true'")
+                "\(group) has no TLS with a verified server, so anyone on the network path can "
+                    + "read and forge password hashes; set 'tls: true'")
         }
         if options.onlyTenant == nil, let rules = try? LoginQuery(options.rulesQuery),
             rules.identity != nil, !rules.uses(.tenant)
