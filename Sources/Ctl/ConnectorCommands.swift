@@ -47,7 +47,7 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let parsed = try DefinitionFile(read(file), path: file, Group.role, name: name)
+            let parsed = try DefinitionFile(readText(file), path: file, Group.role, name: name)
             return dryRun ? parsed.preview : try parsed.store(api)
         }
     }

@@ -27,7 +27,7 @@ extension CtlSubcommand {
     }
 
     /// Reads a text file like `read`, and returns it as UTF-8 without a byte order mark.
-    func readText(_ path: String) throws(CtlError) -> [UInt8] { SecretFile.utf8(try read(path)) }
+    func readText(_ path: String) throws(CtlError) -> [UInt8] { TextFile.utf8(try read(path)) }
 
     /// Reads a file, or standard input if the path is `-`.
     func read(_ path: String) throws(CtlError) -> [UInt8] {

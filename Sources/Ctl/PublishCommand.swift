@@ -59,7 +59,7 @@ struct PublishCommand: CtlSubcommand {
             throw CtlError(.usage, "--lines cannot be combined with --idempotency-key")
         }
         // Without a byte order mark, the lines may be binary data that only looks like UTF-16.
-        let text = [0xEF, 0xFE, 0xFF].contains(bytes.first ?? 0) ? SecretFile.utf8(bytes) : bytes
+        let text = [0xEF, 0xFE, 0xFF].contains(bytes.first ?? 0) ? TextFile.utf8(bytes) : bytes
         let lines = text.split(separator: 0x0A).map { $0.last == 0x0D ? $0.dropLast() : $0 }
             .filter { !$0.isEmpty }
         var done = 0

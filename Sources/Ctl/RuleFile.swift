@@ -1,4 +1,5 @@
 import CommandLines
+import JSONCoding
 import NodeSetup
 import Policy
 
@@ -8,9 +9,8 @@ enum RuleFile {
         -> String
     {
         try CtlError.reading { try ForeignFile.refuse(bytes, path: path) }
-        guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw CtlError(.usage, "\(path) is not UTF-8 text (it may be Windows-1252)")
-        }
+        let lines = try CtlError.reading { try TextFile.entries(bytes, path: path) }
+        let text = String(decoding: bytes, as: UTF8.self)
         if var error = problem(text, format) {
             error.path = path
             let other: AccessFormat = format == .apus ? .mosquitto : .apus
@@ -19,7 +19,6 @@ enum RuleFile {
             }
             throw CtlError(.usage, "\(error)")
         }
-        let lines = try CtlError.reading { try TextFile.entries(bytes, path: path) }
         // In mosquitto's format, a line `user NAME` is only a heading.
         guard lines.contains(where: { !$0.text.hasPrefix("user") }) else {
             throw CtlError(
@@ -29,6 +28,17 @@ enum RuleFile {
                     + "use 'apus ctl rules delete'")
         }
         return text
+    }
+
+    /// The request that restores exported rules, with any denial that has no effect. It has the
+    /// member for that only if needed, because a node of an earlier release refuses it.
+    static func restoring(_ body: JSONValue) -> JSONValue {
+        let format = body["format"]?.text.flatMap(AccessFormat.init(rawValue:)) ?? .apus
+        let rules = StoredRules(tenant: nil, format: format, text: body["text"]?.text ?? "")
+        guard let table = try? rules.table(), !MisplacedDenial.all(in: table).isEmpty else {
+            return body
+        }
+        return body.setting("keepIneffective", to: .flag(true))
     }
 
     private static func problem(_ text: String, _ format: AccessFormat) -> PolicyFileError? {

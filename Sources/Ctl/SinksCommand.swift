@@ -34,7 +34,8 @@ struct SinksCommand: ConnectorGroup {
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             var entry: DefinitionFile.Entry?
             if let file {
-                entry = try DefinitionFile(read(file), path: file, .sink, name: name).entries.first
+                entry = try DefinitionFile(readText(file), path: file, .sink, name: name).entries
+                    .first
             }
             guard let name = entry?.name ?? name else {
                 throw CtlError(.usage, "name a stored sink, or give --file")

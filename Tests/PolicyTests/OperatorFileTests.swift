@@ -73,21 +73,30 @@ struct OperatorFileTests {
         #expect(try kind.matchesSample([0x23, 0xE9, 0x0A] + text.utf8), "a Latin-1 comment")
     }
 
-    @Test("an error names the file's encoding", arguments: Kind.allCases)
-    func encodings(kind: Kind) {
+    @Test(
+        "UTF-16 and UTF-32 are read, and an error names other encodings", arguments: Kind.allCases)
+    func encodings(kind: Kind) throws {
         let bytes = Array(kind.sample.utf8)
         let little: [UInt8] = bytes.flatMap { byte -> [UInt8] in [byte, 0] }
         let big: [UInt8] = bytes.flatMap { byte -> [UInt8] in [0, byte] }
         let wide: [UInt8] = bytes.flatMap { byte -> [UInt8] in [byte, 0, 0, 0] }
+        for form in [[0xFF, 0xFE] + little, [0xFE, 0xFF] + big, little, big, wide] {
+            #expect(try kind.matchesSample(form))
+        }
         let forms: [([UInt8], String)] = [
-            ([0xFF, 0xFE] + little, "is UTF-16"), ([0xFE, 0xFF] + big, "is UTF-16"),
-            (little, "is UTF-16"), (big, "is UTF-16"), (bytes + little, "f:3: contains a NUL"),
-            (wide, "is UTF-32"), (bytes + [0xE9], "f:3: is not UTF-8"),
+            (little + [0x61], "is not valid UTF-16"), (bytes + little, "f:3: contains a NUL"),
+            (bytes + [0xE9], "f:3: is not UTF-8"),
         ]
         for (form, words) in forms {
             let error = #expect(throws: PolicyFileError.self) { try kind.matchesSample(form) }
             #expect(error?.description.contains(words) == true, "\(error?.description ?? "")")
         }
+    }
+
+    @Test("the text of stored rules is never taken for UTF-16, which other nodes could not read")
+    func storedText() {
+        let text = "default allow".map { "\($0)\0" }.joined()
+        #expect(StoredRules(tenant: nil, text: text).problem?.contains("NUL") == true)
     }
 
     static let mistakes: [(Kind, String, String)] = [

@@ -105,14 +105,28 @@ struct PasswordTests {
         return (String(decoding: edited.bytes, as: UTF8.self), edited.existed)
     }
 
-    @Test("editing finds a user after a byte order mark or indentation, and refuses UTF-16")
+    @Test("a user name may contain colons, and an error never quotes what follows one")
+    func colons() throws {
+        let (plug, entry) = ("02:00:5e:10:00:01", try #require(PasswordEntry(text: Self.valid)))
+        #expect(PasswordTable.problem(withUser: plug) == nil)
+        let text = try Self.edit("02:\(Self.valid)\n", user: plug, entry: entry).text
+        let names = try PasswordTable(Array(text.utf8), path: "p").entries.keys.map(\.text)
+        #expect(names.sorted() == ["02", plug])
+        #expect(try Self.edit(text, user: "02", entry: nil).text == "\(plug):\(Self.valid)\n")
+        let error = #expect(throws: PolicyFileError.self) {
+            try PasswordTable(Array("ann:hunter2:$x".utf8), path: "p")
+        }
+        #expect(error?.problem == "has no hashed password")
+    }
+
+    @Test("editing finds a user after a byte order mark or indentation, and in UTF-16")
     func editPadded() throws {
         let start = "\u{FEFF}alice:old\r  bob :old\r"
         #expect(try Self.edit(start, user: "alice", entry: nil).text == "\u{FEFF}  bob :old\r")
         #expect(try Self.edit(start, user: "bob", entry: nil).text == "\u{FEFF}alice:old\r")
-        #expect(throws: PolicyFileError.self) {
-            try PasswordTable.edit([0xFF, 0xFE, 0x61, 0], path: "p", user: "a", entry: nil)
-        }
+        let wide: [UInt8] = [0xFF, 0xFE] + "a:x\nb:y\n".utf8.flatMap { [$0, 0] }
+        let edited = try PasswordTable.edit(wide, path: "p", user: "a", entry: nil)
+        #expect(edited.bytes == Array("b:y\n".utf8))
     }
 
     @Test("editing sets, replaces and removes a user and keeps the rest")
@@ -145,7 +159,7 @@ struct PasswordTests {
 
     @Test(
         "user names that cannot be stored in a password file are refused",
-        arguments: ["", "#x", "a:b", "a\nb", "a\u{7F}", String(repeating: "x", count: 1_025)])
+        arguments: ["", "#x", "a\nb", "a\u{7F}", String(repeating: "x", count: 1_025)])
     func names(user: String) {
         #expect(PasswordTable.problem(withUser: user) != nil)
         #expect(PasswordTable.problem(withUser: "tenant/alice") == nil)

@@ -70,6 +70,24 @@ struct UserFileTests {
         #expect(file.warnings.messages.joined().contains(words))
     }
 
+    @Test("a plain line with several colons is refused, and CSV holds it")
+    func colons() throws {
+        let text = Array("backend:first\n02:00:5e:second\n".utf8)
+        let error = #expect(throws: PolicyFileError.self) {
+            try UserFile(text, path: "f", format: .plain, tenant: nil, terms: .init())
+        }
+        #expect(error?.line == 2 && error?.remedy.contains("CSV") == true)
+        #expect(try read("user,password\n02:00:5e,a:b\n").map(\.name) == ["02:00:5e"])
+    }
+
+    @Test("a Markdown fence is not a name", arguments: ["a\nb\n```\n", "user\na\n~~~\n"])
+    func fence(text: String) {
+        let error = #expect(throws: PolicyFileError.self) {
+            try UserFile(names: Array(text.utf8), path: "f", tenant: nil)
+        }
+        #expect(error?.line == 3 && error?.problem.contains("Markdown") == true)
+    }
+
     @Test("a short password never gets the fast hash")
     func shortSecret() {
         var terms = ImportedCredential.Terms()

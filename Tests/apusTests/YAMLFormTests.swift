@@ -105,7 +105,7 @@ struct YAMLFormTests {
             ("log:\n  level: info\n  level: debug", "f:3: 'level' appears twice"),
             ("loops: 1\ndataDirectory: “/var/apus”", "f:2: has curly quotes"),
             ("log:\n  level: info\n\tformat: json", "f:3: is indented with a tab"),
-            ("l\u{0}o\u{0}g\u{0}", "f:1: is UTF-16"), ("log:\n  <<: 1", "f:2: '<<' needs"),
+            ("l\u{0}o\u{0}g", "f:1: is not valid UTF-16"), ("log:\n  <<: 1", "f:2: '<<' needs"),
             ("loops: 1\nlog: a\u{1}b", "f:2: is not YAML"),
             ("a: é\nb: é\nc: a\u{1}b\nd: 1", "f:3: is not YAML: control characters"),
             (

@@ -24,6 +24,7 @@ package struct RulesRequestBody: Decodable {
     package var text: String
     package var format: String?
     package var locked: Bool?
+    package var keepIneffective: Bool?
 }
 
 /// The rule file of a node.

@@ -35,7 +35,10 @@ enum RuleCheckEndpoint {
             let warnings = table.map {
                 inspector.warnings(about: $0, of: tenant, seesCluster: caller.tenant == nil)
             }
-            var result = RuleCheckBody(error: nil)
+            let misplaced = table.flatMap {
+                RuleEndpoint.misplacedDenial(in: $0, replacing: stored?.record)
+            }
+            var result = RuleCheckBody(error: misplaced.map(located))
             result.ruleCount = counted?.rules.count
             result.warnings = warnings?.map(located) ?? []
             result.trial = question?.answer(draft: table)

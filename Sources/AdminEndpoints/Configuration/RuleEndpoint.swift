@@ -47,7 +47,7 @@ enum RuleEndpoint {
         guard let rules = request.inspector.fileRules, let source = rules.source else {
             throw .notFound("the rule file (authorisation.file) of this node")
         }
-        let text = String(decoding: SecretFile.utf8(source.text), as: UTF8.self)
+        let text = String(decoding: TextFile.utf8(source.text), as: UTF8.self)
         return .json(RuleFileBody(path: source.path, format: rules.format.rawValue, text: text))
     }
 
@@ -60,10 +60,15 @@ enum RuleEndpoint {
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = request.writesLocked }
         let (caller, inspector) = (request.caller, request.inspector)
+        let old = try request.storedConfiguration().rules(of: tenant)?.record
+        let keepsIneffective = body.keepIneffective == true
         let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
+            let table = try checkedTable(rules, caller)
+            if !keepsIneffective, let problem = misplacedDenial(in: table, replacing: old) {
+                throw .invalidRecord(problem)
+            }
             let warnings = inspector.warnings(
-                about: try checkedTable(rules, caller), of: tenant,
-                seesCluster: caller.tenant == nil)
+                about: table, of: tenant, seesCluster: caller.tenant == nil)
             return (try StoredChange.checkedPut(rules, if: condition), warnings)
         }
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
@@ -95,6 +100,16 @@ enum RuleEndpoint {
         }
         try checkCost(table.comparisonsMax, caller)
         return table
+    }
+
+    /// The error for a new denial without effect. A line that is already stored blocks no change.
+    static func misplacedDenial(in table: AccessTable, replacing old: StoredRules?) -> String? {
+        do {
+            try MisplacedDenial.refuse(in: table, path: "rules", besides: try? old?.table())
+            return nil
+        } catch {
+            return error.description
+        }
     }
 
     /// All tenants share the loops that evaluate rules, so a tenant cannot store slow ones.

@@ -52,7 +52,7 @@ enum ExportFile {
     /// line is never part of a value.
     private static func withoutComments(_ bytes: [UInt8]) -> [UInt8] {
         var kept: [UInt8] = []
-        var rest = SecretFile.utf8(bytes)[...]
+        var rest = TextFile.utf8(bytes)[...]
         while !rest.isEmpty {
             let line = rest.prefix { $0 != 0x0A && $0 != 0x0D }
             let text = line.drop { $0 == 0x20 || $0 == 0x09 }

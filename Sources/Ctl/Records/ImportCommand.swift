@@ -133,7 +133,7 @@ struct ImportCommand: CtlSubcommand {
         case .tenants: return (.put, named, json.setting("name", to: nil))
         case .rules:
             let path = APIPath(collection).with(["tenant": tenant])
-            return (.put, path, json.setting("tenant", to: nil))
+            return (.put, path, RuleFile.restoring(json.setting("tenant", to: nil)))
         case .streams, .groups: return (.put, named.with(["tenant": tenant]), json["definition"])
         case .sinks, .sources:
             return (.put, named.with(["pause": step.pauses ? "true" : nil]), json["definition"])

@@ -55,7 +55,7 @@ extension RulesCommand.Import {
                     \.format: .text(format.rawValue),
                     \.locked: unlocked ? .flag(false) : set["locked"],
                 ])
-            return (APIPath("rules"), body)
+            return (APIPath("rules"), RuleFile.restoring(body))
         }.run("rule sets", client)
     }
 }

@@ -62,7 +62,7 @@ struct ConfiguredHeaders: Sendable {
     }
 
     private mutating func read(_ path: String) throws(PolicyFileError) {
-        let lines = try TextFile.entries(SecretFile.utf8(PolicyFiles.bytes(path)), path: path)
+        let lines = try TextFile.entries(PolicyFiles.bytes(path), path: path)
         guard (1...Self.countMax).contains(lines.count) else {
             throw PolicyFileError(
                 path: path, problem: "has \(lines.count) headers",

@@ -16,7 +16,7 @@ package struct WebhookSigner: Sendable {
     /// Parses a file with one secret per line. Error messages never quote the file.
     package init(_ text: [UInt8], path: String) throws(PolicyFileError) {
         let remedy = "create a secret with: echo whsec_$(openssl rand -base64 32)"
-        for line in try TextFile.entries(SecretFile.utf8(text), path: path) {
+        for line in try TextFile.entries(text, path: path) {
             let bytes = Array(line.text.utf8)
             let isEncoded = line.text.hasPrefix(Self.encodedPrefix)
             let encoded = Array(bytes.dropFirst(Self.encodedPrefix.utf8.count))

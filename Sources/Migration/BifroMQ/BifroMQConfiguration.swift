@@ -31,7 +31,7 @@ package struct BifroMQConfiguration {
     package init(_ bytes: [UInt8], path: String, directory: String) throws {
         try ForeignFile.refuse(bytes, path: path, except: .bifroMQConfiguration)
         let root = try ConfigurationFile.parse(
-            SecretFile.utf8(bytes), path: path, allowsNestedLists: true)
+            bytes, path: path, allowsNestedLists: true)
         guard case .map(let sections, _) = root,
             sections.contains(where: { $0.name.hasSuffix("Config") || $0.name.hasSuffix("FQN") })
         else {

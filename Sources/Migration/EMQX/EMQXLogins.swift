@@ -22,7 +22,7 @@ package struct EMQXLogins {
 
     /// Whether the file configures logins, and so is no acl.conf.
     package static func recognizes(_ bytes: [UInt8]) -> Bool {
-        TextFile.rawLines(SecretFile.utf8(bytes)).contains {
+        TextFile.rawLines(TextFile.utf8(bytes)).contains {
             let line = String(decoding: $0.content, as: UTF8.self).trimmed
             return ["authentication", "authorization", "auth.pgsql."].contains {
                 line.hasPrefix($0)

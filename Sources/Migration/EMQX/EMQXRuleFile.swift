@@ -44,7 +44,7 @@ package struct EMQXRuleFile {
         } else {
             allowsRest = last.isAllowing
         }
-        _ = try AccessFileDecoder.decode(Array(text.utf8), path: "the rules for \(path)")
+        lines = try ConvertedRules.withoutMisplacedDenials(lines, path: "the rules for \(path)")
     }
 
     private static func rules(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [EMQXRule]

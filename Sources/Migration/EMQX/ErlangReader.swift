@@ -13,8 +13,7 @@ struct ErlangReader {
     private var lineLength = 0
 
     init(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
-        let text = SecretFile.utf8(bytes)
-        try TextFile.checkEncoding(text, path: path)
+        let text = try TextFile.text(bytes, path: path)
         self.path = path
         lines = TextFile.rawLines(text)[...]
     }

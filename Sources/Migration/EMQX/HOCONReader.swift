@@ -17,7 +17,7 @@ struct HOCONReader {
     private var number = 1
 
     static func read(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> HOCONValue {
-        let lines = try TextFile.lines(SecretFile.utf8(bytes), path: path)
+        let lines = try TextFile.lines(bytes, path: path)
         var reader = HOCONReader(lines.map(\.text).joined(separator: "\n"), path: path)
         return try reader.object(depth: 0)
     }

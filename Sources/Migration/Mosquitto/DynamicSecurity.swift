@@ -44,7 +44,7 @@ struct DynamicSecurity {
         self.path = path
         hasPlaceholders = version == .v2Point1
         let root: JSONValue
-        do { root = try JSONReader.decode(SecretFile.utf8(bytes)) } catch {
+        do { root = try JSONReader.decode(TextFile.utf8(bytes)) } catch {
             throw failure(error.description)
         }
         let access = try required(root, "defaultACLAccess") { $0 }

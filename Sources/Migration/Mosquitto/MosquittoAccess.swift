@@ -155,7 +155,7 @@ struct MosquittoAccess {
         if listener.usesNameAsID, let option = listener.section["use_username_as_clientid"] {
             // A client could choose the ID that the rules trust.
             let text = try listener.sources.rules.map { try files.read($0).bytes } ?? []
-            if String(decoding: SecretFile.utf8(text), as: UTF8.self).contains("%c") {
+            if String(decoding: TextFile.utf8(text), as: UTF8.self).contains("%c") {
                 throw option.omission("replace %c with %u in the rules, and migrate again")
             }
             output.shutOut.add(

@@ -46,7 +46,7 @@ struct MosquittoConfiguration {
         var plugin: MosquittoSection?
         let bytes = try FileBytes.read(path)
         try ForeignFile.refuse(bytes, path: path, except: .mosquittoConfiguration)
-        for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
+        for line in try TextFile.entries(bytes, path: path) {
             let option = try MosquittoOption(line)
             count += 1
             guard count <= Self.optionsMax else {

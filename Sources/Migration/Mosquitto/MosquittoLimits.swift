@@ -105,7 +105,7 @@ struct MosquittoLimits {
     }
 
     private mutating func readExpiry(_ option: MosquittoOption) throws {
-        let word = option.words.joined(separator: " ")
+        let word = option.words.first ?? ""
         let unit =
             word.last == "s" ? 1 : word.last.flatMap { Self.unitHours[$0] }.map { $0 * 3_600 }
         guard let unit, let count = UInt32(word.dropLast()) else {

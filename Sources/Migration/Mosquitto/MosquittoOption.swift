@@ -97,9 +97,9 @@ struct MosquittoOption {
         try choice(["true": true, "false": false, "1": true, "0": false])
     }
 
-    /// A negative number, which means unlimited, is returned as 0.
+    /// The first word. A negative number, which means unlimited, is returned as 0.
     func number() throws(PolicyFileError) -> Int {
-        guard words.count == 1, let number = Int(words[0]) else {
+        guard let number = words.first.flatMap({ Int($0) }) else {
             throw invalid("write a whole number")
         }
         return max(number, 0)

@@ -64,7 +64,11 @@ struct MosquittoRules {
         if open.count == listeners.count, refusals.isEmpty { return nil }
         var head = format == .apus ? ["default deny"] : []
         if !open.isEmpty { head.append("default allow listener=" + open.joined(separator: ",")) }
-        let text = (head + refusals + lines).map { $0 + "\n" }.joined()
+        var all = head + refusals + lines
+        if format == .apus {
+            all = try ConvertedRules.withoutMisplacedDenials(all, path: "the new rules")
+        }
+        let text = all.map { $0 + "\n" }.joined()
         let bytes = (refusals.isEmpty ? original : nil) ?? Array(text.utf8)
         output.add(format == .apus ? "rules" : "acl", bytes, option: "authorisation.file")
         if format == .apus { return try AccessFileDecoder.decode(bytes, path: "the new rules") }

@@ -19,13 +19,13 @@ package struct JSONRecords {
 
     /// Whether the file begins like JSON with objects.
     package static func recognizes(_ bytes: [UInt8]) -> Bool {
-        let start = Array(SecretFile.utf8(bytes).lazy.filter { $0 > 0x20 }.prefix(2))
+        let start = Array(TextFile.utf8(bytes).lazy.filter { $0 > 0x20 }.prefix(2))
         return ["{\"", "[{", "[]", "[\"", "[["].contains { start.elementsEqual($0.utf8) }
     }
 
     package static func read(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [Record] {
         try ForeignFile.refuse(bytes, path: path)
-        var reader = JSONRecords(path: path, rest: SecretFile.utf8(bytes)[...])
+        var reader = JSONRecords(path: path, rest: TextFile.utf8(bytes)[...])
         var records: [Record] = []
         var isInList = false
         while let byte = reader.rest.first {

@@ -24,7 +24,7 @@ package enum ForeignFile: Sendable {
             self = .archive
         } else {
             let lines = TextFile.rawLines(
-                SecretFile.utf8(Array(bytes.prefix(Self.examinedBytesMax)))
+                TextFile.utf8(Array(bytes.prefix(Self.examinedBytesMax)))
             )
             .map { String(decoding: $0.content, as: UTF8.self) }
             guard let kind = lines.lazy.compactMap(Self.kind).first else { return nil }

@@ -18,6 +18,7 @@ package enum PolicyFiles {
                 case .apus: try AccessFileDecoder.decode(text, path: path)
                 case .mosquitto: try MosquittoAccessDecoder.decode(text, path: path)
                 }
+            try MisplacedDenial.refuse(in: table, path: path)
             table.fingerprint = max(UInt32(truncatingIfNeeded: BucketHash.hash(text)), 1)
             table.source = (path, text)
             return table

@@ -92,6 +92,9 @@ schemas:
       format:
         enum: [apus, mosquitto]
         description: The default is apus.
+      keepIneffective:
+        description: True stores a new deny rule although an earlier allow rule leaves it no effect. It is meant for
+          restoring an export. By default, such a rule is refused with 422.
   RuleFile:
     properties:
       path:

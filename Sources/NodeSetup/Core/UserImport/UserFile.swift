@@ -103,9 +103,7 @@ package struct UserFile: Sendable {
             throw PolicyFileError(
                 path: path, problem: "is a workbook or an archive", remedy: "save it as CSV UTF-8")
         }
-        let text = SecretFile.utf8(bytes)
-        try TextFile.checkEncoding(text, path: path)
-        return text
+        return try TextFile.text(bytes, path: path)
     }
 
     // MARK: Lines
@@ -132,6 +130,11 @@ package struct UserFile: Sendable {
                 throw line.error(
                     "has no 'user:' before the password",
                     "write user:password; CSV needs a header such as user,password")
+            }
+            guard password.cut(at: ":") == nil else {
+                throw line.error(
+                    "is ambiguous, because it has several colons",
+                    "write the file as CSV, with the header user,password")
             }
             let credential = try ImportedCredential(
                 password: password.trimmed, salt: "", terms, line)
@@ -260,6 +263,9 @@ package struct UserFile: Sendable {
             throw line.error(problem, "correct or remove the line")
         }
         try line.checkUnquotable(user.name.text)
+        guard !["```", "~~~"].contains(where: user.name.text.hasPrefix) else {
+            throw line.error("is the fence of a Markdown code block, not a name", "remove the line")
+        }
         guard users.count < PasswordTable.usersMax else {
             throw line.error(
                 "exceeds the limit of \(PasswordTable.usersMax) users", "divide the file")

@@ -241,7 +241,7 @@ package final class PasswordAuthenticator: Authenticator {
         let name = principal.login?.name ?? principal.user
         if principal.login?.grant != nil { return ExactName("\0" + name) }
         guard case .storedPassword? = principal.login?.method else { return ExactName(name) }
-        return ExactName(":" + name)
+        return ExactName("\u{1}" + name)
     }
 
     private func proof(_ user: String, _ password: [UInt8], _ entry: (any VerifiableHash)?)

@@ -2,8 +2,9 @@ import Base
 
 /// The users of a password file. A reload either builds a new table or keeps the old one.
 ///
-/// Each line is `user:entry`. A tenant's user is listed under its login name (`tenant/user`). A
-/// file without users is valid and accepts no client. A second entry for the same user is an error.
+/// Each line is `user:entry`, and only the user may contain a colon. A tenant's user is listed
+/// under its login name (`tenant/user`). A file without users is valid and accepts no client. A
+/// second entry for the same user is an error.
 package struct PasswordTable: Equatable, Sendable {
     /// The maximum number of users in one file.
     package static let usersMax = 1_000_000
@@ -49,19 +50,19 @@ package struct PasswordTable: Equatable, Sendable {
         }
     }
 
-    /// Error messages never repeat the text after the colon, which may be a password. Without a
+    /// Error messages never repeat the text after a colon, which may be a password. Without a
     /// hash after it, the colon may itself be part of a password.
     private static func parse(
         _ line: TextLine, remedy: String
     ) throws(PolicyFileError) -> (user: String, entry: PasswordEntry) {
-        guard let (head, tail) = line.text.cut(at: ":"), !head.isEmpty else {
+        guard let (head, tail) = line.text.cut(atLast: ":"), !head.isEmpty else {
             throw line.error("has no 'user:' before the password", remedy)
         }
         let (user, hash) = (head.trimmed, tail.trimmed)
         try line.checkUnquotable(user)
         if let entry = PasswordEntry(text: hash) { return (user, entry) }
         throw line.error(
-            hash.hasPrefix("$")
+            hash.hasPrefix("$") && user.cut(at: ":") == nil
                 ? "\(user.excerpt) has a hash of an unknown form or with parameters out of range"
                 : "has no hashed password", remedy)
     }
@@ -83,7 +84,9 @@ package struct PasswordTable: Equatable, Sendable {
     package static func edit(
         _ bytes: [UInt8], path: String, user: String, entry: PasswordEntry?
     ) throws(PolicyFileError) -> (bytes: [UInt8], existed: Bool) {
-        try EntryLines.edit(bytes, path: path, name: user, line: entry.map { "\(user):\($0.text)" })
+        try EntryLines.edit(
+            bytes, path: path, name: user, line: entry.map { "\(user):\($0.text)" },
+            nameOf: { $0.cut(atLast: ":")?.head })
     }
 
     /// Returns the reason why a name cannot be stored in a password file, or nil if the name is
@@ -93,8 +96,8 @@ package struct PasswordTable: Equatable, Sendable {
         if user.utf8.first == UInt8(ascii: "#") { return "a user name cannot begin with '#'" }
         if user.utf8.count > 1_024 { return "a user name cannot be longer than 1024 bytes" }
         if user != user.trimmed { return "a user name cannot begin or end with a space" }
-        if user.unicodeScalars.contains(where: { $0 == ":" || $0 == "\t" || $0.isInvisible }) {
-            return "a user name cannot contain ':', control characters or invisible characters"
+        if user.unicodeScalars.contains(where: { $0 == "\t" || $0.isInvisible }) {
+            return "a user name cannot contain control characters or invisible characters"
         }
         return nil
     }

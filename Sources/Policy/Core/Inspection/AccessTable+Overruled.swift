@@ -2,7 +2,7 @@
 extension AccessTable {
     /// Bounds the time for a large table, in the unit of `AccessRule.size`. The last rules are
     /// checked first, because operators append new ones.
-    private static let overruledWorkMax = 400_000
+    static let overruledWorkMax = 400_000
 
     /// Warns of overruled rules, and of the other denials that never change a decision.
     package func warningsOfOverruledRules(path: String) -> [String] {
@@ -11,9 +11,10 @@ extension AccessTable {
             format == .apus
             ? "remove it; the first matching rule decides, so it restricts no line above it"
             : "remove it; a topic line applies only to its user, and overrules all pattern lines"
-        let redundant = RedundantDenials.find(
-            in: self, skipping: Set(overruled.compactMap(\.line)), budget: Self.overruledWorkMax
-        ).map {
+        let skipped = Set(overruled.compactMap(\.line))
+        let redundant = RedundantDenials.find(in: self, budget: Self.overruledWorkMax) {
+            skipped.contains($0.line) || $0.namesPrefix || $0.deniesEverything ? nil : $0.parts
+        }.map {
             PolicyFileError(
                 path: path, line: $0.line,
                 problem: "has no effect, because every decision is the same without it",

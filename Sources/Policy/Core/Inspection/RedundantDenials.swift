@@ -12,16 +12,18 @@ struct RedundantDenials {
     private var found: Set<Int> = []
     private let listenerDefaults: [AccessRule]
 
-    /// `skipped` holds the lines that are not judged.
-    static func find(in table: AccessTable, skipping skipped: Set<Int>, budget: Int) -> [AccessRule]
+    /// `parts` returns those parts of a denial that may change a decision, or nil if the denial is
+    /// not judged.
+    static func find(in table: AccessTable, budget: Int, parts: (AccessRule) -> [AccessRule]?)
+        -> [AccessRule]
     {
         var search = Self(
             table: table, budget: budget, listenerDefaults: table.rules.filter(\.allowsByDefault))
         for (index, rule) in table.rules.enumerated().reversed() where search.budget > 0 {
             if rule.isAllowing {
                 search.permissions.append(index)
-            } else if !skipped.contains(rule.line), !rule.namesPrefix, !rule.deniesEverything,
-                !rule.parts.contains(where: { search.matters($0, at: index) }), search.budget > 0
+            } else if let parts = parts(rule),
+                !parts.contains(where: { search.matters($0, at: index) }), search.budget > 0
             {
                 search.found.insert(index)
             }
@@ -74,7 +76,7 @@ struct RedundantDenials {
 
 extension AccessRule {
     /// Many authors end their rules with such a line.
-    fileprivate var deniesEverything: Bool {
+    var deniesEverything: Bool {
         conditionCount == 0 && qosMask == Self.everyQoS && retain == nil
             && filters.contains { $0.bytes == [UInt8(ascii: "#")] }
     }

@@ -23,6 +23,7 @@ package struct StoredRules: StoredRecord {
 
     /// Parses the text. That is slow for many rules, so do not call it on an event loop.
     package func table() throws(PolicyFileError) -> AccessTable {
+        try TextFile.refuseNUL(in: Array(text.utf8), path: "rules")
         var table =
             switch format {
             case .apus: try AccessFileDecoder.decode(Array(text.utf8), path: "rules")

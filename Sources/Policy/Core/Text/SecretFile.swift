@@ -3,27 +3,17 @@
 ///
 /// No error quotes the file. The caller bounds the file's size.
 package enum SecretFile {
-    /// The file as UTF-8 without a byte order mark. Bytes that are not UTF-16 or UTF-32 text, such
-    /// as DER, are otherwise unchanged.
-    package static func utf8(_ bytes: [UInt8]) -> [UInt8] {
-        var text = (WideEncoding(of: bytes)?.utf8(bytes) ?? bytes)[...]
-        while text.starts(with: TextFile.byteOrderMark) {
-            text = text.dropFirst(TextFile.byteOrderMark.count)
-        }
-        return Array(text)
-    }
-
     /// The file as UTF-8 with trimmed lines that end in LF, and without blank lines. Suits PEM,
     /// JSON and base64. Binary data, such as DER, is unchanged.
     package static func text(_ bytes: [UInt8]) -> [UInt8] {
-        let text = utf8(bytes)
+        let text = TextFile.utf8(bytes)
         return isBinary(text) ? bytes : lines(text).flatMap { Array($0.utf8) + [0x0A] }
     }
 
     /// The only line of a file that holds one token, API key or password, without the whitespace
     /// around it.
     package static func line(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String {
-        let text = utf8(bytes)
+        let text = TextFile.utf8(bytes)
         guard !isBinary(text), String(validating: text, as: UTF8.self) != nil else {
             throw notText(path)
         }
@@ -39,7 +29,7 @@ package enum SecretFile {
     /// The first line with its spaces, for a password that is piped to a command.
     package static func firstLine(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String
     {
-        var line = utf8(bytes).prefix { $0 != 0x0A }
+        var line = TextFile.utf8(bytes).prefix { $0 != 0x0A }
         while line.last == 0x0D { line.removeLast() }
         guard let text = String(validating: line, as: UTF8.self) else { throw notText(path) }
         return text
@@ -71,7 +61,7 @@ package enum SecretFile {
     /// Describes what an editor added to a file whose exact bytes count, such as "has a byte order
     /// mark". Returns nil for binary data, and for plain text with at most one final LF.
     package static func addition(in bytes: [UInt8]) -> String? {
-        let text = utf8(bytes)
+        let text = TextFile.utf8(bytes)
         guard !isBinary(text), String(validating: text, as: UTF8.self) != nil else { return nil }
         if let encoding = WideEncoding(of: bytes) { return "is \(encoding.name)" }
         if text != bytes { return "has a byte order mark" }

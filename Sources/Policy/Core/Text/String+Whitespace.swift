@@ -48,4 +48,10 @@ extension String {
         guard let index = unicodeScalars.firstIndex(of: separator) else { return nil }
         return (String(unicodeScalars[..<index]), String(unicodeScalars[index...].dropFirst()))
     }
+
+    /// The parts before and after the last `separator`.
+    package func cut(atLast separator: Unicode.Scalar) -> (head: String, tail: String)? {
+        guard let index = unicodeScalars.lastIndex(of: separator) else { return nil }
+        return (String(unicodeScalars[..<index]), String(unicodeScalars[index...].dropFirst()))
+    }
 }

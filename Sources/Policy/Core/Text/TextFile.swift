@@ -1,20 +1,38 @@
 /// Reads the text files that operators write: rules, bans, passwords, API keys and configuration.
 ///
-/// Accepts UTF-8 with or without a byte order mark, and LF, CRLF or CR line endings. Other
-/// encodings are errors that name the encoding. The caller bounds the file's size.
+/// Accepts UTF-8, UTF-16 and UTF-32 with or without a byte order mark, and LF, CRLF or CR line
+/// endings. Other encodings are errors. The caller bounds the file's size.
 package enum TextFile {
     /// A line's bytes and the line ending after them. The last line may have no ending.
     package typealias RawLine = (content: ArraySlice<UInt8>, ending: ArraySlice<UInt8>)
 
     static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
+    /// A file as UTF-8 without a byte order mark, however an editor or a shell has saved it. Bytes
+    /// that are not UTF-16 or UTF-32 text, such as DER, are otherwise unchanged.
+    package static func utf8(_ bytes: [UInt8]) -> [UInt8] {
+        var text = (WideEncoding(of: bytes)?.utf8(bytes) ?? bytes)[...]
+        while text.starts(with: byteOrderMark) { text = text.dropFirst(byteOrderMark.count) }
+        return Array(text)
+    }
+
+    /// The result of `utf8`. Throws for binary data, and for a file that mixes encodings.
+    package static func text(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> [UInt8] {
+        let text = utf8(bytes)
+        if let encoding = WideEncoding(of: text)?.name {
+            throw PolicyFileError(
+                path: path, problem: "is not valid \(encoding)", remedy: "save it as UTF-8")
+        }
+        try refuseNUL(in: text, path: path)
+        return text
+    }
+
     /// The trimmed lines that are neither blank nor comments. A comment may be in any encoding.
     package static func entries(
         _ bytes: [UInt8], path: String
     ) throws(PolicyFileError) -> [TextLine] {
-        try checkEncoding(bytes, path: path)
         var entries: [TextLine] = []
-        for (index, raw) in rawLines(bytes).enumerated() {
+        for (index, raw) in rawLines(try text(bytes, path: path)).enumerated() {
             let text = String(decoding: raw.content, as: UTF8.self).trimmed
             if text.isEmpty || text.utf8.first == UInt8(ascii: "#") { continue }
             let line = TextLine(path: path, number: index + 1, text: text)
@@ -28,9 +46,8 @@ package enum TextFile {
     package static func lines(
         _ bytes: [UInt8], path: String
     ) throws(PolicyFileError) -> [TextLine] {
-        try checkEncoding(bytes, path: path)
         var lines: [TextLine] = []
-        for (index, raw) in rawLines(bytes).enumerated() {
+        for (index, raw) in rawLines(try text(bytes, path: path)).enumerated() {
             let text = String(decoding: raw.content, as: UTF8.self)
             let line = TextLine(path: path, number: index + 1, text: text)
             let isComment = text.trimmed.utf8.first == UInt8(ascii: "#")
@@ -77,15 +94,12 @@ package enum TextFile {
         return lines
     }
 
-    /// Throws for UTF-16, UTF-32 and binary data.
-    package static func checkEncoding(_ bytes: [UInt8], path: String) throws(PolicyFileError) {
-        if let encoding = WideEncoding(of: bytes)?.name {
-            throw PolicyFileError(path: path, problem: "is \(encoding)", remedy: "save it as UTF-8")
-        }
+    /// Text that did not come from a file must pass this, or it could be taken for UTF-16.
+    static func refuseNUL(in bytes: [UInt8], path: String) throws(PolicyFileError) {
         guard bytes.contains(0) else { return }
         throw PolicyFileError(
             path: path, line: rawLines(bytes).firstIndex { $0.content.contains(0) }.map { $0 + 1 },
-            problem: "contains a NUL byte, as UTF-16 text and binary files do",
+            problem: "contains a NUL byte, as binary files and those with mixed encodings do",
             remedy: "save the file as UTF-8")
     }
 

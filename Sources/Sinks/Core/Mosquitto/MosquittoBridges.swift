@@ -32,7 +32,7 @@ package struct MosquittoBridges: Sendable {
 
     /// Whether a file is a mosquitto.conf, and not YAML or JSON.
     package static func recognizes(_ bytes: [UInt8]) -> Bool {
-        let lines = SecretFile.utf8(bytes).split(whereSeparator: \.isLineBreak).lazy
+        let lines = TextFile.utf8(bytes).split(whereSeparator: \.isLineBreak).lazy
             .map { String(lossy: $0).trimmed }
         guard let first = lines.first(where: { !$0.isEmpty && !$0.hasPrefix("#") }) else {
             return false
@@ -45,7 +45,7 @@ package struct MosquittoBridges: Sendable {
         var connections: [MosquittoConnection] = []
         var remarks: [PolicyFileError] = []
         var broker = BrokerOptions()
-        for line in try TextFile.entries(SecretFile.utf8(bytes), path: path) {
+        for line in try TextFile.entries(bytes, path: path) {
             switch MosquittoConnection.split(line.text).name {
             case "connection": connections.append(try MosquittoConnection(line))
             case "queue_qos0_messages": broker.queuesQoS0 = Self.isOn(line)
@@ -88,7 +88,7 @@ package struct MosquittoBridges: Sendable {
 
     private static func isOn(_ line: TextLine) -> Bool {
         let value = MosquittoConnection.split(line.text).value
-        return MosquittoConnection.split(value).name != "false" && value != "0"
+        return !["false", "0"].contains(MosquittoConnection.split(value).name)
     }
 
     /// Returns the notes.

@@ -75,7 +75,7 @@ struct MosquittoConnection {
             ("retain", try takeFlag("bridge_outgoing_retain") == false ? "false" : nil),
             (
                 "maximumPacketSize",
-                take("bridge_max_packet_size").flatMap { $0 == "0" ? nil : $0.quotedForJSON }
+                takeWord("bridge_max_packet_size").flatMap { $0 == "0" ? nil : $0.quotedForJSON }
             ),
         ]
         reportOmissions(usesTLS: remote.contains { $0.0 == "tls" && $0.json != nil })
@@ -176,7 +176,7 @@ struct MosquittoConnection {
             ("version", try takeVersion().quotedForJSON),
             ("user", take("remote_username")?.quotedForJSON),
             ("passwordFile", takeFile("remote_password", as: name + ".password", isPath: false)),
-            ("keepAlive", take("keepalive_interval").map { ($0 + "s").quotedForJSON }),
+            ("keepAlive", takeWord("keepalive_interval").map { ($0 + "s").quotedForJSON }),
             ("bridgeFlag", try takeFlag("try_private")?.description), ("tls", try takeTLS()),
         ]
     }
@@ -246,6 +246,11 @@ struct MosquittoConnection {
             throw line.error("has an invalid value", "write true or false")
         }
         return flag
+    }
+
+    /// mosquitto ignores what follows a number, such as a comment.
+    private mutating func takeWord(_ option: String) -> String? {
+        take(option).map { Self.split($0).name }
     }
 
     private mutating func take(_ option: String) -> String? {
