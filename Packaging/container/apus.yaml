@@ -1,6 +1,6 @@
 # Defaults of the container image. APUS_ environment variables override them.
 #
-# Clients outside the container are refused until you configure authentication.
+# All MQTT clients are refused until you configure authentication.
 listeners:
   tcp: ":1883"
   ws: ":8083"

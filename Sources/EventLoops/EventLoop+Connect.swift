@@ -57,7 +57,8 @@ package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible
         switch reason {
         case .reset(let errno): self.init(errno: errno)
         case .timeout: self = .timeout
-        case .handshakeFailed(let text): self = .handshake(text)
+        case .handshakeFailed(let text), .certificateRefused(let text, _, _):
+            self = .handshake(text)
         case .closedByUs: self = .closedByUs
         case .peerClosed: self = .handshake("the server closed the connection during the handshake")
         case .inputLimit: self = .handshake("the server sent too much handshake data")

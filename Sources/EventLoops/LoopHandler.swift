@@ -36,6 +36,9 @@ package enum CloseReason: Equatable, Sendable {
     case inputLimit
     /// The TLS handshake failed or the PROXY header was invalid. The text gives the reason.
     case handshakeFailed(String)
+    /// The TLS handshake failed on the client's certificate. The chain is trusted if only its dates
+    /// or a revocation list refuse it. The client has not proved that it owns the certificate.
+    indirect case certificateRefused(String, PeerCertificate, hasTrustedChain: Bool)
     /// One of the loop's own timeouts, such as the handshake timeout, expired.
     case timeout
 }

@@ -42,6 +42,7 @@ struct CheckCommand: ParsableCommand {
             print("Note: \(StartLines.generatedKey(outcome.configuration)).")
         }
         if let notice = StartLines.missingHTTP(outcome.configuration) { print("Note: \(notice).") }
+        for note in AccessSummary.notes(outcome.configuration) { print("Note: \(note).") }
     }
 
     private func verdict(hasOverrides: Bool) -> String {

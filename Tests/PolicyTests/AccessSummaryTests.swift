@@ -17,7 +17,8 @@ struct AccessSummaryTests {
     /// Each row has the options and a part of the single expected warning, or an empty string for
     /// no warning.
     static let cases: [(arguments: String, words: String)] = [
-        ("loops=1", ""), ("listeners.tcp=0.0.0.0:1", "refuses every client that is not local"),
+        ("loops=1", ""), ("listeners.tcp=0.0.0.0:1", "refuses every client, also from this"),
+        ("listeners.tcp=:1 authentication.order=store,anonymous", "refuses every anonymous client"),
         ("listeners.tcp=:1 authentication.anonymous=everywhere", "anyone who reaches"),
         ("authentication.order=store authentication.anonymous=everywhere", "has no effect"),
         ("listeners.tcp=:1 authentication.order=password authentication.passwordFile=p", ""),
@@ -25,7 +26,7 @@ struct AccessSummaryTests {
         ("listeners.tcp.proxyProtocol=on listeners.tcp.trustedNetworks=::1", "refuses every"),
         (mutual, "add certificate to authentication.order"),
         (mutual + " authentication.order=certificate", ""),
-        ("listeners.tcp.clientCertificate=required", "has no TLS"),
+        ("listeners.tcp.clientCertificate=optional", "has no TLS"),
         ("listeners.http.trustedNetworks=127.0.0.1", "need admin.apiKeyFile"),
     ]
 

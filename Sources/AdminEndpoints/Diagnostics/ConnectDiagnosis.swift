@@ -2,8 +2,10 @@ import APIModel
 import Admin
 import Base
 import NodeAPI
+import Policy
 
-/// What `why` says about a client that is not connected: its bans and its last refused CONNECT.
+/// What `why` says about a client that is not connected: its bans, and its last refused CONNECT
+/// or certificate.
 struct ConnectDiagnosis {
     private(set) var findings: [Finding] = []
     /// The refusals of the client ID. A key without a tenant gets those of all tenants, because a
@@ -41,12 +43,20 @@ struct ConnectDiagnosis {
             findings.append(
                 Finding("lastSeen", .none, text + "\(WallTime(milliseconds: seen).utcText)."))
         }
-        guard history.maySeeAllTenants else { return }
         (history.clientID, history.limit) = ([], AdminLimits.pageMax)
         let nameless = try await request.client.askEveryWorker(
             .refusals(history), skipping: responses.unreachable
         ).refusals
         let later = nameless.map(\.refusal).filter { $0.lastAt >= max(seen, last?.lastAt ?? 0) }
+        let user = query.user ?? session?.user.text
+        if let refusal = later.first(where: { Self.hasCertificate($0, of: user, query, request) }) {
+            let text =
+                "A TLS handshake with a certificate for the user '\(refusal.shownUser)' failed at "
+                + "\(WallTime(milliseconds: refusal.lastAt).utcText) from \(refusal.peer): "
+            findings.append(Finding("certificateRefused", .none, text + "\(refusal.shownReason)."))
+            return
+        }
+        guard history.maySeeAllTenants else { return }
         if let address = query.address {
             addNameless(later.first { $0.address == address }, code: "addressRefused")
         } else if findings.isEmpty, query.topic.isEmpty {
@@ -68,7 +78,23 @@ struct ConnectDiagnosis {
         return latest
     }
 
-    /// A connection that fails in TLS has no client ID, so only its address can identify it.
+    /// Whether a handshake was refused for a certificate with the client's user. Such a refusal
+    /// precedes CONNECT, so it has no client ID. Without a known user, the ID stands in for it.
+    private static func hasCertificate(
+        _ refusal: RecentRefusal, of user: String?, _ query: WhyQuery, _ request: AdminRequest
+    ) -> Bool {
+        guard refusal.event == EventKind.channelError.name, !refusal.user.isEmpty,
+            refusal.tenant == query.receiver.tenant
+        else { return false }
+        let login = user ?? query.receiver.clientID.text
+        let named = request.inspector.identity(
+            login: login, in: refusal.tenant, clientID: "", address: nil)
+        return ([login] + (named.tenant == refusal.tenant ? [named.user] : [])).contains {
+            ExactName(String(shortening: Array($0.utf8))) == ExactName(refusal.user)
+        }
+    }
+
+    /// Without a client ID or a certificate, only its address can identify a connection.
     private mutating func addNameless(_ refusal: RecentRefusal?, code: String) {
         guard let refusal else { return }
         let text =
@@ -93,9 +119,10 @@ struct ConnectDiagnosis {
             ("banned", "banned", "No: the client is banned."),
             ("storeUnavailable", "unknown", "Unknown: the session cannot be examined."),
             ("otherTenant", "notConnected", "The client has a session in another tenant."),
+            ("certificateRefused", "refused", "The client's certificate was refused."),
             ("connectRefused", "refused", "The client is not connected. A CONNECT was refused."),
             ("addressRefused", "refused", "A connection from the client's address was refused."),
-            ("lastSeen", "notConnected", "The client could connect, but is not connected now."),
+            ("lastSeen", "notConnected", "The client was connected, but is not connected now."),
         ]
         for (code, verdict, summary) in verdicts where findings.contains(where: { $0.code == code })
         {

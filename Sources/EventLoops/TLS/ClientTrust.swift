@@ -134,7 +134,8 @@ final class ClientTrust {
                 if trust.verify(verification, checksTime: true) {
                     return trust.prepareResumption(verification) ? 1 : 0
                 }
-                RefusedCertificate.record(verification)
+                RefusedCertificate.record(
+                    verification, hasTrustedChain: trust.hasTrustedChain(verification))
                 return 0
             }, Unmanaged.passUnretained(self).toOpaque())
     }
@@ -198,6 +199,26 @@ final class ClientTrust {
         if isAccepted { return nil }
         let error = Int(X509_STORE_CTX_get_error(verification))
         return X509_verify_cert_error_string(error).map { String(cString: $0) } ?? "not verified"
+    }
+
+    /// Whether one of the CAs has issued the certificate of a failed verification. OpenSSL stops at
+    /// a revocation or a date before it has checked all signatures, so its error does not tell.
+    private func hasTrustedChain(_ failed: OpaquePointer) -> Bool {
+        guard let verification = X509_STORE_CTX_new() else { return false }
+        ERR_set_mark()
+        defer {
+            X509_STORE_CTX_free(verification)
+            ERR_pop_to_mark()
+        }
+        let (leaf, sent) = (X509_STORE_CTX_get0_cert(failed), X509_STORE_CTX_get0_untrusted(failed))
+        guard X509_STORE_CTX_init(verification, store, leaf, sent) == 1,
+            X509_STORE_CTX_set_default(verification, "ssl_client") == 1
+        else { return false }
+        X509_STORE_CTX_set_flags(verification, UInt(X509_V_FLAG_NO_CHECK_TIME))
+        X509_VERIFY_PARAM_clear_flags(
+            X509_STORE_CTX_get0_param(verification),
+            UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
+        return X509_verify_cert(verification) == 1
     }
 
     private func verify(_ verification: OpaquePointer, checksTime: Bool) -> Bool {

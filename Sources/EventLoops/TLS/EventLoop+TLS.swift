@@ -77,7 +77,7 @@ extension EventLoop {
         let slot = record.pointee.stageSlot
         // Send the alert and give the peer time to read it.
         record.pointee.flags.insert(.lingers)
-        let label = tls.refusedCertificate.takeLabel().map { " (\($0))" } ?? ""
+        let closeReason = tls.refusedCertificate.takeCloseReason("TLS: " + reason)
         let ready = tls.plainCount(slot)
         var consumed = 0
         if ready > 0, record.pointee.flags.isDisjoint(with: [.closing, .paused]) {
@@ -87,7 +87,7 @@ extension EventLoop {
             // `ingestSealed` presents the rest and closes the connection when reading resumes.
             return tls.settle(slot, bytes, consumed: consumed)
         }
-        beginClose(index, .handshakeFailed("TLS: " + reason + label), flush: true)
+        beginClose(index, closeReason, flush: true)
         return bytes.count
     }
 

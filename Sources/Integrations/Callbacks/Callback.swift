@@ -18,6 +18,8 @@ final class Callback<Service: CallbackService>: Sendable {
         let cancellation: Cancellation?
         /// After this time in the queue, the response might come too late to be used.
         var waitMax: Duration?
+        /// Whether an `allow` may be cached.
+        var keepsAllow = true
     }
 
     private struct Job: Sendable {
@@ -103,7 +105,7 @@ final class Callback<Service: CallbackService>: Sendable {
         }
         return { [self] outcome, outage in
             record(outage, job.query)
-            if case .success(let response) = outcome {
+            if case .success(let response) = outcome, job.query.keepsAllow || !response.isAllowing {
                 keep(response, key: job.key, of: job.query.client.tenant, askedAt: now)
             }
             finish(entry, outcome)

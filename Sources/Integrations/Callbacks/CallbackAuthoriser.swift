@@ -24,25 +24,29 @@ struct CallbackAuthoriser: Authoriser {
     ) -> AccessVerdict? {
         let bodies = template.map { Self.bodies(action, client, $0) } ?? Self.bodies(action, client)
         let waitMax = CallbackConfiguration.checkWaitMax / max(bodies.count, 1)
-        return ask(bodies[...], waitMax: waitMax, client, completion)
+        // A connection or a subscription outlasts the cache, so it would outlast a revocation too.
+        let keepsAllow = if case .publish = action { true } else { false }
+        return ask(bodies[...], waitMax: waitMax, keepsAllow: keepsAllow, client, completion)
     }
 
     /// Sends the requests one after the other, for as long as they are allowed.
     private func ask(
-        _ bodies: ArraySlice<[UInt8]>, waitMax: Duration, _ client: ClientIdentity,
+        _ bodies: ArraySlice<[UInt8]>, waitMax: Duration, keepsAllow: Bool,
+        _ client: ClientIdentity,
         _ completion: @escaping AccessCompletion
     ) -> AccessVerdict? {
         guard let body = bodies.first else { return .allowed(needsDeliveryCheck: false) }
         let next: @Sendable (Callback<HTTPCallbackService>.Outcome) -> AccessVerdict? = { outcome in
             let verdict = Self.verdict(outcome)
             guard case .allowed = verdict else { return verdict }
-            return ask(bodies.dropFirst(), waitMax: waitMax, client, completion)
+            return ask(
+                bodies.dropFirst(), waitMax: waitMax, keepsAllow: keepsAllow, client, completion)
         }
         let query = Callback<HTTPCallbackService>.Query(
             body: body,
             client: CallbackClient(
                 tenant: client.tenant, address: client.peerAddress, clientID: client.clientID),
-            cancellation: client.cancellation, waitMax: waitMax)
+            cancellation: client.cancellation, waitMax: waitMax, keepsAllow: keepsAllow)
         return callback.ask(query) { if let verdict = next($0) { completion(verdict) } }.flatMap(
             next)
     }

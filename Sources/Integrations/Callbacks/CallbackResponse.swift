@@ -12,7 +12,7 @@ struct CallbackResponse: CacheableResponse {
     /// For the log.
     private let reason: String?
     /// What the `allow` of a login states.
-    var identity = ExternalIdentity(tenant: .asClaimed)
+    var identity = ExternalIdentity(method: .service, tenant: .unstated)
     /// Set if a login is denied because the client belongs to another server.
     var redirect: AuthenticationRefusal?
     /// The size of the body.

@@ -29,11 +29,14 @@ struct DatabaseIdentityRule: Sendable {
             throw .badUserOrPassword("the user name has control characters")
         }
         guard let onlyTenant else {
-            return try grant.principal(user: user, stated: .asClaimed, request, rule)
+            return try grant.principal(user: user, stated: .unstated, by: .database, request, rule)
         }
         var placed = request
-        placed.listenerTenant = request.listenerTenant ?? onlyTenant
-        let principal = try grant.principal(user: user, stated: .unstated, placed, rule)
+        if !rule.hasCertifiedValue(request) {
+            placed.listenerTenant = request.listenerTenant ?? onlyTenant
+        }
+        let principal = try grant.principal(
+            user: user, stated: .unstated, by: .databaseOfOneTenant, placed, rule)
         guard principal.tenant == onlyTenant else {
             throw .badUserOrPassword(
                 "the listener or certificate names the tenant '\(principal.tenant.text)', but the "

@@ -3,6 +3,7 @@ import Policy
 
 /// The identity that a token or an authentication callback states, before it is validated.
 struct ExternalIdentity: Sendable {
+    let method: TenantRule.Method
     /// Nil if a callback accepts the user that the client claims to be.
     var user: String?
     var tenant: StatedTenant
@@ -32,7 +33,7 @@ struct ExternalIdentity: Sendable {
         } catch {
             throw .notAuthorized(error.description)
         }
-        var principal = try grant.principal(user: user, stated: tenant, request, rule)
+        var principal = try grant.principal(user: user, stated: tenant, by: method, request, rule)
         principal.connack = connack
         return principal
     }

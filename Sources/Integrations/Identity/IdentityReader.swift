@@ -23,7 +23,8 @@ struct IdentityReader: Sendable {
 
     func identity(in document: ExactJSON) throws(AuthenticationRefusal) -> ExternalIdentity {
         ExternalIdentity(
-            user: try user(document), tenant: try tenant(document), rules: try rules(document))
+            method: source == .token ? .token : .service, user: try user(document),
+            tenant: try tenant(document), rules: try rules(document))
     }
 
     private func user(_ document: ExactJSON) throws(AuthenticationRefusal) -> String? {
@@ -38,7 +39,7 @@ struct IdentityReader: Sendable {
 
     private func tenant(_ document: ExactJSON) throws(AuthenticationRefusal) -> StatedTenant {
         guard let (name, value) = find(fields.tenant, or: "tenant", in: document) else {
-            if fields.tenant.isEmpty { return source == .token ? .unstated : .asClaimed }
+            if fields.tenant.isEmpty { return .unstated }
             return .missing(source: subject(fields.tenant))
         }
         guard let tenant = value.text else { throw refusal(name, "must be a string", "tenant") }

@@ -17,6 +17,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var authoriser: any Authoriser
         var logins: LoginValidity
         var rule: TenantRule
+        var certificateUser: CertificateUserField
         /// The bans of the last successful load.
         var loadedBans: BanTable
         /// `loadedBans`, plus the bans of the last reload if that failed on another file.
@@ -38,8 +39,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             let configuration = open.applied(to: written)
             let chain = AccessControl.authenticator(configuration, passwords, store, files.external)
             rule = configuration.tenancy.rule
+            let checksTenants = rule.canRefuse || configuration.loginMethods.contains(.certificate)
             authenticator =
-                rule.canRefuse ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
+                checksTenants ? TenantCheckingAuthenticator(inner: chain, rule: rule) : chain
+            certificateUser = configuration.authentication.certificateUser
             external = files.external
             rules = files.rules
             deniedPublish = written.authorisation.deniedPublish
@@ -124,12 +127,14 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         inspector.isInPasswordFile = { [passwords] in passwords.fingerprint(of: $0) != nil }
         parts.withLock { parts in
             inspector.rule = parts.rule
+            inspector.certificateUser = parts.certificateUser
             inspector.fileRules = parts.rules
             inspector.deniedPublish = parts.deniedPublish
             inspector.listeners = parts.listeners
             inspector.listenerRenames = parts.renames
             inspector.fileBans = parts.bans
             inspector.hasExternalLogins = parts.logins.methods.contains(where: \.isExternal)
+            inspector.usesCertificateLogins = parts.logins.methods.contains(.certificate)
             inspector.isAnonymousOnly = parts.logins.methods == [.anonymous]
             inspector.hasCallback = parts.external.authoriser != nil
         }

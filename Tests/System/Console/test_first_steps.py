@@ -139,13 +139,11 @@ class FirstStepTests(ConsoleTest):
         self.screenshots_in_both_themes("first-wildcard")
         self.assert_command_works(PASSWORD="secret")
 
-    def test_a_wildcard_address_without_logins_still_admits_only_the_own_machine(self):
+    def test_a_wildcard_address_without_logins_admits_nobody(self):
         self.start_with_keys(WILDCARD)
         self.open_from_other_machine(self.cluster.key)
-        self.assertEqual(self.command(), f"mosquitto_pub -h 127.0.0.1 -p {self.port()} {MESSAGE}")
-        self.browser.expect("Anyone on the node's machine without a password.", "table")
-        self.browser.expect("Run it on the node's machine.")
-        self.assert_command_works()
+        self.browser.expect("Nobody. None of the login methods works on this listener.", "table")
+        self.browser.expect("Let devices on other machines connect")
 
     def test_a_read_only_key_is_told_what_it_cannot_see(self):
         self.sign_in(self.start_with_keys(STORE, "--role", "viewer"))

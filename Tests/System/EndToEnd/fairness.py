@@ -39,7 +39,8 @@ def broker_options(aggressor, node_count, service):
     if aggressor == "logins":
         options["authentication.order"] = "store"
     if aggressor == "callback":
-        options |= {"authentication.order": "http", "authentication.http.url": service.url + "/login"}
+        options |= {"authentication.order": "http", "authentication.http.url": service.url + "/login",
+                    "tenancy.fromUsername": True}
     if aggressor == "webhook":
         options["webhooks.urls"] = service.url + "/events"
     return options

@@ -24,7 +24,7 @@ class BackendTests(harness.ClusterTest):
         return {
             "loops": 2, "authentication.order": ["http", "anonymous"], "authentication.http.url": cls.logins.url,
             "authorisation.file": cls.cluster.write("rules", RULES), "tenantDefaults.ExtendedTopics": True,
-            "tenants.off.ExtendedTopics": False, "tenants.named.QueuePrefix": "named",
+            "tenancy.fromUsername": True, "tenants.off.ExtendedTopics": False, "tenants.named.QueuePrefix": "named",
             "tenants.stamped.StampProperties": "user,clientID,time", "tenantDefaults.ResponseInformation": "re/%u/%c",
             "tenants.small.TotalPersistentSessionSpaceBytes": "64KiB",
             "tenants.auto.AutoSubscribe": "to/%c/# qos=1,secret/all,all"}

@@ -22,6 +22,8 @@ class CallbackTests(harness.ClusterTest):
             "authentication.http.url": cls.logins.url + "/login",
             "authentication.http.tokenFile": cls.cluster.write("token", "s3cret\n"),
             "authentication.http.timeout": "1s",
+            "authentication.http.cacheTime": "30s",
+            "tenancy.fromUsername": True,
             "authentication.banFile": cls.cluster.write("bans", ""),
             "authorisation.http.url": cls.actions.url + "/action",
             "authorisation.file": cls.cluster.write(

@@ -42,7 +42,8 @@ class HTTPClientTests(harness.ClusterTest):
         """Starts a node whose login callback is `url`, with further options of that callback."""
         options = {f"authentication.http.{name}": value for name, value in {"timeout": "30s", **options}.items()}
         node = self.cluster.add_node(
-            {"authentication.order": "http", "authentication.http.url": url} | options | (further or {}))
+            {"authentication.order": "http", "authentication.http.url": url, "tenancy.fromUsername": True}
+            | options | (further or {}))
         node.environment |= environment or {}
         self.addCleanup(node.kill)
         node.start()

@@ -127,7 +127,7 @@ class InspectionTests(harness.ClusterTest):
 
         self.assertEqual(verdict(self.node, "wrong"), "refused")
         verdict(self.nodes[1], "pw")
-        harness.wait_until(lambda: "could connect" in self.get("/why", client="fixed")["summary"])
+        harness.wait_until(lambda: "was connected" in self.get("/why", client="fixed")["summary"])
         self.assertEqual(verdict(self.node, "wrong"), "refused")
 
     def test_a_client_that_gives_up_during_its_login_is_listed(self):

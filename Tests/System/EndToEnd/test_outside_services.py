@@ -45,12 +45,12 @@ class OutsideServiceTests(ServiceTest):
         server = self.server(respond)
         options["timeout"] = "4s"
         self.configure(authentication={"order": "http", "http": {"url": server.url + "/login?v=1"} | options},
-                       authorisation={"http": {"url": server.url + "/acl"} | options})
+                       authorisation={"http": {"url": server.url + "/acl"} | options}, tenancy={"fromUsername": True})
         for user, password in [("acme/ann", "wrong"), ("other/ann", PASSWORD), (None, None), ("acme/ann", b"\xff")]:
             self.assertEqual(self.node.login("pump", user=user, password=password), BAD_PASSWORD)
         with self.connect(self.node, "pump", user="acme/ann", password=PASSWORD) as client:
             self.assertEqual([client.publish("up"), client.publish("down/a")], [16, NOT_AUTHORIZED])
-            for _ in ["asked", "cached"]:
+            for _ in range(2):
                 self.assertEqual([client.subscribe("down/#"), client.subscribe("up")], [1, NOT_AUTHORIZED])
         server.respond = lambda _: (500, yes[1])
         self.assertEqual(self.login(), UNAVAILABLE)

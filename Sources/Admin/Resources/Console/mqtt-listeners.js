@@ -56,6 +56,9 @@ function bindingOf(address) {
   return { binding: isLoopback(host) ? "loopback" : "address", host, port };
 }
 
+/** @param {Pick<MQTTListener, "binding">} listener */
+export const isLocalOnly = ({ binding }) => binding === "socket" || binding === "loopback";
+
 /** @param {NodeOption[]} options those of the node's logins */
 function tenantOfUnnamed(options) {
   const isRequired = valueOf(options, "tenancy.required") === "true"
@@ -77,9 +80,8 @@ export function mqttListeners(configuration) {
     const certificate = [valueOf(options, "proxyCertificate"),
       tls ? valueOf(options, "clientCertificate") : "none"].find((demand) => demand !== "none");
     const isEverywhere = valueOf(authentication, "authentication.anonymous") === "everywhere";
-    // A client of a network address never comes from loopback, even on the node's machine.
     const unusable = [
-      !certificate && "certificate", !isEverywhere && bound.binding === "address" && "anonymous",
+      !certificate && "certificate", !isEverywhere && !isLocalOnly(bound) && "anonymous",
     ];
     const path = valueOf(options, "path");
     return {
@@ -92,9 +94,6 @@ export function mqttListeners(configuration) {
     };
   });
 }
-
-/** @param {MQTTListener} listener */
-export const isLocalOnly = ({ binding }) => binding === "socket" || binding === "loopback";
 
 /**
  * Whether some client on another machine can log in.

@@ -87,8 +87,12 @@ extension Worker {
             isTooFast: isTooFast)
     }
 
-    package func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
-        connectionHandler.turnedAway(peer, because: cause, isRoutine: isRoutine)
+    package func turnedAway(
+        _ peer: PeerName, because cause: EventCause, isRoutine: Bool = false,
+        certificate: RefusalHistory.Certificate? = nil
+    ) {
+        connectionHandler.turnedAway(
+            peer, because: cause, isRoutine: isRoutine, certificate: certificate)
     }
 
     package func peer(of index: Int32) -> PeerName? { connectionHandler.peer(of: index) }

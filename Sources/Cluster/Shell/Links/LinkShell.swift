@@ -61,7 +61,7 @@ final class LinkShell: LinkPort {
         case .reset(let errno): .broken("connection error \(errno)")
         case .closedByUs: .replaced
         case .inputLimit: .damaged
-        case .handshakeFailed(let text): .broken(text)
+        case .handshakeFailed(let text), .certificateRefused(let text, _, _): .broken(text)
         case .timeout: .silent
         }
     }

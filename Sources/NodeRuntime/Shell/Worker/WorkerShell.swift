@@ -32,6 +32,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
         /// Whether client certificates come from a PROXY header. The certificate of a TLS peer is
         /// then the proxy's, and identifies no client.
         var hasProxiedCertificates: Bool
+        /// Set if other hosts can reach the listener. A sidecar or a tunnel then delivers their
+        /// connections from a loopback address.
+        var notLocalReason: String?
 
         init(_ listener: NodeOptions.Listener, seed: UInt64) {
             name = listener.name
@@ -43,6 +46,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
             limits = listener.limits
             isRelayed = listener.socket.proxy != nil
             hasProxiedCertificates = listener.socket.proxy.map { $0.certificates != .none } ?? false
+            guard case .ip(let bound) = listener.socket.address, !bound.address.isLoopback
+            else { return }
+            notLocalReason =
+                "listener \(name) is not bound to loopback; add a listener on 127.0.0.1 or a Unix "
+                + "socket, or give the client a login"
         }
     }
 
@@ -246,17 +254,22 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let mayBeHealthCheck =
             switch reason {
             case .peerClosed, .reset, .timeout, .closedByUs: true
-            case .handshakeFailed, .inputLimit: false
+            case .handshakeFailed, .certificateRefused, .inputLimit: false
             }
+        var refused: RefusalHistory.Certificate?
+        if case .certificateRefused(_, let certificate, let isTrusted) = reason {
+            refused = .init(Policy.PeerCertificate(certificate), hasTrustedChain: isTrusted)
+        }
         worker.turnedAway(
             Self.name(of: peer, listeners[listener]), because: EventCause(cause),
-            isRoutine: mayBeHealthCheck)
+            isRoutine: mayBeHealthCheck, certificate: refused)
     }
 
     static func name(of peer: PeerAddress, _ traits: ListenerTraits) -> PeerName {
         var name = PeerName(
             address: peer.ip, port: peer.port, listener: traits.name, tenant: traits.tenant)
         name.isRelayed = traits.isRelayed
+        name.notLocalReason = traits.notLocalReason
         return name
     }
 
@@ -313,7 +326,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         case .reset(let code): .failed("connection error \(code)")
         case .closedByUs: .byUs
         case .inputLimit: .inputLimit
-        case .handshakeFailed(let text): .refused(.handshake(text))
+        case .handshakeFailed(let text), .certificateRefused(let text, _, _):
+            .refused(.handshake(text))
         case .timeout: .failed("timeout")
         }
     }

@@ -29,14 +29,14 @@ package struct CallbackConfiguration: Equatable, Sendable {
     package var tokenFile = ""
     package var outbound = OutboundConfiguration()
     package var timeout = Duration.seconds(2)
-    package var cacheTime = Duration.seconds(30)
+    package var cacheTime: Duration
     package var connections = 64
 
     /// How long an authorisation check may wait in the queue. Together with the longest `timeout`
     /// it is less than `AccessVerdict.callbackWaitMax`.
     package static let checkWaitMax = Duration.seconds(25)
 
-    package init() {}
+    package init(cacheTime: Duration) { self.cacheTime = cacheTime }
 
     /// Never `auto`.
     package var effectiveEncoding: Encoding {
@@ -46,6 +46,7 @@ package struct CallbackConfiguration: Equatable, Sendable {
     static let authenticationRows =
         rows(
             "authentication.http", \.authentication.http, timeoutMax: .seconds(30),
+            cached: "a login",
             "URL that decides whether a client may log in, for the method `http`.") + fieldRows
 
     private static let fieldRows: [OptionRow<Configuration>] = IdentityFields.rows(
@@ -74,11 +75,12 @@ package struct CallbackConfiguration: Equatable, Sendable {
 
     static let authorisationRows = rows(
         "authorisation.http", \.authorisation.http, timeoutMax: .seconds(4),
+        cached: "a publish",
         "URL that must allow each connect, publish and subscribe, in addition to the rules.")
 
     private static func rows(
         _ group: String, _ path: WritableKeyPath<Configuration, Self> & Sendable,
-        timeoutMax: Duration, _ purpose: String
+        timeoutMax: Duration, cached: String, _ purpose: String
     ) -> [OptionRow<Configuration>] {
         let rows: [OptionRow<Self>] = [
             OptionRow.text("url", \.url, "an http or https URL", .reload, purpose).holdingURLs,
@@ -90,7 +92,8 @@ package struct CallbackConfiguration: Equatable, Sendable {
                 "Time limit for a request, from connecting to the end of the response."),
             .duration(
                 "cacheTime", \.cacheTime, .zero...(.seconds(86_400)), .reload,
-                "How long an `allow` is reused for identical requests. 0 disables the cache."),
+                "How long the `allow` of \(cached) is reused for identical requests. 0 disables "
+                    + "the cache."),
             .integer(
                 "connections", \.connections, 1...4_096, .reload,
                 "Maximum number of connections to the server. Further requests wait."),

@@ -49,6 +49,26 @@ package enum AccessSummary {
         } + unusedAnonymous(configuration) + ExternalAccessRules.warnings(configuration)
     }
 
+    /// Returns the effects of a sound configuration that its author may not expect.
+    package static func notes(_ configuration: Configuration) -> [String] {
+        var notes = configuration.clientListeners.filter { listener in
+            let namesUser = configuration.authentication(of: listener).order.contains(.certificate)
+            return !listener.tenant.isEmpty && listener.certificateDemand != .none
+                && (configuration.tenancy.fromCertificate != .none
+                    || namesUser && configuration.tenancy.fromUsername)
+        }.map {
+            "listener \($0.name) refuses a certificate that names another tenant than "
+                + "'\($0.tenant)'; for a mere default, use tenancy.fallback instead"
+        }
+        if configuration.loginMethods.contains(.http),
+            configuration.authentication.http.cacheTime == .zero
+        {
+            notes.append(
+                "every login asks the login service, because authentication.http.cacheTime is 0s")
+        }
+        return notes
+    }
+
     private static func unusedAnonymous(_ configuration: Configuration) -> [String] {
         let standard = configuration.authentication
         let orders = [standard.order] + configuration.listeners.map(\.authentication)
@@ -72,6 +92,9 @@ package enum AccessSummary {
             return "anyone who reaches listener \(listener.name) may connect without a password "
                 + "(authentication.anonymous: everywhere)"
         }
+        if order.contains(.anonymous), !listener.address.isLocal {
+            return exposedAnonymous(listener, isOnlyMethod: authentication.isOpen)
+        }
         if order.contains(where: \.isExternal) { return nil }
         if order.contains(.store) { return nil }
         let asksCertificate = listener.certificateDemand != .none
@@ -91,6 +114,23 @@ package enum AccessSummary {
         let option = "listeners.\(listener.name).authentication"
         let note = listener.authentication.isEmpty ? "" : " (\(option) replaces that order)"
         return "listener \(listener.name) refuses \(clients): \(remedy)\(note)"
+    }
+
+    private static func exposedAnonymous(_ listener: ListenerConfiguration, isOnlyMethod: Bool)
+        -> String
+    {
+        let logins =
+            listener.certificateDemand != .none
+            ? "add certificate to authentication.order"
+            : "set authentication.order: [store] and add users with 'apus ctl users set'"
+        let option = "listeners.\(listener.name).authentication"
+        let remedy = isOnlyMethod ? logins : "set \(option) to the other methods"
+        let note = isOnlyMethod && !listener.authentication.isEmpty
+        return "listener \(listener.name) refuses every \(isOnlyMethod ? "" : "anonymous ")client, "
+            + "also from this machine, because it is not bound to loopback: \(remedy)"
+            + (note ? " (\(option) replaces that order)" : "")
+            + ", add a listener on 127.0.0.1 for local clients, or set authentication.anonymous: "
+            + "everywhere"
     }
 
     private static func unusedTLS(_ listener: ListenerConfiguration) -> String? {

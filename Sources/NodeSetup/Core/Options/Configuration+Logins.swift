@@ -9,6 +9,11 @@ extension Configuration {
     /// listener would give out the rights and sessions of another listener's users.
     package var isAnonymousOnly: Bool { loginMethods == [.anonymous] }
 
+    /// Whether a `tenant/` prefix selects a tenant, but not for the clients of the login service.
+    var doubtsServicePrefix: Bool {
+        loginMethods.contains(.http) && tenancy.fromUsername && !tenancy.isFromUsernameExplicit
+    }
+
     /// The options of each listener that has its own methods, by its name.
     package var listenerAuthentication: [String: Authentication] {
         var all: [String: Authentication] = [:]

@@ -174,7 +174,8 @@ package struct Configuration: Equatable, Sendable {
         package var hashThreads = 0
         package var hashQueue = 1_024
         package var jwt = JWTConfiguration()
-        package var http = CallbackConfiguration()
+        /// A cached login would let a device return after its revocation, and then stay.
+        package var http = CallbackConfiguration(cacheTime: .zero)
         package var postgres = PostgresConfiguration()
 
         /// `auto` is at least two threads, so that one slow hash does not delay every login.
@@ -189,12 +190,15 @@ package struct Configuration: Equatable, Sendable {
         package var file = ""
         package var format = AccessFormat.apus
         package var deniedPublish = DeniedPublish.auto
-        package var http = CallbackConfiguration()
+        package var http = CallbackConfiguration(cacheTime: .seconds(30))
     }
 
     /// The configured tenants, and how a client's tenant is determined.
     package struct Tenancy: Equatable, Sendable {
         package var fromUsername = true
+        /// Not an option. True if the operator has set `fromUsername`, which then also applies to
+        /// the clients of a login service.
+        package var isFromUsernameExplicit = false
         package var fromCertificate = TenantRule.CertificateField.none
         package var map = TenantMap()
         /// The name of a tenant, or empty if there is no fallback.
@@ -207,6 +211,7 @@ package struct Configuration: Equatable, Sendable {
         package var rule: TenantRule {
             var rule = TenantRule()
             rule.fromUsername = fromUsername
+            rule.serviceVerifiesPrefix = isFromUsernameExplicit
             rule.fromCertificate = fromCertificate
             rule.map = map
             rule.fallback = TenantName(fallback)

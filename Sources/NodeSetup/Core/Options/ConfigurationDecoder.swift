@@ -44,9 +44,11 @@ package struct ConfigurationDecoder {
 
     /// A `/` in a mosquitto user name is an ordinary character, unless tenants are configured.
     private mutating func deriveDefaults() {
+        let isExplicit = outcome.origins["tenancy.fromUsername"] != nil
+        outcome.configuration.tenancy.isFromUsernameExplicit = isExplicit
         let tenancy = outcome.configuration.tenancy
         guard outcome.configuration.authorisation.format == .mosquitto,
-            outcome.origins["tenancy.fromUsername"] == nil, tenancy.tenants.isEmpty,
+            !isExplicit, tenancy.tenants.isEmpty,
             tenancy.unknown == .accept
         else { return }
         outcome.configuration.tenancy.fromUsername = false
@@ -408,6 +410,11 @@ extension ConfigurationDecoder {
             }
         } else if !listener.certificates.isEmpty {
             fail(mark, "\(path).certificates: a listener of kind \(listener.kind) has no TLS")
+        } else if listener.clientCertificate == .required, listener.certificateDemand != .required {
+            fail(
+                origin("\(path).clientCertificate"),
+                "\(path).clientCertificate: the listener has no TLS, so it cannot require a "
+                    + "certificate; give it TLS, use proxyCertificate, or remove the option")
         }
         let isForNodes = listener.kind == .links || listener.kind == .gossip
         if !isForNodes, listener.endpoint.literal == nil {

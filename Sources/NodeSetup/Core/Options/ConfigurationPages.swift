@@ -16,9 +16,11 @@ package enum ConfigurationPages {
                 lines.append(String(repeating: "  ", count: depth) + groups[depth] + ":")
             }
             let indent = String(repeating: "  ", count: groups.count)
+            // In a file, the default would say that the login service verifies prefixes.
+            let isComment = row.name == "tenancy.fromUsername" && configuration.doubtsServicePrefix
             lines.append(
                 line(
-                    indent + (parts.last ?? ""), row.shown(configuration),
+                    indent + (isComment ? "# " : "") + (parts.last ?? ""), row.shown(configuration),
                     outcome.origins[row.name]))
         }
         lines.append("listeners:")

@@ -61,7 +61,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var kind: Kind
     /// The configured address. Only `links` and `gossip` listeners may use a DNS name.
     package var endpoint: SeedAddress
-    /// The default tenant of the listener's clients, or empty for none.
+    /// The default tenant of the listener's clients, and the only one of their certificates. Empty
+    /// for none.
     package var tenant = ""
     /// The login methods. If empty, `authentication.order` applies.
     package var authentication: [Configuration.AuthenticationMethod] = []

@@ -17,7 +17,8 @@ extension OptionTable {
                 + "`links` and `gossip` also take a DNS name."),
         .text(
             "tenant", \.tenant, "a tenant name", .restart,
-            "The tenant of clients whose user name and certificate do not specify one."
+            "The tenant of clients whose login names none. A certificate that names another "
+                + "tenant is refused."
         ) { TenantName($0) != nil },
         .list(
             "authentication", \.authentication,

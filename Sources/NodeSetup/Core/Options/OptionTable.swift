@@ -164,7 +164,8 @@ package enum OptionTable {
             print: \.rawValue, parse: { .init(rawValue: $0) }),
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,
-            "Where anonymous clients may connect from. Their user name is used only if "
+            "Where anonymous clients may connect. `loopback` admits local clients of a listener "
+                + "on loopback or a Unix socket. Their user name is used only if "
                 + "`anonymous` is the only method of all listeners and of `order`."),
         .text(
             "authentication.passwordFile", \.authentication.passwordFile, "a path", .reload,
@@ -210,7 +211,8 @@ package enum OptionTable {
     private static let tenancyRows: [OptionRow<Configuration>] = [
         .flag(
             "tenancy.fromUsername", \.tenancy.fromUsername, .reload,
-            "Take the tenant from user names of the form `tenant/user`. With "
+            "Take the tenant from user names of the form `tenant/user`. For the clients of a "
+                + "login service, that needs an explicit `true`. With "
                 + "`authorisation.format: mosquitto` the default is false, unless `tenants` or "
                 + "`tenancy.unknown: refuse` is set."),
         .choice(

@@ -25,6 +25,24 @@ enum TenancyWarnings {
                 needs: "the kind ws or wss")
         }
         return warnings + ignoredNames(configuration, origins)
+            + unverifiedPrefixes(configuration, origins)
+    }
+
+    /// A required field or a map makes the service name every tenant.
+    private static func unverifiedPrefixes(
+        _ configuration: Configuration, _ origins: [String: OptionOrigin]
+    ) -> [OptionError] {
+        let tenancy = configuration.tenancy
+        guard configuration.doubtsServicePrefix,
+            configuration.authentication.http.fields.tenant.isEmpty,
+            tenancy.map.isEmpty || tenancy.fromCertificate != .none
+        else { return [] }
+        let text =
+            "authentication.http: a user name such as acme/ann is refused unless the service "
+            + "answers with 'tenant'; if it always does, set authentication.http.tenantField: "
+            + "tenant; if it verifies the prefix, set tenancy.fromUsername: true; without tenants, "
+            + "set that to false"
+        return [OptionError(origins["authentication.http.url"] ?? .builtIn, text)]
     }
 
     /// The first listener with logins changes who the clients of the default listeners are.

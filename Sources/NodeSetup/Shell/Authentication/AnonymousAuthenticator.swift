@@ -1,6 +1,6 @@
 import Policy
 
-/// Accepts every client that connects from this host, and remote clients too if the configuration
+/// Accepts every local client of a local listener, and other clients too if the configuration
 /// allows it. No password is checked, so the user name is only a claim. The name is used only if
 /// this is the sole authenticator. Otherwise a client could impersonate another authenticator's
 /// user.

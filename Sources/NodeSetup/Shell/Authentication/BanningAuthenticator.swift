@@ -34,9 +34,12 @@ struct BanningAuthenticator: Authenticator {
             return .refused(source.refusal("banned by client ID or address"))
         }
         let (clientID, address) = (request.clientID, request.address)
-        let check = LoginCheck { [bansClient] in
-            bansClient(ClientIdentity($0, clientID: clientID, address: address))?
+        let check = LoginCheck { [bansClient] principal in
+            var refusal = bansClient(
+                ClientIdentity(principal, clientID: clientID, address: address))?
                 .refusal("banned by name")
+            refusal?.principal = principal
+            return refusal
         }
         return inner.authenticate(request) { completion(check.apply($0)) }.map(check.apply)
     }

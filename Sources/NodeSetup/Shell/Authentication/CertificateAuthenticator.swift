@@ -14,13 +14,8 @@ package struct CertificateAuthenticator: Authenticator {
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         guard request.method == nil, let certificate = request.certificate else { return .notMine }
-        let user: String? =
-            switch field {
-            case .commonName: certificate.commonName
-            case .firstCommonName: certificate.firstCommonName ?? certificate.commonName
-            case .alternativeName: certificate.alternativeNames.first
-            }
-        guard let user, !user.isEmpty else { return Self.refused("has no \(field.rawValue)") }
+        let user = field.user(in: certificate)
+        guard !user.isEmpty else { return Self.refused("has no \(field.rawValue)") }
         let principal = rule.principal(user, request, method: .certificate)
         guard !principal.user.isEmpty, !user.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F })
         else { return Self.refused("has no usable user in its \(field.rawValue) \(user.excerpt)") }

@@ -5,6 +5,8 @@ final class LoginValidity: Sendable {
     let methods: Set<Configuration.AuthenticationMethod>
     private let standard: Configuration.Authentication
     private let byListener: [String: Configuration.Authentication]
+    /// The listeners that are not bound to loopback or a Unix socket.
+    private let exposedListeners: Set<String>
     /// See `ExternalAccess.sources`.
     private let sources: Set<UInt64>
     /// See `PostgresConfiguration.onlyTenant`.
@@ -19,6 +21,7 @@ final class LoginValidity: Sendable {
         methods = configuration.loginMethods
         standard = configuration.authentication
         byListener = configuration.listenerAuthentication
+        exposedListeners = Set(configuration.listeners.filter { !$0.address.isLocal }.map(\.name))
         databaseTenant = standard.postgres.onlyTenant
         self.sources = sources
         self.passwords = passwords
@@ -77,7 +80,9 @@ final class LoginValidity: Sendable {
     }
 
     private func mayBeAnonymous(from client: ClientIdentity) -> Bool {
-        standard.anonymous == .everywhere || client.address?.isLoopback ?? true
+        if standard.anonymous == .everywhere { return true }
+        return client.address?.isLoopback != false
+            && client.listener.map(exposedListeners.contains) != true
     }
 
     /// Another node may have other login methods, and other salts in its password file.

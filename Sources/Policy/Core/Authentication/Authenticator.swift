@@ -25,7 +25,7 @@ public struct AuthenticationRequest: Sendable {
     public var method: String?
     public var data: [UInt8] = []
     /// The reason why the client is not treated as local although its socket is: it connects
-    /// through a proxy or from a web page.
+    /// through a proxy, from a web page, or to a listener that other hosts can reach.
     package var notLocalReason: String?
     /// Cancelled when the connection closes. Slow work should check it before it starts.
     package var cancellation: Cancellation?
@@ -104,6 +104,8 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     /// Empty if no option is the cause.
     package var option: String?
     package private(set) var serverReference: String?
+    /// Who the client is, if it was refused although its login is valid.
+    package var principal: Principal?
 
     public init(reasonCode: UInt8, text: String) {
         self.reasonCode = reasonCode

@@ -46,6 +46,7 @@ package final class LoginGrant: Equatable, Sendable {
         }
         let hasDefault = lines.contains { $0.trimmed.hasPrefix("default") }
         let text = (lines + (hasDefault ? [] : ["default deny"])).joined(separator: "\n")
+        try TextFile.refuseNUL(in: Array(text.utf8), path: origin)
         var table = try AccessFileDecoder.decode(Array(text.utf8), path: origin)
         table.isOfOneTenant = true
         return table
@@ -53,17 +54,19 @@ package final class LoginGrant: Equatable, Sendable {
 
     /// Returns the principal of a client with this grant. `user` is never split at a slash.
     package func principal(
-        user: String, stated: StatedTenant, _ request: AuthenticationRequest, _ rule: TenantRule
+        user: String, stated: StatedTenant, by method: TenantRule.Method = .token,
+        _ request: AuthenticationRequest, _ rule: TenantRule
     ) throws(AuthenticationRefusal) -> Principal {
         var stated = stated
         switch stated {
-        case .unstated, .asClaimed:
+        case .unstated:
             // Without certificates, the map can only be meant for this token or callback.
             guard !rule.map.isEmpty, rule.fromCertificate == .none else { break }
             stated = .missing(source: "the value for tenancy.map")
         case .missing, .value: break
         }
-        let (tenant, value) = try rule.choose(stated, username: request.username ?? "", request)
+        let (tenant, value) = try rule.choose(
+            method, stating: stated, username: request.username ?? "", request)
         var principal = Principal(tenant: tenant, user: user)
         principal.login = Login(
             name: tenant == .standard ? user : "\(tenant.text)/\(user)", method: .external(self),

@@ -3,8 +3,6 @@
 package enum StatedTenant: Sendable {
     /// It names no tenant, and the operator did not ask for one.
     case unstated
-    /// It confirms the user name of the CONNECT, including any `tenant/` prefix.
-    case asClaimed
     /// The operator configured a source, and the login lacks it.
     case missing(source: String)
     /// The value before `tenancy.map` is applied.

@@ -3,6 +3,8 @@
 /// The first of these that names a tenant decides: the configured certificate field, a token or
 /// callback, a `tenant/` prefix of the user name, the listener, `fallback`. A client gets `default`
 /// only if no configured source is missing. An unusable value leads to `fallback` or is refused.
+///
+/// `weight(of:for:)` is the table of what each source counts for with each method.
 package struct TenantRule: Equatable, Sendable {
     /// The certificate field that holds the tenant name.
     package enum CertificateField: String, CaseIterable, Sendable {
@@ -11,7 +13,37 @@ package struct TenantRule: Equatable, Sendable {
         case organizationalUnit
     }
 
+    /// How a login was verified.
+    package enum Method: CaseIterable, Sendable {
+        case anonymous
+        /// The password of a user in the file or the store.
+        case password
+        case certificate
+        case token
+        case service
+        /// A query that finds the user within a tenant.
+        case database
+        /// A query that does not see the tenant.
+        case databaseOfOneTenant
+    }
+
+    /// What names a tenant besides the operator's listener and fallback, and besides a token or a
+    /// service, which always decide.
+    private enum Source {
+        case certificateField
+        case prefix
+    }
+
+    private enum Weight {
+        case decides
+        /// The login is refused unless the source names the tenant that the operator chose.
+        case mustAgree(problem: String, option: String)
+        case ignored
+    }
+
     package var fromUsername = true
+    /// Whether the operator has said that the login service verifies a `tenant/` prefix.
+    package var serviceVerifiesPrefix = false
     package var fromCertificate = CertificateField.none
     package var map = TenantMap()
     package var fallback: TenantName?
@@ -22,7 +54,39 @@ package struct TenantRule: Equatable, Sendable {
 
     package init() {}
 
-    /// False if `refusal(of:)` accepts every login.
+    private func weight(of source: Source, for method: Method, _ request: AuthenticationRequest)
+        -> Weight
+    {
+        switch (source, method) {
+        // A listener may trust a CA that belongs to its tenant, and that can write any name.
+        case (.certificateField, _), (.prefix, .certificate):
+            request.listenerTenant == nil ? .decides : Self.bound(to: request.listener)
+        // The password belongs to the whole name.
+        case (.prefix, .password), (.prefix, .database): .decides
+        // A service may have compared only the user and the password.
+        case (.prefix, .service): serviceVerifiesPrefix ? .decides : Self.unverifiedByService
+        // An unverified name must not take the place of a certificate.
+        case (.prefix, .anonymous): fromCertificate == .none ? .decides : Self.uncertified
+        case (.prefix, .token), (.prefix, .databaseOfOneTenant): .ignored
+        }
+    }
+
+    private static func bound(to listener: String) -> Weight {
+        .mustAgree(
+            problem: "a certificate cannot leave the tenant of its listener; if that is only "
+                + "meant as a default, set tenancy.fallback instead",
+            option: "listeners.\(listener).tenant")
+    }
+
+    private static let unverifiedByService = Weight.mustAgree(
+        problem: "the login service did not name a tenant; let it answer with 'tenant', or set "
+            + "tenancy.fromUsername to true if it verifies the prefix, or to false if the slash "
+            + "is part of the user", option: "authentication.http.tenantField")
+    private static let uncertified = Weight.mustAgree(
+        problem: "the client has no certificate of the tenant in its user name",
+        option: certificateOption)
+
+    /// False if `refusal(of:)` accepts every login except those by certificate.
     package var canRefuse: Bool { fromCertificate != .none || isRequired || checksPrefix }
 
     /// Returns the tenant and user that a client claims with `username`. The login must also pass
@@ -34,7 +98,7 @@ package struct TenantRule: Equatable, Sendable {
         let prefixed = fromUsername ? TenantName.split(username) : nil
         var tenant = prefixed?.tenant ?? request.listenerTenant ?? fallback ?? .standard
         var login = Login(name: username, method: method, prefixNamesTenant: fromUsername)
-        if canRefuse, let choice = try? choose(.asClaimed, username: username, request) {
+        if canRefuse, let choice = try? choose(.password, username: username, request) {
             (tenant, login.tenantValue) = choice
         }
         // A prefix that a certificate overrules stays in the name: `guest/admin` is not `admin`.
@@ -50,12 +114,15 @@ package struct TenantRule: Equatable, Sendable {
     ) -> AuthenticationRefusal? {
         // The tenant of a grant has been checked already.
         guard let login = principal.login, login.grant == nil else { return nil }
-        // An unverified name must not take the place of a certificate.
-        let isTrusted = login.method != .anonymous || fromCertificate == .none
+        let method: Method =
+            switch login.method {
+            case .anonymous: .anonymous
+            case .certificate: .certificate
+            case .password, .storedPassword, .external: .password
+            }
         var expected: TenantName
         do {
-            let stated: StatedTenant = isTrusted ? .asClaimed : .unstated
-            expected = try choose(stated, username: login.name, request).tenant
+            expected = try choose(method, username: login.name, request).tenant
         } catch {
             return error
         }
@@ -75,9 +142,12 @@ package struct TenantRule: Equatable, Sendable {
     typealias Choice = (tenant: TenantName, value: ExactName?)
 
     func choose(
-        _ stated: StatedTenant, username: String, _ request: AuthenticationRequest
+        _ method: Method, stating stated: StatedTenant = .unstated, username: String,
+        _ request: AuthenticationRequest
     ) throws(AuthenticationRefusal) -> Choice {
-        let certified = try certifiedTenant(request)
+        let certified = try weighed(.certificateField, for: method, request) {
+            () throws(AuthenticationRefusal) in try certifiedTenant(request)
+        }
         switch stated {
         case .value(let text, let source):
             // A callback may repeat the tenant that it was sent, which is mapped already.
@@ -94,17 +164,49 @@ package struct TenantRule: Equatable, Sendable {
         case .missing(let source):
             if let certified { return certified }
             return try substitute(request, "\(source) is missing, so the login has no tenant")
-        case .asClaimed:
-            if certified == nil, let tenant = try prefix(of: username) { return (tenant, nil) }
         case .unstated: break
         }
         if let certified { return certified }
+        let prefixed = try weighed(.prefix, for: method, request) {
+            () throws(AuthenticationRefusal) in try prefix(of: username).map { ($0, nil) }
+        }
+        if let prefixed { return prefixed }
         if fromCertificate != .none {
             return try substitute(
                 request, "the client has no certificate to name its tenant", Self.certificateOption)
         }
-        guard isRequired else { return (request.listenerTenant ?? fallback ?? .standard, nil) }
+        guard isRequired else { return (operatorTenant(request), nil) }
         return try substitute(request, "the login names no tenant", "tenancy.required")
+    }
+
+    private func operatorTenant(_ request: AuthenticationRequest) -> TenantName {
+        request.listenerTenant ?? fallback ?? .standard
+    }
+
+    /// Applies the table to what `read` finds in a source. Nil leaves the choice to later sources.
+    private func weighed(
+        _ source: Source, for method: Method, _ request: AuthenticationRequest,
+        read: () throws(AuthenticationRefusal) -> Choice?
+    ) throws(AuthenticationRefusal) -> Choice? {
+        switch weight(of: source, for: method, request) {
+        case .ignored: return nil
+        case .decides: return try read()
+        case .mustAgree(let problem, let option):
+            guard let named = try read() else { return nil }
+            let own = operatorTenant(request)
+            // A prefix that merely agrees does not satisfy `tenancy.required`.
+            if named.tenant == own { return source == .prefix ? nil : named }
+            let subject = source == .prefix ? "the user name" : "the client certificate"
+            let shown = CredentialMask.apply(toRefusedName: named.tenant.text)
+            throw Self.refusal(
+                "\(subject) names the tenant '\(shown)' instead of '\(own)', and \(problem)",
+                option)
+        }
+    }
+
+    /// Whether the request has a certificate with a value in the configured field.
+    package func hasCertifiedValue(_ request: AuthenticationRequest) -> Bool {
+        certifiedText(request)?.isEmpty == false
     }
 
     private static let certificateOption = "tenancy.fromCertificate"
@@ -113,17 +215,19 @@ package struct TenantRule: Equatable, Sendable {
     private func certifiedTenant(
         _ request: AuthenticationRequest
     ) throws(AuthenticationRefusal) -> Choice? {
-        guard let certificate = request.certificate else { return nil }
-        let text: String
-        switch fromCertificate {
-        case .none: return nil
-        case .organization: text = certificate.organization
-        case .organizationalUnit: text = certificate.organizationalUnit
-        }
+        guard let text = certifiedText(request) else { return nil }
         let source = "the client certificate's \(fromCertificate.rawValue)"
         guard text.isEmpty else { return try resolve(text, source, Self.certificateOption) }
         return try substitute(
             request, "\(source) is missing, so the login has no tenant", Self.certificateOption)
+    }
+
+    private func certifiedText(_ request: AuthenticationRequest) -> String? {
+        switch fromCertificate {
+        case .none: nil
+        case .organization: request.certificate?.organization
+        case .organizationalUnit: request.certificate?.organizationalUnit
+        }
     }
 
     private func prefix(of username: String) throws(AuthenticationRefusal) -> TenantName? {
@@ -172,4 +276,13 @@ package enum CertificateUserField: String, CaseIterable, Sendable {
     case alternativeName
     /// As in mosquitto. `commonName` takes the last of several.
     case firstCommonName
+
+    /// Empty if the certificate lacks the field.
+    package func user(in certificate: PeerCertificate) -> String {
+        switch self {
+        case .commonName: certificate.commonName
+        case .firstCommonName: certificate.firstCommonName ?? certificate.commonName
+        case .alternativeName: certificate.alternativeNames.first ?? ""
+        }
+    }
 }

@@ -4,8 +4,10 @@ import Base
 /// password and calls no outside service. A value that any thread may use.
 package struct AccessInspector: Sendable {
     package var rule = TenantRule()
+    package var certificateUser = CertificateUserField.commonName
     /// Whether a token or a callback can give a login its tenant and further rules.
     package var hasExternalLogins = false
+    package var usesCertificateLogins = false
     package var hasCallback = false
     /// Whether `anonymous` is the only method, so that a client may claim most names.
     package var isAnonymousOnly = false
@@ -43,6 +45,18 @@ package struct AccessInspector: Sendable {
         let isNamed = hasPrefix || request.listenerTenant == tenant
         let exists = store.tenants.isKnown(tenant) || stored.hasUsers(in: tenant)
         return (tenant, isCertified || isUser || isNamed && exists)
+    }
+
+    /// Who the request's certificate says that the client is. `isAdmissible` is false if a valid
+    /// certificate with these names would not lead to that tenant either.
+    package func certificateLogin(
+        _ request: AuthenticationRequest
+    ) -> (principal: Principal, isAdmissible: Bool) {
+        let name = request.certificate.map(certificateUser.user) ?? ""
+        let principal = rule.principal(name, request, method: .certificate)
+        // Otherwise the login that would have followed names the tenant.
+        let isNamed = rule.hasCertifiedValue(request) || usesCertificateLogins
+        return (principal, isNamed && rule.refusal(of: principal, request) == nil)
     }
 
     /// A client that has logged in as `login`. `tenant` applies unless that name has a prefix.

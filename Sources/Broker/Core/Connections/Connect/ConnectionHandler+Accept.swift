@@ -31,17 +31,24 @@ extension ConnectionHandler {
     /// Reports a connection that was rejected before it was handed to the worker, because of a
     /// limit, its PROXY header or its TLS handshake. `isRoutine` means that it may have been a
     /// health check.
-    func turnedAway(_ peer: PeerName, because cause: EventCause, isRoutine: Bool = false) {
+    func turnedAway(
+        _ peer: PeerName, because cause: EventCause, isRoutine: Bool = false,
+        certificate: RefusalHistory.Certificate? = nil
+    ) {
+        var attempt = RefusalHistory.Attempt(peer)
+        if let certificate, let inspector = services.port.accessInspector {
+            attempt.identify(by: certificate, inspector)
+        }
         let event = Event.channel(.channelError(cause: cause.text))
         if !isRoutine {
-            services.events.refusals.add(.init(peer), event, because: cause, at: services.wallTime)
+            services.events.refusals.add(attempt, event, because: cause, at: services.wallTime)
         }
         services.events.report(.channelError, TenantSlot(0), isRoutine: isRoutine) {
             var subject = EventSubject(user: "", clientID: "", peer: peer.text)
             subject.listener = peer.listener
             var record = EventRecord(
                 milliseconds: services.wallTime.milliseconds,
-                tenant: (peer.tenant ?? .standard).text,
+                tenant: (attempt.isTenantEvident ? attempt.tenant : peer.tenant ?? .standard).text,
                 subject: subject, event: event)
             record.cause = cause
             return record

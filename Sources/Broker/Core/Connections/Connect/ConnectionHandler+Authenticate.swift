@@ -69,6 +69,7 @@ extension ConnectionHandler {
                 session, .notAuthorized, .disconnect(.reAuthFailed(reason: refusal.text)))
             return
         }
+        if let principal = refusal.principal { identify(refused: session, as: principal) }
         if let server = refusal.serverReference {
             services.writeConnack(
                 session, session.pointee.windows.version, code, serverReference: Array(server.utf8))

@@ -37,6 +37,31 @@ extension ConnectionHandler {
         authenticate(packet, session)
     }
 
+    /// Gives a session its tenant and its names. Returns false if the names are too long.
+    private func identify(
+        _ session: SessionHandle, as principal: Principal, in tenant: TenantSlot,
+        _ packet: ConnectPacket
+    ) -> Bool {
+        session.pointee.tenant = tenant
+        let clientID = packet.clientID.isEmpty ? services.random.makeClientID() : packet.clientID
+        guard let names = SessionNames(clientID: clientID, principal: Array(principal.user.utf8))
+        else { return false }
+        services.sessions.setNames(names, of: session)
+        session.pointee.publisherHash = MessageRecord.publisherHash(
+            tenant: services.tenants.name(of: tenant), clientID: clientID)
+        return true
+    }
+
+    /// Books the coming refusal of an authenticated client to its own tenant and user.
+    func identify(refused session: SessionHandle, as principal: Principal) {
+        guard let packet = session.pointee.cold?.handshake.packet,
+            services.tenants.admits(principal.tenant),
+            services.tenants.hasRoom(for: principal.tenant),
+            let tenant = services.tenants.register(principal.tenant)
+        else { return }
+        _ = identify(session, as: principal, in: tenant, packet)
+    }
+
     /// Checks the CONNECT of an authenticated client against its tenant's settings.
     func checkTenantRules(_ principal: Principal, _ session: SessionHandle) {
         guard let packet = session.pointee.cold?.handshake.packet else { return }
@@ -57,18 +82,12 @@ extension ConnectionHandler {
                 .channel(.authError(reason: "too many tenants on this node")))
             return
         }
-        session.pointee.tenant = tenant
-        let clientID = packet.clientID.isEmpty ? services.random.makeClientID() : packet.clientID
-        guard let names = SessionNames(clientID: clientID, principal: Array(principal.user.utf8))
-        else {
+        guard identify(session, as: principal, in: tenant, packet) else {
             services.refuseConnect(
                 session, .notAuthorized,
                 .channel(.authError(reason: "the user name is too long")))
             return
         }
-        services.sessions.setNames(names, of: session)
-        session.pointee.publisherHash = MessageRecord.publisherHash(
-            tenant: services.tenants.name(of: tenant), clientID: clientID)
         reportDerivedTenant(principal, packet, session)
         let size = Int(session.pointee.cold?.handshake.packetSize ?? 0)
         if let refusal = ConnectRefusal.check(

@@ -23,6 +23,28 @@ package struct RefusalHistory {
             self.peer = peer
             tenant = peer.tenant ?? .standard
         }
+
+        /// Anybody can write a tenant's name into a certificate, so only a trusted one is evidence.
+        mutating func identify(by certificate: Certificate, _ inspector: AccessInspector) {
+            var request = AuthenticationRequest(from: peer)
+            request.certificate = certificate.fields
+            let (principal, isAdmissible) = inspector.certificateLogin(request)
+            tenant = principal.tenant
+            user = String(shortening: Array(principal.user.utf8))
+            isTenantEvident = certificate.hasTrustedChain && isAdmissible
+        }
+    }
+
+    /// A client certificate that the TLS handshake has refused.
+    package struct Certificate {
+        let fields: PeerCertificate
+        /// Whether a CA of the listener has issued it.
+        let hasTrustedChain: Bool
+
+        package init(_ fields: PeerCertificate, hasTrustedChain: Bool) {
+            self.fields = fields
+            self.hasTrustedChain = hasTrustedChain
+        }
     }
 
     private struct Key: Hashable {
