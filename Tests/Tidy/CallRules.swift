@@ -64,7 +64,7 @@ enum CallRules {
 
     private static let versions = [
         "rollingUpgrades", "isolation", "budgets", "definitions", "retention", "fingerprints",
-        "backlogs",
+        "backlogs", "purges",
     ].flatMap { name in
         [">=", "<", ">", "<="].map {
             Ban(
