@@ -27,10 +27,10 @@ struct BansCommand: ParsableCommand {
             let rows = try report.json.items(of: BanBody.self).map { ban in
                 let kind = Kind.allCases.map(\.rawValue).first { ban.json[$0] != nil } ?? "-"
                 return [kind, ban.json.cell(kind)]
-                    + ban.cells(\.tenant, \.expiresAt, \.reason, \.locked)
+                    + ban.cells(\.tenant, \.expiresAt, \.reason, \.locked, \.noWill)
             }
             let table = CtlReport.table(
-                [["KIND", "NAME", "TENANT", "EXPIRES", "REASON", "LOCKED"]] + rows)
+                [["KIND", "NAME", "TENANT", "EXPIRES", "REASON", "LOCKED", "NO-WILL"]] + rows)
             return CtlReport(json: report.json, text: table, notes: report.notes)
         }
     }
@@ -48,43 +48,69 @@ struct BansCommand: ParsableCommand {
         )
         var duration: Seconds?
         @Option(help: "A note for other operators.") var reason: String?
-        @OptionGroup var scope: ScopeOption
+        @Flag(help: "Discard the wills of the banned clients instead of publishing them.")
+        var noWill = false
+        @OptionGroup var scope: BanScopeOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             guard duration?.count != 0 else {
                 throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
             }
             let warnings = try client.warnings(ifUnknown: scope.tenant)
+            let target = BanTarget(kind: kind, name: name, client: client)
+            let tenant = try scope.tenant(of: target)
+            if let tenant, !scope.isGiven { try target.requireNoMixUp(in: tenant) }
+            let connected = target.connectedClients(in: tenant)
             let body = JSONValue.body(
-                BanRequestBody.self, [\.durationSeconds: duration?.json, \.reason: reason.json]
+                BanRequestBody.self,
+                [
+                    \.durationSeconds: duration?.json, \.reason: reason.json,
+                    \.noWill: noWill ? .flag(true) : nil,
+                ]
             ).setting(kind.rawValue, to: .text(name))
             let (json, status) = try client.exchange(
-                .post, scope.add(to: APIPath("bans")).text, body: body)
+                .post, APIPath("bans").with(["tenant": tenant]).text, body: body)
             let ban = json.view(BanBody.self)
             let end = ban.expiresAt == nil ? "" : " until " + ban.cell(\.expiresAt)
-            let note = status == 200 ? " It was already banned; this ban replaces that one." : ""
+            let sentences: [String?] = [
+                "The \(kind) \(name.printable) is banned in \(BanTarget.scope(tenant))\(end).",
+                status == 200 ? "It was already banned; this ban replaces that one." : nil,
+                connected, noWill ? "The ban discards wills." : nil,
+            ]
             return CtlReport(
-                json: ban, text: "The \(kind) \(name.printable) is banned\(end)." + note,
+                json: ban, text: sentences.compactMap { $0 }.joined(separator: "\n"),
                 notes: warnings)
         }
     }
 
     /// `apus ctl bans delete`.
     struct Delete: CtlSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Lift a ban.")
+        static let configuration = CommandConfiguration(
+            abstract: "Lift a ban.",
+            discussion: "Without --tenant or --all-tenants, it lifts both the ban in the default "
+                + "tenant and the one in all tenants.")
 
         @Argument var kind: Kind
         @Argument(help: "The client ID, user name, address or network.") var name: String
-        @OptionGroup var scope: ScopeOption
+        @OptionGroup var scope: BanScopeOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            do throws(CtlError) {
-                try client.send(.delete, scope.add(to: APIPath("bans").with([kind.rawValue: name])))
-            } catch {
-                guard error.status == 404, scope.tenant == nil else { throw error }
-                throw CtlError(.refused, error.text + "; if it is a tenant's ban, add --tenant")
+            let target = BanTarget(kind: kind, name: name, client: client)
+            var tenants = [try scope.tenant(of: target)]
+            if !scope.isGiven, client.seesWholeCluster { tenants.append(nil) }
+            var lifted: [String] = []
+            for tenant in tenants where try target.lift(in: tenant) {
+                lifted.append(BanTarget.scope(tenant))
             }
-            return .done("deleted", "The ban of the \(kind) \(name)")
+            let subject = "ban of the \(kind) \(name.printable) in "
+            guard !lifted.isEmpty else {
+                let places = tenants.map(BanTarget.scope).joined(separator: " or in ")
+                throw CtlError(
+                    .refused,
+                    "there is no \(subject)\(places) (notFound); find its tenant with "
+                        + "'apus ctl bans list', and give --tenant or --all-tenants")
+            }
+            return .done("deleted", "The " + subject + lifted.joined(separator: " and in "))
         }
     }
 

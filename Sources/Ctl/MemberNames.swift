@@ -35,7 +35,7 @@ extension BanBody: NamedMembers {
     static var memberNames: Names { [
         \.client: "client", \.user: "user", \.address: "address", \.network: "network",
         \.tenant: "tenant", \.expiresAt: "expiresAt", \.reason: "reason", \.locked: "locked",
-        \.flapping: "flapping", \.revision: "revision", \.warnings: "warnings",
+        \.noWill: "noWill", \.flapping: "flapping", \.revision: "revision", \.warnings: "warnings",
     ] }
 }
 
@@ -55,7 +55,7 @@ extension BanRequestBody: NamedMembers {
     static var memberNames: Names { [
         \.client: "client", \.user: "user", \.address: "address", \.network: "network",
         \.tenant: "tenant", \.reason: "reason", \.durationSeconds: "durationSeconds",
-        \.expiresAt: "expiresAt", \.locked: "locked",
+        \.expiresAt: "expiresAt", \.locked: "locked", \.noWill: "noWill",
     ] }
 }
 

@@ -18,7 +18,7 @@ struct FieldPrinter {
         "SessionSummary.handOver": "(messages=0 bytes=0)",
         "SessionSummary.isLeavingGroups": "false",
         "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
-        "HandOverCommand.member": "''",
+        "HandOverCommand.member": "''", "StoredBan.discardsWills": "false",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -13,7 +13,7 @@ package struct BanBody: ResponseBody {
     package let tenant: String?
     package let expiresAt: UInt64?
     package let reason: String?
-    package let locked: Bool?
+    package let locked, noWill: Bool?
     package let flapping: Flapping?
     package let revision: UInt64
     package var warnings: [String]?
@@ -29,6 +29,7 @@ package struct BanBody: ResponseBody {
         expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
         reason = ban.reason.isEmpty ? nil : ban.reason
         locked = ban.isLocked ? true : nil
+        noWill = ban.discardsWills ? true : nil
         flapping = ban.origin.map { Flapping(user: $0.user, address: $0.address.nonEmpty) }
         self.revision = revision
     }
@@ -38,7 +39,7 @@ package struct BanBody: ResponseBody {
 package struct BanRequestBody: Decodable {
     package var client, user, address, network, tenant, reason: String?
     package var durationSeconds, expiresAt: Int?
-    package var locked: Bool?
+    package var locked, noWill: Bool?
 
     /// Takes the target from a query.
     package init(query: (String) -> String?) {

@@ -34,6 +34,7 @@ enum BanEndpoint {
             "network": view.network.map(JSONValue.text), "tenant": view.tenant.map(JSONValue.text),
             "expiresAt": view.expiresAt.map(JSONValue.number), "reason": .nonEmpty(ban.reason),
             "locked": ban.tenant == nil ? nil : .flag(ban.isLocked),
+            "noWill": ban.discardsWills ? .flag(true) : nil,
         ])
     }
 
@@ -58,6 +59,7 @@ enum BanEndpoint {
         if ban.tenant != nil, body.locked != false {
             ban.isLocked = request.writesLocked
         }
+        try await requireVersion(for: [ban], request)
         let applied = try await request.put(ban, subject)
         var view = BanBody(ban, applied.revision)
         if let name = body.client ?? body.user, name.contains(where: "*,".contains) {
@@ -87,7 +89,7 @@ enum BanEndpoint {
         try Problem.checkImportSize("bans", items.count)
         let locks = request.writesLocked
         let stored = request.configurationStore.snapshot
-        var (batch, unchanged) = ([StoredChange](), 0)
+        var (bans, batch, unchanged) = ([StoredBan](), [StoredChange](), 0)
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
@@ -96,16 +98,28 @@ enum BanEndpoint {
                 ban.isLocked = locks && tenant != nil && item.locked != false
                 guard ban.until > now else { continue }
                 batch.append(try .checkedPut(ban))
+                bans.append(ban)
                 if stored.ban(ban.target, in: tenant)?.record.value == ban.value { unchanged += 1 }
             } catch {
                 throw error.about("bans", index)
             }
         }
         request.audit.describe("\(batch.count) bans")
+        try await requireVersion(for: bans, request)
         var summary = try await request.importBatch(batch)
         summary.skipped = items.count - batch.count
         summary.unchanged = unchanged.nonZero
         return .json(summary)
+    }
+
+    /// Refuses bans that a node of the previous release would misread.
+    private static func requireVersion(for bans: [StoredBan], _ request: AdminRequest)
+        async throws(Problem)
+    {
+        guard let ban = bans.first(where: \.discardsWills),
+            let refusal = ban.refusal(in: try await request.client.activeVersion())
+        else { return }
+        throw Problem(.conflict, "upgradeIncomplete", refusal)
     }
 }
 
@@ -130,6 +144,7 @@ extension BanRequestBody {
     fileprivate func ban(in tenant: TenantName?, now: WallTime) throws(Problem) -> StoredBan {
         var ban = StoredBan(tenant: tenant, target: try target(), reason: reason ?? "")
         ban.until = try Expiry.time(durationSeconds, expiresAt, now: now) ?? .distantFuture
+        ban.discardsWills = noWill == true
         return ban
     }
 }

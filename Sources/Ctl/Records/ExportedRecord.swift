@@ -135,6 +135,7 @@ struct ExportedRecord {
             until: try item.expiry() ?? .distantFuture,
             reason: item.json["reason"] == nil ? "" : try item.text("reason"))
         ban.isLocked = try item.isLocked()
+        ban.discardsWills = try item.flag("noWill") == true
         return ban
     }
 

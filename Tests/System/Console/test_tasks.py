@@ -118,12 +118,19 @@ class AdministrationTests(ConsoleTest):
         browser.expect("north", "dialog")
         self.visit("why?tenant=north&client=pump-7").expect("Banned", "h2")
         self.open("Bans").click("Add ban")
+        browser.field("allTenants").click()
         browser.fill(value="pump-8" + Keys.ENTER)
         browser.expect("is banned already")
         self.assertNotIn("expiresAt", self.node.api("GET", "/bans").text)
         browser.field("replace").click()
         browser.click("Ban")
         browser.expect("in force in all tenants")
+        self.open("Bans").click("Add ban")
+        browser.field("noWill").click()
+        browser.fill(value="pump-9" + Keys.ENTER)
+        browser.expect("in force in tenant default")
+        (ban,) = self.node.api("GET", "/bans?tenant=default").json["items"]
+        self.assertEqual((ban["client"], ban["noWill"]), ("pump-9", True))
 
     def test_a_draft_is_checked_outlasts_the_page_and_does_not_overwrite_unseen_rules(self):
         browser = self.visit("rules?tenant=south")

@@ -138,7 +138,7 @@ class CtlTests(harness.ClusterTest):
         self.assertEqual((imported["created"], imported["skipped"]), (2, 1))
         self.assertEqual((self.node.login("my sensor"), self.node.login(source="127.0.0.9")), (0x8A, 0x8A))
         self.ctl("bans", "add", "client", "noisy", "--for", "1h", "--reason", "flooding")
-        self.assertRegex(self.ctl("bans", "list"), r"client +noisy +- +\d{4}-\S+Z +flooding")
+        self.assertRegex(self.ctl("bans", "list"), r"client +noisy +default +\d{4}-\S+Z +flooding")
         self.ctl("bans", "delete", "client", "my sensor")
         self.assertEqual(self.node.login("my sensor"), 0)
 

@@ -46,7 +46,7 @@ class ExportTests(harness.ClusterTest):
         cls.key = store("POST", "/keys", {"name": "own", "role": "admin", "tenant": "acme", "expiresAt": LATER})["key"]
         store("POST", "/keys", {"name": "own", "role": "metrics"})
         store("POST", "/bans", {"network": "203.0.113.0/24", "reason": "scans", "expiresAt": LATER})
-        store("POST", "/bans", {"client": "thief", "tenant": "acme"})
+        store("POST", "/bans", {"client": "thief", "tenant": "acme", "noWill": True})
         store("POST", "/bans", {"user": "left"}, key=cls.key)
         for name in ("history", "gone"):
             store("PUT", f"/streams/{name}?tenant=acme", {"topics": [name + "/#"], "keep": {"bytes": "8MiB"}})

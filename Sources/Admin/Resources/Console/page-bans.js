@@ -1,6 +1,6 @@
 // The stored bans of a tenant and of the whole cluster.
 
-import { splitLogin } from "./access.js";
+import { seesCluster, splitLogin } from "./access.js";
 import { hasStatus, ifUnchanged, request } from "./api.js";
 import { tenantColumns, textColumn, wordColumn } from "./columns.js";
 import { openDialog } from "./dialog.js";
@@ -47,6 +47,7 @@ export function bansPage({ listedTenant, reload }) {
     wordColumn("Kind", (ban) => kindOf(ban)[1]),
     ...tenantColumns(),
     textColumn("Reason", (ban) => ban.reason),
+    wordColumn("Wills", (ban) => (ban.noWill ? "discarded" : "published")),
     ["Ends", ({ expiresAt }) => (expiresAt === undefined ? "never" : dateTime(expiresAt)), "nowrap",
       ({ expiresAt }) => expiresAt],
     ["", liftButton, "actions"],
@@ -66,19 +67,25 @@ export function bansPage({ listedTenant, reload }) {
 export function askForBan(tenant, client) {
   const replace = checkbox("Replace the existing ban, with its end and its reason", "replace");
   replace.hidden = true;
+  const everywhere = checkbox("Ban in all tenants instead", "allTenants");
+  everywhere.hidden = !seesCluster();
   openDialog({ title: "Add a ban", action: "Ban", isDestructive: true }, [
     select("Kind", "kind", kinds),
     input("Client ID, user, address or network", "value", { value: client, required: true },
       "A client ID or user must match exactly. For a prefix, write a “deny connect” rule."),
-    tenantInput(tenant, { placeholder: "All tenants" }, "Leave it empty to ban in all tenants."),
+    tenantInput(tenant, { placeholder: "default" }),
+    everywhere,
     select("Duration", "seconds", durations, "3600"),
     input("Reason", "reason"),
+    checkbox("Discard the wills of the banned clients", "noWill"),
     replace,
   ], async (values) => {
     const { kind, value, seconds, reason } = values;
-    const owner = (kind === "user" && splitLogin(value).tenant) || values.tenant;
+    const named = (kind === "user" && splitLogin(value).tenant) || values.tenant;
+    const owner = values.allTenants ? undefined : named || "default";
     const response = await request("POST", "/bans", { tenant: owner }, {
       [kind]: value, durationSeconds: Number(seconds) || undefined, reason: reason || undefined,
+      noWill: values.noWill ? true : undefined,
     }, values.replace ? {} : ifUnchanged(undefined)).catch((error) => {
       if (!hasStatus(error, "preconditionFailed")) throw error;
       replace.hidden = false;

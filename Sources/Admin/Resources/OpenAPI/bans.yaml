@@ -22,7 +22,7 @@ operations:
       201:
         description: Created.
         hasETag: true
-    errors: [412, 422, 429, 504]
+    errors: [409, 412, 422, 429, 504]
 
   DELETE /api/v1/bans:
     operationId: deleteBan
@@ -43,7 +43,7 @@ operations:
       tenant: tenantOrCluster
     responses:
       200: All bans are stored.
-    errors: [422, 429, 504]
+    errors: [409, 422, 429, 504]
 
 schemas:
   Ban:
@@ -72,6 +72,8 @@ schemas:
             required: false
       locked:
         description: True if the keys of the tenant cannot replace or delete the record.
+      noWill:
+        description: True if the wills of the banned clients are discarded.
       revision:
         minimum: 1
         description: The revision of the last change. It is also the ETag.
@@ -104,6 +106,9 @@ schemas:
       locked:
         description: False lets the keys of the tenant replace or delete the ban. By default, a ban that a key without
           a tenant stores is locked.
+      noWill:
+        description: True discards the wills of the banned clients, which are otherwise published. Refused with 409
+          (upgradeIncomplete) before cluster version 9.
   BanImport:
     properties:
       bans:

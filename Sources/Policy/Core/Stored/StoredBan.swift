@@ -5,7 +5,7 @@ import Base
 /// ```
 ///   name:   1 | client ID      2 | user      3 | prefix length u8 (of 128) | address, 16 bytes
 ///   value:  until u64 (milliseconds since 1970) | 1 (only if locked)
-///           | 2 and a BanOrigin (only for flapping) | reason
+///           | 3 (only if it discards wills) | 2 and a BanOrigin (only for flapping) | reason
 /// ```
 package struct StoredBan: StoredRecord {
     /// What a ban applies to. A single address is a network with the longest prefix.
@@ -20,6 +20,7 @@ package struct StoredBan: StoredRecord {
     /// Control characters, with which no reason begins.
     private static let lockMark: UInt8 = 1
     private static let originMark: UInt8 = 2
+    private static let willsMark: UInt8 = 3
 
     /// Nil if the ban applies to the clients of every tenant.
     package var tenant: TenantName?
@@ -31,6 +32,8 @@ package struct StoredBan: StoredRecord {
     package var isLocked = false
     /// Set if the broker has made the ban for flapping. Needs cluster version 3.
     package var origin: BanOrigin?
+    /// Whether the wills of the banned clients are discarded. Needs `ClusterVersion.bansWills`.
+    package var discardsWills = false
 
     package init(
         tenant: TenantName?, target: Target, until: WallTime = .distantFuture, reason: String = ""
@@ -58,6 +61,12 @@ package struct StoredBan: StoredRecord {
         return Self.hasControls(reason) ? "the reason cannot contain control characters" : nil
     }
 
+    /// Why a cluster with this version cannot store the ban; nil if it can.
+    package func refusal(in version: ClusterVersion) -> String? {
+        guard discardsWills, !version.bansWills else { return nil }
+        return ClusterVersion.purges.refusal(of: "bans that discard wills")
+    }
+
     private static func hasControls(_ text: String) -> Bool {
         text.unicodeScalars.contains { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) }
     }
@@ -65,6 +74,7 @@ package struct StoredBan: StoredRecord {
     package var value: [UInt8] {
         var bytes = until.milliseconds.bigEndianBytes
         if isLocked { bytes.append(Self.lockMark) }
+        if discardsWills { bytes.append(Self.willsMark) }
         if let origin { bytes += [Self.originMark] + origin.bytes }
         return bytes + reason.utf8
     }
@@ -74,6 +84,8 @@ package struct StoredBan: StoredRecord {
         self.init(tenant: key.tenant, target: target, until: Self.until(of: value[...]))
         isLocked = value.dropFirst(8).first == Self.lockMark
         var rest = value.dropFirst(isLocked ? 9 : 8)
+        discardsWills = rest.first == Self.willsMark
+        if discardsWills { rest.removeFirst() }
         if rest.first == Self.originMark {
             rest.removeFirst()
             guard let origin = BanOrigin.take(from: &rest) else { return nil }

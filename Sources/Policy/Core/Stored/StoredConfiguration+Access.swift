@@ -5,34 +5,50 @@ extension StoredConfiguration {
     /// Whether a client is banned before it has been authenticated. As in `BanTable`, only client
     /// ID and network bans of the whole cluster are checked.
     package func bans(_ request: AuthenticationRequest, _ now: WallTime) -> Bool {
-        self[.ban].count > 0
-            && (bans(.client(request.clientID), in: nil, now)
-                || bans(request.address, in: nil, now))
+        let test = BanTest(now: now)
+        return self[.ban].count > 0
+            && (bans(.client(request.clientID), in: nil, test)
+                || bans(request.address, in: nil, test))
     }
 
     /// Whether an authenticated client is banned.
     package func bans(_ client: ClientIdentity, _ now: WallTime) -> Bool {
+        bans(client, BanTest(now: now))
+    }
+
+    /// Whether any ban of the client discards its will.
+    package func bansWill(of client: ClientIdentity, _ now: WallTime) -> Bool {
+        bans(client, BanTest(now: now, isForWill: true))
+    }
+
+    /// Which of the bans with a matching target count.
+    private struct BanTest {
+        let now: WallTime
+        var isForWill = false
+    }
+
+    private func bans(_ client: ClientIdentity, _ test: BanTest) -> Bool {
         guard self[.ban].count > 0 else { return false }
         let names = [client.user] + client.qualifiedNames.map(\.text)
         return [nil, client.tenant].contains { tenant in
-            bansID(of: client, in: tenant, now)
-                || names.contains { bans(.user($0), in: tenant, now) }
-                || bans(client.address, in: tenant, now)
+            bansID(of: client, in: tenant, test)
+                || names.contains { bans(.user($0), in: tenant, test) }
+                || bans(client.address, in: tenant, test)
         }
     }
 
-    private func bansID(of client: ClientIdentity, in tenant: TenantName?, _ now: WallTime) -> Bool
+    private func bansID(of client: ClientIdentity, in tenant: TenantName?, _ test: BanTest) -> Bool
     {
-        bans(.client(client.clientID), in: tenant, now)
+        bans(.client(client.clientID), in: tenant, test)
             && ban(.client(client.clientID), in: tenant)?.record.origin?.matches(client) != false
     }
 
-    private func bans(_ target: StoredBan.Target, in tenant: TenantName?, _ now: WallTime) -> Bool {
-        holdsBan(at: StoredKey.ban(target, in: tenant).bytes, now)
+    private func bans(_ target: StoredBan.Target, in tenant: TenantName?, _ test: BanTest) -> Bool {
+        holdsBan(at: StoredKey.ban(target, in: tenant).bytes, test)
     }
 
     /// Looks the address up once for each prefix length that is in use.
-    private func bans(_ address: IPAddress?, in tenant: TenantName?, _ now: WallTime) -> Bool {
+    private func bans(_ address: IPAddress?, in tenant: TenantName?, _ test: BanTest) -> Bool {
         guard let address else { return false }
         let common = StoredKey(kind: .ban, tenant: tenant, name: [StoredBan.Target.networkTag])
             .bytes
@@ -41,14 +57,16 @@ extension StoredConfiguration {
             let length = next.key.dropFirst(common.count).first, length <= 128
         {
             let network = StoredBan.Target.bytes(of: address, prefixCount: Int(length))
-            if holdsBan(at: common + network, now) { return true }
+            if holdsBan(at: common + network, test) { return true }
             shortest = length + 1
         }
         return false
     }
 
-    private func holdsBan(at key: [UInt8], _ now: WallTime) -> Bool {
-        self[.ban][key].map { now < StoredBan.until(of: $0.recordValue) } ?? false
+    private func holdsBan(at key: [UInt8], _ test: BanTest) -> Bool {
+        guard let pair = self[.ban][key], test.now < StoredBan.until(of: pair.recordValue)
+        else { return false }
+        return !test.isForWill || Versioned<StoredBan>(pair)?.record.discardsWills == true
     }
 
     /// A number that changes with the user's password hash; nil if there is no such user. Cheaper
