@@ -10,7 +10,10 @@ struct CombinedAuthoriser: Authoriser {
     func permissions(for client: ClientIdentity) -> Permissions {
         let rules = builtIn.permissions(for: client)
         if client.isSuperuser || client.purpose == .queue { return rules }
-        if case .compiled(let compiled) = rules, !compiled.allowsConnect { return rules }
+        if case .compiled(let compiled) = rules, !compiled.allowsConnect {
+            // The custom authoriser still has a say in the client's will.
+            return .compiled(CompiledPermissions(deferring: compiled))
+        }
         let own = custom.permissions(for: client)
         if case .everything = rules { return own }
         if case .everything = own { return rules }

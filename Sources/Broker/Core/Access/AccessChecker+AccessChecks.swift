@@ -68,14 +68,10 @@ extension AccessChecker {
             services.sessions.dropColdStateIfUnused(session)
             // Verdicts for other actions belong to a packet that was dropped before it used them.
             // Discard those.
-            if authorization.actions == actions {
-                return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
-            }
+            if authorization.actions == actions { return authorization.finalVerdicts }
         }
         let authorization = queryAuthorizer(actions, .packet, session)
-        if authorization.waiting == 0 {
-            return authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
-        }
+        if authorization.waiting == 0 { return authorization.finalVerdicts }
         services.coldState(session).authorization = authorization
         services.pauseInput(session, for: .authorization)
         return nil
@@ -113,12 +109,15 @@ extension AccessChecker {
     func isAllowedNow(
         _ action: AccessAction, _ access: AccessState, _ session: SessionHandle
     ) -> Bool {
-        // No authorization has the number 0, so a late response to this token is ignored.
-        let verdict =
-            services.port.authorize(action, of: access.identity, token: 0)
-            ?? .failed(reason: "no immediate response")
+        let verdict = immediateVerdict(on: action, of: access.identity)
         if case .allowed = settled(verdict, session) { return true }
         return false
+    }
+
+    func immediateVerdict(on action: AccessAction, of client: ClientIdentity) -> AccessVerdict {
+        // No authorization has the number 0, so a late response to this token is ignored.
+        services.port.authorize(action, of: client, token: 0)
+            ?? .failed(reason: "no immediate response")
     }
 
     // MARK: Queries and responses
@@ -129,17 +128,20 @@ extension AccessChecker {
         let authorization = PendingAuthorization(.session(session.ref, purpose), actions)
         var identity = identity(session)
         if purpose != .standing { identity.cancellation = authorizations.requests.next }
-        let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
-        let timeout =
-            isCallback ? AccessVerdict.callbackWaitMax : WorkerLimits.authorizerTimeout
-        authorizations.begin(authorization, &services.timers, deadline: services.now + timeout) {
-            action, token in
+        let deadline = services.now + timeout(of: session)
+        authorizations.begin(authorization, &services.timers, deadline: deadline) { action, token in
             services.port.authorize(action, of: identity, token: token)
         }
         if purpose != .standing, authorization.waiting > 0 {
             authorizations.requests.wait(session.index)
         }
         return authorization
+    }
+
+    /// How long a check of this session waits for its verdict.
+    func timeout(of session: SessionHandle) -> Duration {
+        let isCallback = session.pointee.access?.permissions?.defersToAuthoriser == false
+        return isCallback ? AccessVerdict.callbackWaitMax : WorkerLimits.authorizerTimeout
     }
 
     /// Reports a failure, and applies the tenant's error policy.

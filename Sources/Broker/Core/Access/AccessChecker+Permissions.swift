@@ -31,11 +31,12 @@ extension AccessChecker {
             // Keep the identity only if it cannot be reconstructed from the session alone.
             session.pointee.access = identity.isPlain ? nil : state(nil, isAsked: false)
             return true
-        case .compiled(let permissions) where permissions.defersToAuthoriser:
+        case .compiled(let permissions)
+        where permissions.defersToAuthoriser && permissions.allowsConnect:
             let access = state(nil, isAsked: true)
             access.deferredRules = permissions
             session.pointee.access = access
-            return permissions.allowsConnect
+            return true
         case .compiled(let permissions):
             session.pointee.access = state(permissions, isAsked: permissions.needsCallback)
             return permissions.allowsConnect
@@ -146,6 +147,7 @@ extension AccessChecker {
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
         else { return true }
+        if access.reviewedFilters?.withholds(name) == true { return false }
         guard let permissions = access.permissions else {
             return !access.isAsked
                 || authorizeDeliveryNow(String(decoding: name, as: UTF8.self), qos, access, session)
@@ -156,21 +158,6 @@ extension AccessChecker {
             of: session, tenant: services.tenants.nameBytes(of: session.pointee.tenant)
         ) {
             permissions.allowsReceive(topic, qos: qos.rawValue, $0)
-        }
-    }
-
-    /// Whether the client's will may be published. Checked at CONNECT and when it is due.
-    func permitsWill(_ will: WillMessage, _ session: SessionHandle) -> Bool {
-        guard let access = session.pointee.access else { return true }
-        guard let permissions = access.permissions else {
-            return !access.isAsked || isAllowedNow(AccessAction(will), access, session)
-        }
-        return will.topic.withRawSpan { topic in
-            access.withIdentity(
-                of: session, tenant: services.tenants.nameBytes(of: session.pointee.tenant)
-            ) {
-                permissions.allowsPublish(topic, qos: will.qos.rawValue, retain: will.retain, $0)
-            }
         }
     }
 
@@ -262,16 +249,18 @@ extension AccessChecker {
         if let permissions = access?.permissions, permissions === before?.permissions {
             return true
         }
+        updateDeliveryChecks(session)
+        return true
+    }
+
+    /// Turns the checks of deliveries on or off, as the session's access now requires.
+    func updateDeliveryChecks(_ session: SessionHandle) {
         // Retained messages for a broad subscription may still arrive after the subscription has
         // been removed.
-        if access?.permissions?.format != .mosquitto {
+        if session.pointee.access?.permissions?.format != .mosquitto {
             session.pointee.flags.remove(.checksDelivery)
         }
-        let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
-        if access?.mustCheckDeliveries(to: session, tenant: tenant, services.filters) == true {
-            session.pointee.flags.insert(.checksDelivery)
-        }
-        return true
+        checkDeliveriesIfDenied(session)
     }
 
     /// Enables delivery checks for subscriptions that the current rules have not allowed: those of

@@ -5,18 +5,8 @@ import NodeAPI
 import Policy
 
 /// Checks a will or a delayed message that is due against the current users, bans and rules.
+/// `AccessChecker+Wills` says how a will differs.
 extension AccessChecker {
-    /// A will cannot wait, so a callback is not asked again.
-    func verdict(onWill message: borrowing Message, _ envelope: MessageEnvelope) -> AccessVerdict {
-        switch check(message, envelope, isDelayed: false) {
-        case .decided(let verdict): return verdict
-        case .ask(let client):
-            // No authorization has the number 0, so a late response to this token is ignored.
-            return services.port.authorize(AccessAction(message), of: client, token: 0)
-                ?? .failed(reason: "no immediate response")
-        }
-    }
-
     func ask(about message: borrowing Message, of client: ClientIdentity) -> DueCheck {
         let request = DueCheck(now: services.now)
         let authorization = PendingAuthorization(.delayed(request), [AccessAction(message)])
@@ -38,13 +28,8 @@ extension AccessChecker {
         -> Check
     {
         let allowed = Check.decided(.allowed(needsDeliveryCheck: false))
-        guard let identity = envelope.identity else { return allowed }
-        let tenant = services.tenants[message.tenant].pointee.name
-        let clientID = String(decoding: message.publisher, as: UTF8.self)
-        let stored = identity.withRawSpan {
-            try? ClientIdentity($0, tenant: tenant, clientID: clientID, on: services.address.node)
-        }
-        guard var client = stored else {
+        guard envelope.hasIdentity else { return allowed }
+        guard var client = publisher(message.publisher, in: message.tenant, envelope) else {
             return .decided(.denied(reason: "the stored identity is damaged"))
         }
         if isDelayed { client.purpose = .delayedMessage }
@@ -53,7 +38,8 @@ extension AccessChecker {
         case .ask: return .ask(client)
         case .compiled(let rules):
             guard rules.allowsConnect else {
-                return .decided(.denied(reason: "the client may not connect"))
+                if isDelayed { return .decided(.denied(reason: "the client may not connect")) }
+                return .decided(judgeWill(AccessAction(message), of: client, shutOutBy: rules))
             }
             let topic = ParsedTopic(
                 Array(message.topicName), isDelayed ? .delayed(seconds: nil) : .plain)
@@ -65,10 +51,21 @@ extension AccessChecker {
             return .ask(client)
         }
     }
+
+    /// Returns nil if the envelope has no identity, or a damaged one.
+    func publisher(
+        _ name: UnsafeRawBufferPointer, in slot: TenantSlot, _ envelope: MessageEnvelope
+    ) -> ClientIdentity? {
+        let tenant = services.tenants[slot].pointee.name
+        let clientID = String(decoding: name, as: UTF8.self)
+        return envelope.identity?.withRawSpan {
+            try? ClientIdentity($0, tenant: tenant, clientID: clientID, on: services.address.node)
+        }
+    }
 }
 
 extension AccessAction {
-    fileprivate init(_ message: borrowing Message) {
+    init(_ message: borrowing Message) {
         self = .publish(topic: message.topicText, qos: message.qos.rawValue, retain: message.retain)
     }
 }

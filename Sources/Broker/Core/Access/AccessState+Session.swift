@@ -20,6 +20,10 @@ extension AccessState {
         self.init(permissions, isAsked: isAsked, identity: identity, user: user, safe: safe)
         // The subscriptions for which the authorizer has asked to see deliveries still exist.
         asksDeliveries = session.pointee.access?.asksDeliveries ?? false
+        // The verdicts of an authorizer count until a reload removes it.
+        if isAsked || permissions?.allowsConnect == false {
+            reviewedFilters = session.pointee.access?.reviewedFilters
+        }
     }
 
     func withIdentity<Result>(
@@ -37,6 +41,7 @@ extension AccessState {
     func mustCheckDeliveries(
         to session: SessionHandle, tenant: UnsafeRawBufferPointer, _ filters: borrowing FilterTable
     ) -> Bool {
+        if reviewedFilters != nil { return true }
         guard let permissions else { return asksDeliveries || deliveryRules != nil }
         if permissions.allowsEveryReceive { return false }
         // Only its inbox knows the subscriptions of a persistent session.

@@ -22,6 +22,8 @@ final class AccessState {
     }
     /// Without `permissions`: whether the authorizer has asked to be queried for each delivery.
     var asksDeliveries = false
+    /// Set while a resumed session's subscriptions are reviewed, and afterwards if one was denied.
+    var reviewedFilters: ReviewedFilters?
     /// What the tenant is charged for the rules of the login. It does not change after CONNECT.
     var chargedBytes = 0
 

@@ -17,6 +17,8 @@ final class PendingAuthorization {
         case session(SessionRef, Purpose)
         /// A delayed message that is due.
         case delayed(DueCheck)
+        /// The review of a resumed session's subscriptions.
+        case review(([AccessVerdict]) -> Void)
     }
 
     let waiter: Waiter
@@ -32,6 +34,9 @@ final class PendingAuthorization {
         self.actions = actions
         verdicts = Array(repeating: nil, count: actions.count)
     }
+
+    /// One verdict per action. A missing one counts as failed.
+    var finalVerdicts: [AccessVerdict] { verdicts.map { $0 ?? .failed(reason: "no response") } }
 
     func failRemaining(_ reason: String) {
         verdicts = verdicts.map { $0 ?? .failed(reason: reason) }

@@ -281,6 +281,7 @@ extension GroupHandler {
         _ membership: GroupMembership, _ session: SessionHandle, repeatsRefusals: Bool = false,
         claimingIn resync: OwnerResyncRequest? = nil
     ) {
+        guard session.pointee.stored?.awaitsReview != true else { return }
         let credit = min(Int(sendWindow(of: session)), membership.creditMax)
         let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
         sendGroupCredit(membership, session, UInt32(credit), access, claimingIn: resync)

@@ -324,6 +324,7 @@ extension RetainedReplayer {
     private func replayRoom(_ session: SessionHandle) -> Int {
         if session.pointee.isOutputFull { return 0 }
         if let stored = session.pointee.stored {
+            if stored.awaitsReview { return 0 }
             let bytesMax = min(Int(stored.limits.bytesMax) / 2, WorkerLimits.replayedBytesMax)
             let isFull = bytesMax != 0 && stored.depthEstimate.bytes > bytesMax
             return isFull ? 0 : replaysMax(session) - stored.depthEstimate.messages

@@ -1,9 +1,12 @@
+import Base
+import Inbox
 import KV
 
 /// Carries out SUBSCRIBE and UNSUBSCRIBE, from the packet to the routes and the response.
 ///
-/// It owns the readers of streams. It calls the layers from `WorkerServices` to `RetainedReplayer`,
-/// and `UpperLayers` to send the CONNACK that has waited for automatic subscriptions.
+/// It owns the readers of streams and the reviews of resumed sessions. It calls the layers from
+/// `WorkerServices` to `RetainedReplayer`, and `UpperLayers` to send the CONNACK that has waited
+/// for automatic subscriptions.
 ///
 /// Confined to the worker's loop. Bounded by `WorkerLimits.subscribingFiltersMax` for each tenant.
 final class SubscriptionHandler {
@@ -18,6 +21,7 @@ final class SubscriptionHandler {
 
     /// Nil until the first replay of a stream.
     private(set) var streams: StreamReaders?
+    private let reviewer: SubscriptionReviewer
 
     init(
         _ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer,
@@ -30,12 +34,23 @@ final class SubscriptionHandler {
         self.groupHandler = groupHandler
         self.replayer = replayer
         sendBuffer = services.sendBuffer
+        reviewer = SubscriptionReviewer(services, accessChecker, deliverer, groupHandler)
     }
 
     func streamReaders() -> StreamReaders {
         let readers = streams ?? StreamReaders(self)
         streams = readers
         return readers
+    }
+
+    /// Called when a connection has attached to its persistent session.
+    func reviewSubscriptions(of attachment: AttachResult, _ session: SessionHandle) {
+        guard session.pointee.access?.isAsked == true,
+            sendBuffer.versions.active.marksAPISubscriptions,
+            attachment.hasMoreSubscriptions || attachment.hasReplays
+                || !attachment.subscriptions.allSatisfy(\.isFromAPI)
+        else { return }
+        reviewer.add(session, hasBacklog: attachment.queuedMessages > 0)
     }
 
     /// Called when a connection ends.

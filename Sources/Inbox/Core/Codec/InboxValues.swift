@@ -233,8 +233,12 @@ package enum WillOutcome: UInt8, Sendable, CaseIterable {
 }
 
 /// One subscription of a session. `options` is opaque to this module. It holds QoS, No Local,
-/// Retain As Published and Retain Handling in the codec's layout.
+/// Retain As Published and Retain Handling in the codec's layout, and `apiMark`.
 package struct StoredSubscription: Equatable, Sendable {
+    /// The bit of `options` that is set if the API has added the subscription. MQTT reserves it, so
+    /// no client can set it. Needs `ClusterVersion.marksAPISubscriptions`.
+    package static let apiMark: UInt8 = 0x40
+
     package var filter: [UInt8]
     package var options: UInt8
     /// 0 if there is none.
@@ -245,6 +249,8 @@ package struct StoredSubscription: Equatable, Sendable {
         self.options = options
         self.subscriptionID = subscriptionID
     }
+
+    package var isFromAPI: Bool { options & Self.apiMark != 0 }
 
     func encode(into writer: inout ByteWriter) {
         writer.append(lengthPrefixed16: filter)

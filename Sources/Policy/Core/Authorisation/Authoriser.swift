@@ -37,7 +37,8 @@ public struct ClientIdentity: Equatable, Sendable {
         /// It belongs to the user, and outlasts the credentials and a ban for flapping.
         case delayedMessage
         /// What a persistent session may read. Only the operator's rules count, because the client
-        /// may return with another password or token.
+        /// may return with another password or token. They also judge the will of a client that may
+        /// no longer connect.
         case queue
     }
 

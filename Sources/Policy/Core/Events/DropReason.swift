@@ -33,7 +33,8 @@ public enum DropReason: UInt8, CaseIterable, Sendable {
     /// No member of the shared group could accept the message.
     case groupUnavailable
     /// A will was suppressed because the server shut down gracefully and the tenant disables wills
-    /// at shutdown, or because it was held back and its topic has a newer retained message.
+    /// at shutdown, because a ban discards it or its tenant was removed, or because it was held
+    /// back and its topic has a newer retained message.
     case willSuppressed
     /// The topic is reserved: clients may not publish to it.
     case invalidTopic

@@ -69,7 +69,7 @@ extension DropReason {
                 "SessionQueueBytes")
         case .willSuppressed:
             EventCause(
-                "wills are discarded at shutdown, or a newer message is retained",
+                "wills are discarded at shutdown or by a ban, or a newer message is retained",
                 "NoLWTWhenServerShuttingDown")
         case .invalidTopic:
             EventCause("the topic is reserved: $SYS, $share, $oshare, or $delayed in a will")

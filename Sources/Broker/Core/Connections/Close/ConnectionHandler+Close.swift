@@ -278,10 +278,7 @@ extension ConnectionHandler {
         if session.pointee.phase != .live, !(isDelayed && session.pointee.windows.isStored) {
             return .discardWill
         }
-        if let will = services.sessions.wills.message(of: session),
-            !accessChecker.permitsWill(will, session)
-        {
-            refuseWill(will, session)
+        if let will = services.sessions.wills.message(of: session), dropIfDenied(will, session) {
             return .discardWill
         }
         let settings = services.tenants[session.pointee.tenant].pointee.settings
@@ -292,6 +289,20 @@ extension ConnectionHandler {
             return .discardWill
         }
         return .connectionLost
+    }
+
+    /// Drops the will of an ended connection if it may not be published. Returns whether it did.
+    private func dropIfDenied(_ will: WillMessage, _ session: SessionHandle) -> Bool {
+        let suppression = accessChecker.suppression(ofWillIn: session.pointee.tenant) {
+            accessChecker.identity(session)
+        }
+        if let suppression {
+            dropWill(will, .willSuppressed, session, because: suppression)
+            return true
+        }
+        if accessChecker.permitsWill(will, session) { return false }
+        refuseWill(will, session)
+        return true
     }
 
     /// Reports and drops a will that its client is no longer authorized to publish.
@@ -306,9 +317,12 @@ extension ConnectionHandler {
         dropWill(will, .noPubPermission, session)
     }
 
-    func dropWill(_ will: WillMessage, _ reason: DropReason, _ session: SessionHandle) {
+    func dropWill(
+        _ will: WillMessage, _ reason: DropReason, _ session: SessionHandle,
+        because cause: EventCause? = nil
+    ) {
         services.countDrop(reason, kind: .willDistError, session.pointee.tenant) {
-            services.record(session) {
+            services.record(session, because: cause) {
                 .publish(
                     .willDistError(
                         topic: String(decoding: will.topic, as: UTF8.self),

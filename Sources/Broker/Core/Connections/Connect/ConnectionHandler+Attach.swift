@@ -71,7 +71,10 @@ extension ConnectionHandler {
         for packetID in result.inboundPacketIDs {
             session.pointee.windows.restoreInbound(unreleased: packetID)
         }
-        if result.isStored { accessChecker.checkAllDeliveries(session) }
+        if result.isStored {
+            accessChecker.checkAllDeliveries(session)
+            subscriptionHandler.reviewSubscriptions(of: result, session)
+        }
         if result.isLeavingGroups { return awaitHandOver(result, session) }
         sessionOpened(result, session)
     }

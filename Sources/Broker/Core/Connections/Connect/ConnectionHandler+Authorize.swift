@@ -26,7 +26,7 @@ extension ConnectionHandler {
         _ authorization: PendingAuthorization, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .authenticating else { return }
-        let verdicts = authorization.verdicts.map { $0 ?? .failed(reason: "no response") }
+        let verdicts = authorization.finalVerdicts
         var verdict = accessChecker.settled(verdicts[0], session)
         // The scan after a change of rules skips a client that waits for its verdict.
         if !accessChecker.loadPermissions(accessChecker.identity(session), session) {
@@ -73,6 +73,7 @@ extension ConnectionHandler {
     private func authorizationFinished(_ authorization: PendingAuthorization) {
         switch authorization.waiter {
         case .session(let ref, let purpose): resume(ref, purpose, with: authorization)
+        case .review(let completion): completion(authorization.finalVerdicts)
         case .delayed(let check):
             check.verdict = authorization.verdicts[0]
             guard let (task, tenant) = check.waiter.take() else { return }

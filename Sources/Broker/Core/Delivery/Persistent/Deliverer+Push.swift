@@ -46,7 +46,7 @@ extension Deliverer {
             return nil
         }
         if restarts { stored.restart() }
-        if services.mayReadQueue(stored, session) {
+        if !stored.awaitsReview, services.mayReadQueue(stored, session) {
             stored.messagesGranted = max(
                 stored.messagesGranted,
                 stored.messagesFinished + session.pointee.creditMessages(services.tenants))

@@ -122,14 +122,9 @@ extension PublishRouter {
     ) -> Bool {
         let (tenant, topic, size) = (message.tenant, message.topicText, message.payload.count)
         let qos = Int(message.qos.rawValue)
-        switch accessChecker.verdict(onWill: message, will) {
-        case .allowed: break
-        case .failed where services.tenants[tenant].pointee.settings.bypassPermissionCheckError:
-            break
-        case .denied(let cause), .failed(let cause):
-            let reason = DropReason.noPubPermission
+        if let (reason, cause) = accessChecker.refusal(ofWill: message, will) {
             services.countDrop(reason, kind: .willDistError, tenant) {
-                services.record(tenant, clientID, because: EventCause(cause)) {
+                services.record(tenant, clientID, because: cause) {
                     .publish(.willDistError(topic: topic, qos: qos, reason: reason.name))
                 }
             }

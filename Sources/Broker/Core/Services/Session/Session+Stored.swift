@@ -31,10 +31,15 @@ extension Session {
 
     /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
     /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
-    /// up by messages from shared groups or an earlier leader.
+    /// up by messages from shared groups or an earlier leader. It also waits for a review of the
+    /// session's subscriptions, during which deliveries are checked.
     func mayPush(_ sequence: UInt64, _ pushed: PushFlags) -> Bool {
         if phase == .subscribing { return false }
-        if flags.contains(.outputHeld), !pushed.owesPubrel { return false }
+        if !flags.isDisjoint(with: [.outputHeld, .checksDelivery]), !pushed.owesPubrel,
+            flags.contains(.outputHeld) || stored?.awaitsReview == true
+        {
+            return false
+        }
         if pushed.qos == 0 { return true }
         // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
         // in between.

@@ -28,6 +28,8 @@ final class StoredState {
     /// The session was resumed with subscriptions, and this connection has proposed no change of
     /// them. A SUBSCRIBE then probably repeats them.
     var expectsResubscribe: Bool
+    /// Nothing is delivered until `SubscriptionReviewer` has a verdict on each subscription.
+    var awaitsReview = false
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 

@@ -1,7 +1,7 @@
 import MQTT
 
 /// Finds the filters that match a topic, with one lookup for each arrangement of wildcards in use.
-/// Thousands of devices usually share one arrangement. Owned by a `PartitionTail`.
+/// Thousands of devices usually share one arrangement.
 struct FilterIndex {
     private enum Level: Hashable { case literal, single, multiple }
 

@@ -41,6 +41,9 @@ struct ReplayFilter {
     /// The topic that a reader must be allowed to subscribe to.
     var accessTopic: [UInt8] { parsed.streamTopic ?? [] }
 
+    /// What an authorizer is asked about.
+    var accessFilters: [[UInt8]] { [accessTopic, inner] }
+
     /// The publisher of a delivered message, which no client can have. Its last byte counts the
     /// levels before the original topic.
     var publisher: [UInt8] { [0] + accessTopic + [UInt8(start == nil ? 0 : Self.prefixLevels)] }

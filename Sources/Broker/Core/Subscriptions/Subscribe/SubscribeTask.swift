@@ -47,9 +47,7 @@ final class SubscribeTask {
 
         /// What an authorizer is asked about.
         var accessFilters: [[UInt8]] {
-            replay.map { [$0.filter.accessTopic, $0.filter.inner] } ?? [
-                SharedName(filter)?.filter ?? filter
-            ]
+            replay?.filter.accessFilters ?? [SharedName(filter)?.filter ?? filter]
         }
 
         mutating func refuse(_ code: ReasonCode, _ reason: String) {

@@ -10,6 +10,11 @@ import Policy
 /// `receiveIntentReady`.
 extension SubscriptionHandler {
     func subscribeStored(_ task: SubscribeTask, _ session: SessionHandle) {
+        if let reviewed = session.pointee.access?.reviewedFilters {
+            for entry in task.entries where !entry.code.isFailure {
+                entry.accessFilters.forEach(reviewed.allowNew)
+            }
+        }
         task.waiting = 1
         streams?.subscribe(task, session)
         putSubscriptions(

@@ -9,7 +9,7 @@ import Policy
 struct AdminStoredChange {
     let session: SessionName
     /// A removal has only the filter.
-    let subscription: StoredSubscription
+    var subscription: StoredSubscription
     let isAddition: Bool
     var ownerEpoch = OwnerEpoch.none
     /// The limits of the session's subscriptions and of a group's members.
@@ -96,6 +96,9 @@ extension AdminHandler {
         case .success(let options): granted.options = options
         }
         var change = AdminStoredChange(adding: granted, to: name)
+        if services.sendBuffer.versions.active.marksAPISubscriptions {
+            change.subscription.options |= StoredSubscription.apiMark
+        }
         // `noneNew` is a sentinel, so stay below it.
         change.filtersMax = min(
             UInt32(clamping: settings.topicFiltersPerSessionMax), SubscribeCommand.noneNew - 1)

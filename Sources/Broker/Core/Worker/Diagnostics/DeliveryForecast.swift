@@ -116,6 +116,17 @@ struct DeliveryForecast {
         guard session.pointee.flags.contains(.checksDelivery) || check.role == .unsubscribed,
             let access = session.pointee.access
         else { return nil }
+        if session.pointee.stored?.awaitsReview == true {
+            return Finding(
+                "externalAuthorizer", .mayPrevent,
+                "The session's messages wait until an external authorizer has confirmed its "
+                    + "subscriptions.")
+        }
+        if check.topic.withUnsafeBytes({ access.reviewedFilters?.withholds($0) }) == true {
+            return Finding(
+                "receiveDenied", .prevents,
+                "An external authorizer denied the subscription when the session was resumed.")
+        }
         let denials = ways(session).map { denial(.receive, ParsedTopic(check.topic, $0), access) }
         guard !denials.contains(nil), case let general?? = denials.first else {
             guard access.permissions == nil, access.isAsked else { return nil }
