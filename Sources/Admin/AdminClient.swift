@@ -151,7 +151,8 @@ extension Problem {
                     + "lost, accept the data loss with POST /api/v1/cluster/recover")
         case .tenantUnknown:
             self.init(
-                .notFound, code, "the tenant is not configured, and tenancy.unknown is refuse")
+                .notFound, code,
+                "the tenant is being purged, or it is not configured and tenancy.unknown is refuse")
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,

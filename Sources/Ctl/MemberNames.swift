@@ -587,6 +587,12 @@ extension PublishResult: NamedMembers {
     ] }
 }
 
+extension PurgeBody: NamedMembers {
+    static var memberNames: Names { [
+        \.complete: "complete", \.sessions: "sessions", \.revision: "revision",
+    ] }
+}
+
 extension PublishResult.Failure: NamedMembers {
     static var memberNames: Names { [
         \.status: "status", \.code: "code", \.detail: "detail",
@@ -1042,8 +1048,8 @@ extension TenantBody: NamedMembers {
         \.name: "name", \.settings: "settings", \.fileSettings: "fileSettings",
         \.inheritedSettings: "inheritedSettings", \.effectiveSettings: "effectiveSettings",
         \.source: "source", \.connections: "connections", \.rates: "rates", \.users: "users",
-        \.bans: "bans", \.keys: "keys", \.hasRules: "hasRules", \.revision: "revision",
-        \.warnings: "warnings",
+        \.bans: "bans", \.keys: "keys", \.hasRules: "hasRules", \.isBeingPurged: "isBeingPurged",
+        \.revision: "revision", \.warnings: "warnings",
     ] }
 }
 

@@ -108,14 +108,17 @@ struct TenantsCommand: ParsableCommand {
 
     /// `apus ctl tenants delete`.
     struct Delete: CtlSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Delete a stored tenant.")
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a tenant.",
+            discussion: "Without --purge, only a tenant that has nothing but settings is deleted.")
 
         @Argument var name: String
-        @Flag(help: "Also delete its users, rules, bans and API keys.") var purge = false
+        @Flag(help: "Also delete its users, rules, bans, API keys, sessions and stored messages.")
+        var purge = false
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.delete, APIPath("tenants", name).with(["purge": purge ? "true" : nil]))
-            return .done("deleted", "Tenant \(name)")
+            let path = APIPath("tenants", name).with(["purge": purge ? "true" : nil])
+            return try Deletion(path, client).report("Tenant \(name)")
         }
     }
 

@@ -60,13 +60,16 @@ struct UsersCommand: ParsableCommand {
     /// `apus ctl users delete`.
     struct Delete: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a user, and disconnect its clients.")
+            abstract: "Delete a user with its persistent sessions, and disconnect its clients.",
+            discussion: "To change a password and keep the sessions, use `users set`.")
 
         @OptionGroup var user: UserArgument
+        @Flag(help: "Keep the sessions, for a user that moves to another login method.")
+        var keepSessions = false
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
-            try client.send(.delete, user.path(client))
-            return .done("deleted", "User \(user.name)")
+            let path = try user.path(client).with(["keepSessions": keepSessions ? "true" : nil])
+            return try Deletion(path, client).report("User \(user.name)")
         }
     }
 }

@@ -213,6 +213,24 @@ struct RetainTests {
         #expect(bench.machine.liveBytes == 0, "memory is released")
     }
 
+    @Test("a purge spares newer messages, other tenants and the broker's statistics")
+    func purge() {
+        let bench = RetainBench()
+        func set(_ tenant: UInt8, _ topic: String) -> UInt64 {
+            let record: [UInt8] = [7]
+            return bench.apply {
+                $0.set(tenant: [tenant], topic: Array(topic.utf8), record: record.span.bytes)
+            }[0].version
+        }
+        _ = [set(1, "$SYS/broker/version"), set(1, "$own"), set(2, "a")]
+        let newest = set(1, "a")
+        #expect(bench.apply { $0.purge([1], through: 0) }[0].version == 2)
+        #expect(bench.apply { $0.purge([1], through: newest) }[0].version == 0)
+        #expect(bench.pairs.count == 2)
+        _ = set(1, "a")
+        #expect(bench.apply { $0.purge([1], through: newest) }[0].version == 1)
+    }
+
     @Test("a walk returns its position when it reaches a record that is not in memory")
     func unread() {
         let bench = RetainBench()

@@ -26,6 +26,7 @@ extension Codec {
             .rules: put(StoredRules.self), .ban: put(StoredBan.self),
             .apiKey: put(StoredAPIKey.self), .connector: put(StoredConnector.self),
             .stream: put(StoredStream.self), .group: put(StoredGroup.self),
+            .purge: put(StoredPurge.self),
         ]
     }
 
@@ -54,6 +55,7 @@ extension Codec {
         all["NumberResult"] = Codec(NumberResult.decode)
         all["ExpiryResult"] = Codec(ExpiryResult.decode)
         all["AuditPage"] = Codec(AuditPage.decode)
+        all["PurgeResult"] = Codec(PurgeResult.decode)
         all["FeedResult"] = Codec(FeedResult.decode)
         all["ClaimResponse"] = Codec(ClaimResponse.decode)
         all["OwnerResponse"] = Codec(OwnerResponse.decode)

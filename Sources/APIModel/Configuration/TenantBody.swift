@@ -11,6 +11,7 @@ package struct TenantBody: ResponseBody {
     package var rates: TenantRatesBody?
     package let users, bans, keys: Int
     package let hasRules: Bool
+    package let isBeingPurged: Bool?
     package let revision: UInt64?
     package var warnings: [String]?
 
@@ -24,6 +25,7 @@ package struct TenantBody: ResponseBody {
         bans = stored.count(of: .ban, in: .only(tenant))
         keys = stored.count(of: .apiKey, in: .only(tenant))
         hasRules = stored.count(of: .rules, in: .only(tenant)) > 0
+        isBeingPurged = stored.isPurging(tenant) ? true : nil
         self.revision = revision
     }
 

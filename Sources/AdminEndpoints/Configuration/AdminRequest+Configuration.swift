@@ -86,7 +86,9 @@ extension AdminRequest {
         switch outcome {
         case .applied(let revision, let existed):
             return AppliedChange(revision: revision, existed: existed)
-        case .conflict: return nil
+        case .conflict:
+            guard let tenant = store.snapshot.purgedTenant(in: batch) else { return nil }
+            throw Problem(.conflict, "tenantBeingPurged", StoredPurge.refusal(for: tenant))
         case .full(let index):
             let kind = batch[min(index, batch.count - 1)].key.kind
             throw .quota(
@@ -113,15 +115,24 @@ extension AdminRequest {
 
     /// Deletes a record that exists, under the request's condition.
     func delete(_ key: StoredKey, _ subject: String) async throws(Problem) -> Output<Never> {
+        _ = try await delete(key, subject, with: [])
+        return .nothing
+    }
+
+    /// Like `delete`, and applies `others` in the same batch.
+    func delete(_ key: StoredKey, _ subject: String, with others: [StoredChange])
+        async throws(Problem) -> AppliedChange
+    {
         let condition = try condition()
         guard condition != .absent else {
             throw .badRequest("conditionInvalid", "If-None-Match does not apply to DELETE")
         }
         let isPlain = condition == .always
-        guard try await change([.delete(key, if: isPlain ? .present : condition)]) != nil else {
+        let batch: [StoredChange] = [.delete(key, if: isPlain ? .present : condition)] + others
+        guard let applied = try await change(batch) else {
             throw isPlain ? .notFound(subject) : .conditionFailed(subject)
         }
-        return .nothing
+        return applied
     }
 
     /// Applies the batch of an import, which has no conditions.

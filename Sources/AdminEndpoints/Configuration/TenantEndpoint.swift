@@ -171,50 +171,67 @@ enum TenantEndpoint {
 
     // MARK: Deletion
 
-    /// Leftover users and keys would gain access to a later tenant of the same name, so a tenant is
-    /// deleted only together with them.
-    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+    /// A later tenant of the same name would inherit whatever is left, so a tenant is deleted only
+    /// together with its records and its data.
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<PurgeBody> {
         let name = try request.tenant(named: request.parameters[0])
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
-        let subject = "stored tenant '\(name)'"
-        let definitions = try request.storedConfiguration().definitions.map(\.record)
-        if let left = definitions.first(where: { $0.tenant == name && !$0.isDeleted })?.subject {
+        let (purge, subject) = (StoredPurge(tenant: name), "stored tenant '\(name)'")
+        // An earlier release can neither count nor remove all the data.
+        guard try await request.client.activeVersion().recordsPurges else {
+            throw Problem(
+                .conflict, "upgradeNotFinalized",
+                ClusterVersion.purges.refusal(of: "deletions of tenants"))
+        }
+        let stored = try await request.currentConfiguration()
+        if let running: Versioned<StoredPurge> = stored.record(purge.key) {
+            return await request.complete(purge, revision: running.revision)
+        }
+        if let left = stored.definitions.first(where: { $0.record.tenant == name })?.record {
             throw Problem(
                 .conflict, "tenantNotEmpty",
-                "tenant '\(name)' has the \(left); delete that first")
+                "tenant '\(name)' has the \(left.subject); "
+                    + (left.isDeleted ? "retry when its deletion is done" : "delete that first"))
         }
-        let view = TenantBody(name, try request.storedConfiguration())
-        guard view.users + view.bans + view.keys > 0 || view.hasRules else {
-            return try await request.delete(.tenant(name), subject)
+        let view = TenantBody(name, stored)
+        var contents = records(of: view)
+        if !purges || view.revision == nil && contents.isEmpty {
+            contents += describe(try await request.data(of: name))
+            guard !contents.isEmpty else {
+                _ = try await request.delete(.tenant(name), subject)
+                return request.deleted(sessions: nil)
+            }
+        }
+        guard condition != .absent, condition.holds(view.revision) else {
+            throw .conditionFailed(subject)
         }
         guard purges else {
             throw Problem(
                 .conflict, "tenantNotEmpty",
-                "tenant '\(name)' has \(view.users) users, \(view.keys) keys, \(view.bans) bans "
-                    + "and \(view.hasRules ? "its own" : "no") rules; add purge=true to delete "
-                    + "them too"
-            )
+                "tenant '\(name)' is not empty (\(contents.joined(separator: ", "))); add "
+                    + "purge=true, or --purge in apus ctl, to delete all of that too")
         }
-        let holds =
-            view.revision.map { condition == .revision($0) || condition == .present } ?? false
-        guard condition == .always || holds else { throw .conditionFailed(subject) }
-        request.audit.describe("\(view.users) users, \(view.keys) keys, \(view.bans) bans")
-        // Delete what grants access before what restricts it.
-        try await purge(StoredAPIKey.self, name, request)
-        try await purge(StoredUser.self, name, request)
-        try await purge(StoredBan.self, name, request)
-        _ = try await request.change([.delete(.rules(of: name)), .delete(.tenant(name))])
-        return .nothing
+        request.audit.describe((["purge"] + contents).joined(separator: ", "))
+        let batch: [StoredChange] = [.delete(.tenant(name), if: condition), try .checkedPut(purge)]
+        guard let applied = try await request.change(batch) else { throw .conditionFailed(subject) }
+        return await request.complete(purge, revision: applied.revision)
     }
 
-    private static func purge<Record: StoredRecord>(
-        _ type: Record.Type, _ tenant: TenantName, _ request: AdminRequest
-    ) async throws(Problem) {
-        while true {
-            let page = try request.storedConfiguration().page(
-                of: type, in: .only(tenant), limit: StoredLimits.batchChangesMax)
-            guard !page.items.isEmpty else { return }
-            _ = try await request.change(page.items.map { .delete($0.record.key) })
-        }
+    private static func records(of view: TenantBody) -> [String] {
+        labels([
+            "users": view.users, "API keys": view.keys, "bans": view.bans,
+            "rule sets": view.hasRules ? 1 : 0,
+        ])
+    }
+
+    private static func describe(_ data: TenantData) -> [String] {
+        labels([
+            "persistent sessions": data.sessions, "groups with queued messages": data.backlogs,
+            "retained messages": data.retainedMessages, "delayed messages": data.delayedMessages,
+        ])
+    }
+
+    private static func labels(_ counts: KeyValuePairs<String, Int>) -> [String] {
+        counts.filter { $0.value > 0 }.map { "\($0.key): \($0.value)" }
     }
 }

@@ -1,7 +1,10 @@
 import APIModel
 import Admin
+import Base
 import JSONCoding
+import NodeAPI
 import Policy
+import Queues
 
 /// Endpoints for the users of the authentication method `store`. No error or audit event contains a
 /// password or its hash, and only the exports respond with hashes.
@@ -11,7 +14,7 @@ enum UserEndpoint {
         Route("GET /api/v1/users?tenant&allTenants&prefix&limit&cursor", .viewer, .tenant, list),
         Route("GET /api/v1/users/{name}?tenant", .viewer, .tenant, show),
         Route("PUT /api/v1/users/{name}?tenant", .admin, .tenant, put),
-        Route("DELETE /api/v1/users/{name}?tenant", .admin, .tenant, delete),
+        Route("DELETE /api/v1/users/{name}?tenant&keepSessions", .admin, .tenant, delete),
         Route("POST /api/v1/import/users?tenant", .admin, .tenant, importUsers),
         Route("POST /api/v1/export/users?tenant&limit&cursor", .admin, .cluster, export),
     ]
@@ -102,10 +105,63 @@ enum UserEndpoint {
         return applied.response(view)
     }
 
-    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+    /// A later user of the same name would resume the sessions, so they go with the user.
+    static func delete(_ request: AdminRequest) async throws(Problem) -> Output<PurgeBody> {
         let tenant = try request.tenant()
         let name = try existingName(request, tenant)
-        return try await request.delete(.user(name, in: tenant), subject(name, tenant))
+        let (key, subject) = (StoredKey.user(name, in: tenant), Self.subject(name, tenant))
+        if try request.flag("keepSessions") == true {
+            request.audit.describe("keeping its sessions")
+            _ = try await request.delete(key, subject)
+            return request.deleted(sessions: nil)
+        }
+        guard try await request.client.activeVersion().recordsPurges else {
+            _ = try await request.delete(key, subject)
+            return request.deleted(sessions: try await endSessions(of: name, in: tenant, request))
+        }
+        let purge = StoredPurge(tenant: tenant, user: name)
+        let (stored, condition) = (
+            try await request.currentConfiguration(), try request.condition()
+        )
+        if let running: Versioned<StoredPurge> = stored.record(purge.key),
+            stored.user(name, in: tenant) == nil || condition == .revision(running.revision)
+        {
+            return await request.complete(purge, revision: running.revision)
+        }
+        let applied = try await request.delete(key, subject, with: [try .checkedPut(purge)])
+        return await request.complete(purge, revision: applied.revision)
+    }
+
+    /// Ends the sessions one by one, with the commands that every release applies. Nothing resumes
+    /// this after a failure, so it serves only until the cluster can store a purge.
+    private static func endSessions(
+        of user: String, in tenant: TenantName, _ request: AdminRequest
+    ) async throws(Problem) -> Int {
+        let client = request.client
+        var list = AdminList(tenant: tenant)
+        list.search.user = Array(user.utf8)
+        list.limit = AdminLimits.pageMax
+        var count = 0
+        do throws(Problem) {
+            repeat {
+                let page = try await client.call { [list] in $0.storedSessions(list, $1) }
+                count += try await client.map(page.sessions) { session throws(Problem) -> Bool in
+                    let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
+                    let failure = await client.result {
+                        $0.terminate(name, publishesWill: true, $1)
+                    }.failure
+                    if let failure, failure != .notFound { throw Problem(failure) }
+                    return failure == nil
+                }.count { $0 }
+                list.cursor = page.cursor
+            } while !list.cursor.isEmpty
+        } catch {
+            throw Problem(
+                .gatewayTimeout, "unknown",
+                "\(subject(user, tenant)) is deleted, but some of its sessions may remain; "
+                    + "run `apus ctl cluster finalize`, then add the user and delete it again")
+        }
+        return count
     }
 
     static func importUsers(_ request: AdminRequest, _ input: Input<UserImportBody>)

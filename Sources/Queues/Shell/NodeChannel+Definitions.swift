@@ -60,6 +60,9 @@ extension NodeChannel {
             guard old?.record.isDeleted != true else {
                 throw QueueError(.conflict, "\(subject) is being deleted; retry when it is gone")
             }
+            guard new.isDeleted || !configuration.isPurging(new.tenant) else {
+                throw QueueError(.conflict, StoredPurge.refusal(for: new.tenant))
+            }
             if !new.isDeleted { try new.check(replacing: old?.record, in: configuration) }
             if let revision = try put(new, replacing: old?.revision) {
                 return (old?.record, new, revision)

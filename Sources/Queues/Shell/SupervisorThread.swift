@@ -6,11 +6,19 @@ import Policy
 /// may wait for its repair.
 ///
 /// The supervising node also reports the metrics of streams and of consumers. That blocks, so each
-/// has a thread, which starts with the first definition that it measures.
+/// has a thread, which starts with the first definition that it measures. A further thread
+/// completes the purges that requests have left unfinished.
 package final class SupervisorThread: Sendable {
     private static let metricsInterval = Duration.seconds(2)
     /// How often it checks whether the loops have started.
     private static let startInterval = Duration.milliseconds(50)
+
+    /// The request that has stored a purge gets this long to count the sessions undisturbed.
+    private static let purgeDelay = Duration.seconds(4)
+    /// How long it works on one purge before the next. Each turn begins with a whole survey.
+    private static let purgeTurn = Duration.seconds(60)
+    /// The most purges that it works on in turn. The others follow when these are complete.
+    private static let purgesMax = 1_000
 
     private let gateway: AdminGateway
     private let stopped: Cancellation
@@ -44,6 +52,7 @@ package final class SupervisorThread: Sendable {
         var supervisor = DefinitionSupervisor()
         var measures = false
         var watchesConsumers = false
+        var purges = false
         while !isStopping {
             let seen = channel.wakeup.count
             let due = supervisor.poll(
@@ -59,7 +68,31 @@ package final class SupervisorThread: Sendable {
                     self.measureConsumers()
                 }
             }
+            if !purges, channel.configuration.snapshot.count(of: .purge) > 0 {
+                purges = gateway.runtime.start(name: "apus-purges") { self.completePurges() }
+            }
             channel.wakeup.wait(after: seen, until: due)
+        }
+    }
+
+    private func completePurges() {
+        guard let channel = try? NodeChannel(gateway) else { return }
+        // The purges up to this revision have had their delay.
+        var overdue: UInt64 = 0
+        while !isStopping {
+            let configuration = channel.configuration.snapshot
+            let all = configuration.page(of: StoredPurge.self, in: .all, limit: Self.purgesMax)
+            let due = all.items.filter { $0.revision <= overdue }
+            overdue = configuration.revision
+            let end = gateway.runtime.now + Self.purgeDelay
+            for purge in due where !isStopping && isSupervisor.withLock({ $0 }) {
+                var run = PurgeRun(
+                    purge.record, revision: purge.revision, channel, time: Self.purgeTurn)
+                _ = run.complete()
+            }
+            while !isStopping, gateway.runtime.now < end {
+                gateway.runtime.wait(for: Self.metricsInterval)
+            }
         }
     }
 

@@ -106,6 +106,8 @@ enum RetainAction: UInt8 {
     case clear = 2
     case expireTenant = 3
     case clearIfOld = 4
+    /// From `ClusterVersion.recordsPurges`.
+    case purge = 5
 
     /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
@@ -122,6 +124,7 @@ enum RetainAction: UInt8 {
 ///   clear:    2 u8, tenant s16, topic s16
 ///   expire:   3 u8, tenant s16
 ///   clear if old: 4 u8, tenant s16, topic s16, minimum age in seconds u32
+///   purge:    5 u8, tenant s16, newest version to remove u64
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
 ///             0xC1 and 0xC2 have a `WillCondition` after the source, 0x41 and 0x42 in its place
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64,
@@ -177,6 +180,13 @@ package struct RetainCommandEncoder: ~Copyable {
     /// until the result's version, which holds the number of remaining topics, is 0.
     package mutating func expireTenant(_ tenant: [UInt8]) {
         begin(.expireTenant, tenant)
+    }
+
+    /// Like `expireTenant`, but spares the broker's statistics and the messages that are newer than
+    /// `version`. A command that arrives late therefore spares the next tenant of that name.
+    package mutating func purge(_ tenant: [UInt8], through version: UInt64) {
+        begin(.purge, tenant)
+        writer.append(bigEndian: version)
     }
 
     package mutating func removeAll() {

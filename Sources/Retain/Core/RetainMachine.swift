@@ -122,6 +122,9 @@ package final class RetainMachine: RangeMachine {
                 }
                 return clear(tenant, topic, output)
             case .expireTenant: return expire(tenant, output)
+            case .purge:
+                guard position.version.recordsPurges else { throw ByteShortage() }
+                return purge(tenant, through: try reader.readUInt64(command), output)
             }
         } catch {
             // The items after a malformed one cannot be located either.
@@ -256,6 +259,28 @@ package final class RetainMachine: RangeMachine {
             left -= 1
         }
         let rest = index.tenant(tenant).flatMap { index.tenants[$0]?.topics } ?? 0
+        return RetainResult(code: .tenantExpired, version: UInt64(rest))
+    }
+
+    /// Stops at the first message that is newer than `version`, which bounds the scan.
+    private func purge(_ tenant: [UInt8], through version: UInt64, _ output: MachineOutput)
+        -> RetainResult
+    {
+        guard let number = index.tenant(tenant) else {
+            return RetainResult(code: .tenantExpired, version: 0)
+        }
+        var entries: [UInt32] = []
+        var position = TopicIndex.Position(block: 0, offset: 0)
+        while entries.count < RetainLimits.expireTenantSlice,
+            let entry = index.entry(number, position)
+        {
+            position = index.next(number, position)
+            if ReservedTopics.isBrokerStatistic(index.topic(entry)) { continue }
+            guard index.version(entry) <= version else { break }
+            entries.append(entry)
+        }
+        for entry in entries { remove(entry, output) }
+        let rest = index.tenants[number]?.chargedTopics ?? 0
         return RetainResult(code: .tenantExpired, version: UInt64(rest))
     }
 

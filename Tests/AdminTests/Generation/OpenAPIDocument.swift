@@ -108,8 +108,9 @@ struct OpenAPIDocument {
         let failures = statuses.reduce([:] as JSONValue) {
             $0.setting("\($1)", .reference("responses", Self.errors[$1] ?? "\($1)"))
         }
-        let results = (note["responses"] ?? [:]).mapMembers { _, own in
-            response(route.output ?? Never.self, own.text == nil ? own : ["description": own])
+        let results = (note["responses"] ?? [:]).mapMembers { status, own in
+            let body = status == "204" ? nil : route.output
+            return response(body ?? Never.self, own.text == nil ? own : ["description": own])
         }
         return failures.overlaid(with: results)
     }

@@ -35,7 +35,7 @@ class LostConnectionTests(unittest.TestCase):
         watcher = self.connect(node, "watcher", user="watcher", password=PASSWORD)
         watcher.subscribe("wills/#")
         self.change(node, "POST", "/bans", {"user": "banned"})
-        self.change(node, "DELETE", "/users/deleted")
+        self.change(node, "DELETE", "/users/deleted?keepSessions=true")
         self.change(node, "PUT", "/rules", {"text": "default allow\ndeny publish wills/denied\n"})
         for name in DEVICES:
             self.change(node, "DELETE", f"/sessions/{name}?discard=true&will=true")

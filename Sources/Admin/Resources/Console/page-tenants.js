@@ -29,13 +29,19 @@ const countColumn = (title, page, read, format = count) =>
 /** @param {Tenant} tenant */
 const hasRecords = ({ users, bans, keys, hasRules }) => hasRules || users + bans + keys > 0;
 
+/** @param {Tenant} tenant */
+const canBeDeleted = (tenant) => !tenant.isBeingPurged
+  && (["store", "implicit"].includes(tenant.source) || hasRecords(tenant));
+
 /** @param {PageContext} context */
 export function tenantsPage({ query: { search = "" }, reload }) {
   /** @type {Column<Tenant>[]} */
   const columns = [
     ["Name", ({ name }) => link("tenant", { tenant: name }, mono(name)), undefined,
       ({ name }) => name],
-    ["Origin", ({ source }) => badge(...sources[source]), undefined, ({ source }) => source],
+    ["Origin", ({ source, isBeingPurged }) =>
+      (isBeingPurged ? badge("warn", "being purged") : badge(...sources[source])),
+    undefined, ({ source }) => source],
     countColumn("Connections", "clients", (tenant) => tenant.connections),
     countColumn("In/s", "usage", (tenant) => tenant.rates?.messagesIn, compact),
     countColumn("Out/s", "usage", (tenant) => tenant.rates?.messagesOut, compact),
@@ -45,7 +51,7 @@ export function tenantsPage({ query: { search = "" }, reload }) {
     countColumn("Own settings", "tenant",
       ({ settings, fileSettings }) => Object.keys({ ...fileSettings, ...settings }).length),
     ["Own rules", ({ name, hasRules }) => link("rules", { tenant: name }, hasRules ? "yes" : "no")],
-    ["", (tenant) => (tenant.source === "store" || hasRecords(tenant)) && button(
+    ["", (tenant) => canBeDeleted(tenant) && button(
       "Delete", () => askToDelete(tenant, reload),
       { role: "admin", style: "danger", subject: tenant.name }), "actions"],
   ];
@@ -84,13 +90,14 @@ function askToDelete(tenant, reload) {
   openDialog({ title: `Delete the tenant ${name}?`, action: "Delete", isDestructive: true }, [
     el("p", {}, `This deletes its stored settings, ${hasRules ? "its rules, " : ""}`,
       `${plural(users, "user")}, ${plural(bans, "ban")} and ${plural(keys, "API key")}. `,
-      "Its sessions and retained messages stay, and it is listed as long as it has any."),
+      "It also disconnects its clients, and deletes its sessions with their queues, its retained "
+        + "and delayed messages, and its wills."),
     input("Type the tenant's name to confirm", "confirmation", { required: true }),
   ], async ({ confirmation }) => {
     if (confirmation !== name) throw new Error(`type '${name}' to delete this tenant`);
-    await request("DELETE", `/tenants/${segment(name)}`, { purge: hasRecords(tenant) });
+    const unfinished = await request("DELETE", `/tenants/${segment(name)}`, { purge: true });
     if (currentTenant() === name) selectTenant("default");
-    confirmChange("The tenant has been deleted.");
+    confirmChange(`The tenant has been deleted.${unfinished ? " Its data is being removed." : ""}`);
     reload();
   });
 }

@@ -5,7 +5,8 @@ import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { tenantColumns, textColumn, wordColumn } from "./columns.js";
 import { openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
-import { button, form, input, submitButton, tenantInput, valuesIn } from "./forms.js";
+import { count } from "./format.js";
+import { button, checkbox, form, input, submitButton, tenantInput, valuesIn } from "./forms.js";
 import { go } from "./location.js";
 import { pagedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
@@ -97,11 +98,18 @@ function askForPassword({ tenant, name, algorithm: current, revision }, { reload
  * @param {PageContext} context
  */
 function askToDelete({ tenant, name }, { reload }) {
-  openDialog({ title: "Delete this user?", action: "Delete", isDestructive: true },
-    [facts({ User: mono(name), Tenant: tenant }), el("p", {}, disconnection)],
-    async () => {
-      await request("DELETE", `/users/${segment(name)}`, { tenant });
-      confirmChange("The user has been deleted.");
-      reload();
-    });
+  openDialog({ title: "Delete this user?", action: "Delete", isDestructive: true }, [
+    facts({ User: mono(name), Tenant: tenant }),
+    el("p", {}, `${disconnection} Its persistent sessions and their queues will be deleted.`),
+    checkbox("Keep the sessions, because the user moves to another login method", "keepSessions"),
+  ], async ({ keepSessions }) => {
+    /** @type {API.Purge} */
+    const { complete, sessions } = await request("DELETE", `/users/${segment(name)}`,
+      { tenant, keepSessions: Boolean(keepSessions) }, undefined,
+      { Prefer: "return=representation" });
+    const removed = sessions === undefined ? "" : ` Removed sessions: ${count(sessions)}.`;
+    confirmChange(
+      `The user has been deleted.${complete ? removed : " Its sessions are being removed."}`);
+    reload();
+  });
 }

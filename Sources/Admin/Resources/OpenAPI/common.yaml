@@ -108,6 +108,13 @@ components:
       schema:
         type: string
         pattern: ^(\*|"[0-9]{1,18}")$
+    prefer:
+      name: Prefer
+      in: header
+      description: Asks for status 200 with a body instead of 204.
+      schema:
+        type: string
+        enum: [return=representation]
     ifNoneMatch:
       name: If-None-Match
       in: header

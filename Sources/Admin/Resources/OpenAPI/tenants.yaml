@@ -40,7 +40,7 @@ operations:
       201:
         description: Created.
         hasETag: true
-    errors: [412, 422, 429, 504]
+    errors: [409, 412, 422, 429, 504]
 
   PATCH /api/v1/tenants/{name}:
     operationId: patchTenant
@@ -63,17 +63,25 @@ operations:
   DELETE /api/v1/tenants/{name}:
     operationId: deleteTenant
     tags: [tenants]
-    summary: Delete a stored tenant. Its sessions and retained messages stay.
+    summary: Delete a tenant.
+    description: Delete its sinks, sources, streams and declared groups first. During a purge, the tenant's clients and
+      publishes are refused, and a request that stores a record for it gets 409. The route needs cluster version 9.
     parameters:
       name:
         description: The name of the tenant.
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
       purge:
-        description: Also delete the tenant's API keys, users, bans and rules. Without it, a tenant that has any
-          gets 409. If the request fails, some may be deleted already; repeat it. The default is false.
+        description: Also delete the tenant's API keys, users, bans, rules, persistent sessions, queues, and retained and
+          delayed messages, and discard its wills. Without it, a tenant that has any of them except wills gets 409. The
+          default is false.
         type: boolean
-    headers: [ifMatch]
+    headers: [ifMatch, prefer]
     responses:
+      200: Deleted, and the request has `Prefer`.
+      202:
+        description: Deleted, but the cluster is still removing the data. It finishes by itself, also after a crash. To wait,
+          repeat the request with the ETag as If-Match until the status is not 202; 412 means that it had finished.
+        hasETag: true
       204: Deleted.
     errors: [404, 409, 412, 504]
 
@@ -114,6 +122,17 @@ operations:
     errors: [504]
 
 schemas:
+  Purge:
+    properties:
+      complete:
+        description: Whether the removal has finished, so that the name can be used again.
+      sessions:
+        minimum: 0
+        description: The number of persistent sessions that the request has found to remove. Absent if it has not counted
+          them.
+      revision:
+        minimum: 1
+        description: Identifies the removal while it is not complete.
   Tenant:
     properties:
       settings:
@@ -128,6 +147,8 @@ schemas:
         minimum: 0
       keys:
         minimum: 0
+      isBeingPurged:
+        description: Present while the data of the deleted tenant is being removed.
       revision:
         minimum: 1
         description: Absent if the tenant is not stored.

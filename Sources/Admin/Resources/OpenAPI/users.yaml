@@ -44,13 +44,23 @@ operations:
   DELETE /api/v1/users/{name}:
     operationId: deleteUser
     tags: [users]
-    summary: Delete a user and disconnect the user's clients.
+    summary: Delete a user with its persistent sessions, and disconnect the user's clients.
+    description: No client can connect with this user name until the sessions are removed.
     parameters:
       name:
         description: The user's name within the tenant, without a tenant/ prefix.
         minLength: 1
-    headers: [ifMatch]
+      keepSessions:
+        description: Keep the sessions, for a user that moves to another login method. Whoever logs in with this name
+          can resume them. The default is false.
+        type: boolean
+    headers: [ifMatch, prefer]
     responses:
+      200: Deleted, and the request has `Prefer`.
+      202:
+        description: Deleted, but the cluster is still removing the sessions. It finishes by itself, also after a crash. To wait,
+          repeat the request with the ETag as If-Match until the status is not 202; 412 means that it had finished.
+        hasETag: true
       204: Deleted.
     errors: [404, 412, 504]
 

@@ -43,6 +43,7 @@ package enum InboxCommand: Equatable, Sendable {
     case eraseStream(EraseStreamCommand)
     /// From `ClusterVersion.fingerprints`.
     indirect case handOver(HandOverCommand)
+    indirect case purge(PurgeCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -50,7 +51,7 @@ package enum InboxCommand: Equatable, Sendable {
         case outboxPut, outboxPublish, outboxDone, pubrelReceived, terminate, expireTenant
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
-        case audit, markStreamLoss, keepReplays, groupRemove, eraseStream, handOver
+        case audit, markStreamLoss, keepReplays, groupRemove, eraseStream, handOver, purge
     }
 
     var kind: Kind {
@@ -87,6 +88,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .groupRemove: .groupRemove
         case .eraseStream: .eraseStream
         case .handOver: .handOver
+        case .purge: .purge
         }
     }
 
@@ -131,6 +133,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .groupRemove(let command): command.encode(into: &writer)
         case .eraseStream(let command): command.encode(into: &writer)
         case .handOver(let command): command.encode(into: &writer)
+        case .purge(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -187,6 +190,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .groupRemove: .groupRemove(GroupRemoveCommand(&fields))
             case .eraseStream: .eraseStream(EraseStreamCommand(&fields))
             case .handOver: .handOver(HandOverCommand(&fields))
+            case .purge: .purge(PurgeCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

@@ -254,14 +254,23 @@ extension InboxMachine {
     func terminate(
         _ command: TerminateCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        evictOwner(of: command.session, .terminated, output)
         let index = find(command.session)
         let kind = index >= 0 ? sessions[index].pointee.kind : .residue
         guard kind == .stored || kind == .willOnly else {
+            evictOwner(of: command.session, .terminated, output)
             return output.result.append(status: .noSession)
         }
+        terminate(index, publishesWill: command.publishesWill, position, output)
+        output.result.append(status: .ok)
+    }
+
+    /// Closes the connection of a record that is `stored` or `willOnly`, and ends its session.
+    func terminate(
+        _ index: Int32, publishesWill: Bool, _ position: ApplyPosition, _ output: MachineOutput
+    ) {
+        evictOwner(of: name(index), .terminated, output)
         if sessions[index].pointee.bytes.will != nil {
-            if command.publishesWill {
+            if publishesWill {
                 if leaderTerm != nil, sessions[index].pointee.connection >= 0 {
                     extras(index).awaitsDetach = true
                     extras(index).emittedAt = time.milliseconds
@@ -274,10 +283,9 @@ extension InboxMachine {
         reportDropped(
             index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch), output
         )
-        if kind == .stored { endSession(index, position, output) }
+        if sessions[index].pointee.kind == .stored { endSession(index, position, output) }
         setKind(index, .residue)
         setAttached(index, nil)
         putMetaOrRemove(index, output)
-        output.result.append(status: .ok)
     }
 }

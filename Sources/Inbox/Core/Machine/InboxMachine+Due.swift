@@ -73,7 +73,7 @@ extension InboxMachine {
         let session = sessions[index]
         removeExpiredEntries(index, output)
         markScanIfDue(index, output)
-        removeExpiredKeys(index, output)
+        removeKeys(of: index, expiringBy: now, output)
         removeWithdrawnDeclaration(index, output)
         publishDelayed(index, position, output)
         var changesMeta = false
@@ -111,9 +111,10 @@ extension InboxMachine {
         loadPagedEntries(index, output)
     }
 
-    private func removeExpiredKeys(_ index: Int32, _ output: MachineOutput) {
+    /// Removes idempotency keys. `moment` is in milliseconds of range time.
+    func removeKeys(of index: Int32, expiringBy moment: UInt64, _ output: MachineOutput) {
         guard let extras = sessions[index].pointee.extras else { return }
-        while let first = extras.idempotency.first, first.expiresAt <= time.milliseconds {
+        while let first = extras.idempotency.first, first.expiresAt <= moment {
             beginKey(index, .idempotency, first.key)
             delete(output)
             extras.idempotency.removeFirst()

@@ -4,36 +4,11 @@ import MQTT
 
 /// Ends the idle sessions of a tenant on an operator's request.
 extension InboxMachine {
-    /// Processes whole buckets until a limit is reached, so that all replicas stop at the same
-    /// record.
     func expireTenant(
         _ command: ExpireTenantCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        var next = endBucket.map(Int.init) ?? BucketHeads.bucketCount
-        var (from, scanned, work) = (Int(command.firstBucket), 0, 0)
-        var idle: [Int32] = []
-        let tenant = tenants.find(command.tenant)
-        // Each subscription takes several times its memory until its route is removed.
-        var routes = version.pacesTenantExpiry ? pendingRemovals(of: tenant) : 0
-        while let bucket = sessions.firstOccupiedBucket(from: from) {
-            guard scanned < InboxLimits.listScanMax, work < InboxLimits.expireSessionsPerCommand,
-                routes < InboxLimits.expiringRoutesMax
-            else {
-                next = bucket
-                break
-            }
-            sessions.forEach(inBucket: bucket) { index in
-                scanned += 1
-                guard sessions[index].pointee.tenant == tenant,
-                    isIdle(index, seconds: command.idleSeconds)
-                else { return }
-                idle.append(index)
-                if version.pacesTenantExpiry {
-                    routes += Int(sessions[index].pointee.subscriptionCount)
-                }
-                work += 1 + Int(sessions[index].pointee.queue?.residentCount ?? 0) / 16
-            }
-            from = bucket + 1
+        let (idle, next) = slice(of: command.tenant, from: command.firstBucket, toEnd: true) {
+            isIdle($0, seconds: command.idleSeconds)
         }
         for index in idle {
             endSession(index, position, output, .sessionExpired)
@@ -44,6 +19,36 @@ extension InboxMachine {
         output.result.append(status: .ok)
         output.result.append(bigEndian: UInt32(idle.count))
         output.result.append(bigEndian: UInt32(next))
+    }
+
+    /// Selects the records of a tenant that one command handles, and returns the bucket at which
+    /// the next command continues. `toEnd` tells that the command will end their sessions.
+    ///
+    /// It takes whole buckets until a limit is reached, so that all replicas stop at the same
+    /// record.
+    func slice(of name: [UInt8], from first: UInt16, toEnd: Bool, where isWanted: (Int32) -> Bool)
+        -> (records: [Int32], next: Int)
+    {
+        var (from, scanned, work) = (Int(first), 0, 0)
+        var records: [Int32] = []
+        let tenant = tenants.find(name)
+        // Each subscription takes several times its memory until its route is removed.
+        let isPaced = toEnd && version.pacesTenantExpiry
+        var routes = isPaced ? pendingRemovals(of: tenant) : 0
+        while let bucket = sessions.firstOccupiedBucket(from: from) {
+            guard scanned < InboxLimits.listScanMax, work < InboxLimits.expireSessionsPerCommand,
+                routes < InboxLimits.expiringRoutesMax
+            else { return (records, bucket) }
+            sessions.forEach(inBucket: bucket) { index in
+                scanned += 1
+                guard sessions[index].pointee.tenant == tenant, isWanted(index) else { return }
+                records.append(index)
+                if isPaced { routes += Int(sessions[index].pointee.subscriptionCount) }
+                if toEnd { work += 1 + Int(sessions[index].pointee.queue?.residentCount ?? 0) / 16 }
+            }
+            from = bucket + 1
+        }
+        return (records, endBucket.map(Int.init) ?? BucketHeads.bucketCount)
     }
 
     /// The routes of a tenant's ended sessions that have not been removed yet.

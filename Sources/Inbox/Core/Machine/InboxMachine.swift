@@ -179,6 +179,7 @@ package final class InboxMachine: RangeMachine {
         case .cancelDelayed(let shard, let ids): cancelDelayed(shard, ids, output)
         case .keepReplays(let name, let epoch, let replays): keep(replays, of: name, epoch, output)
         case .audit(let command): audit(command, output)
+        case .purge(let command): purge(command, position, output)
         case .markStreamLoss(let name, let wall): markStreamLoss(name, until: wall, output)
         }
     }

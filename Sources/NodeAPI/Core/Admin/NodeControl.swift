@@ -79,6 +79,18 @@ package protocol NodeControl {
     func expireRetained(
         _ list: AdminList, ageSeconds: UInt32, _ respond: @escaping Responder<AdminRemoval>)
 
+    // MARK: Purges
+
+    /// Counts a part of what a purge removes from the inbox, from `key` on. With the `newest` of an
+    /// earlier result as `through`, it also removes some of what that result has counted.
+    func purgeInbox(
+        _ purge: StoredPurge, from key: [UInt8], through: UInt64,
+        _ respond: @escaping Responder<PurgeProgress>)
+    /// The same for the retain range of `key`. It counts the messages that are left afterwards.
+    func purgeRetained(
+        _ tenant: TenantName, from key: [UInt8], through: UInt64,
+        _ respond: @escaping Responder<PurgeProgress>)
+
     // MARK: The cluster
 
     /// Whether this worker is able to serve clients.

@@ -35,6 +35,9 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         /// Returns as `bytes` the `InsertState` of that worker of the target node, for the messages
         /// that it routed at least this long ago.
         case insertState(WorkerIndex, ageNanoseconds: UInt64)
+        /// Like `insertState`, and also pending while that revision of the configuration is not in
+        /// force or a retained message is on its way. From `ClusterVersion.recordsPurges`.
+        case purgeState(WorkerIndex, ageNanoseconds: UInt64, revision: UInt64)
     }
 
     /// Whether messages are still on their way from a worker to queues and streams.
@@ -48,7 +51,7 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
     private enum Kind: UInt8, WireValue {
         case command = 1
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget, streamReaders
-        case insertState
+        case insertState, purgeState
     }
 
     /// Its client ID begins with a zero byte. A query within a node may name a client's session.
@@ -74,6 +77,8 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         case .streamBudget: wire.put(Kind.streamBudget)
         case .streamReaders(let worker, let serial): wire.put(Kind.streamReaders, worker, serial)
         case .insertState(let worker, let age): wire.put(Kind.insertState, worker, age)
+        case .purgeState(let worker, let age, let revision):
+            wire.put(Kind.purgeState, worker, age, revision)
         }
     }
 
@@ -93,6 +98,8 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
             case .streamBudget: .streamBudget
             case .streamReaders: .streamReaders(wire.read(), after: wire.read())
             case .insertState: .insertState(wire.read(), ageNanoseconds: wire.read())
+            case .purgeState:
+                .purgeState(wire.read(), ageNanoseconds: wire.read(), revision: wire.read())
             }
         return Self(queue, action)
     }

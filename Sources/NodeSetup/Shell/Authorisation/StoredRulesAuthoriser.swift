@@ -2,7 +2,8 @@ import Base
 import Policy
 
 /// Narrows the permissions of the rule file by the stored rules of the cluster and of the client's
-/// tenant. An action is allowed only if every rule set that exists allows it.
+/// tenant. An action is allowed only if every rule set that exists allows it. A client whose
+/// tenant or user is being purged may not connect.
 ///
 /// Shared by all loops, and replaced on reload. It caches at most `FileAuthoriser.sharedMax`
 /// compiled sets, so that clients with the same rules share one.
@@ -22,6 +23,10 @@ package final class StoredRulesAuthoriser: Authoriser {
             countMax: FileAuthoriser.sharedMax)
     }
 
+    private static let purged = CompiledPermissions(
+        [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
+        disconnectCause: EventCause("the tenant or the user was deleted, and is being purged"))
+
     private let file: any Authoriser
     private let store: ConfigurationStore
     private let cache = Guarded(Cache())
@@ -35,6 +40,7 @@ package final class StoredRulesAuthoriser: Authoriser {
     package var epoch: UInt64 { file.epoch &+ store.restrictionCount }
 
     package func permissions(for client: ClientIdentity) -> Permissions {
+        if isPurged(client) { return .compiled(Self.purged) }
         let permissions = file.permissions(for: client)
         let tables = store.ruleTables
         guard !tables.isEmpty, !client.isSuperuser else { return permissions }
@@ -54,6 +60,14 @@ package final class StoredRulesAuthoriser: Authoriser {
             return file.judge(action, of: client, completion)
         }
         return compiled.judge(action, of: client)
+    }
+
+    /// The wills and delayed messages of a purged tenant are refused too. They would refill it.
+    private func isPurged(_ client: ClientIdentity) -> Bool {
+        guard client.purpose != .queue else { return false }
+        let stored = store.snapshot
+        return stored.isPurging(client.tenant)
+            || client.purpose == .connection && stored.isPurging(client.tenant, user: client.user)
     }
 
     private func narrow(

@@ -37,7 +37,8 @@ struct StoredBatchCheck {
         changed[key.bytes] = .some(new)
         let growth = (new?.byteCount ?? 0) - (old?.byteCount ?? 0)
         addedBytes += growth
-        if growth > 0, key.tenant != nil,
+        // A deletion is never refused for the size of its tombstone.
+        if growth > 0, key.tenant != nil, key.kind != .purge,
             configuration.byteCount + addedBytes > StoredLimits.bytesMax
         {
             return false

@@ -20,7 +20,7 @@ extension StoredConfiguration {
         var existed: [Bool] = []
         for (index, change) in batch.enumerated() {
             let current = check.entry(of: change.key, in: self)
-            guard change.condition.holds(current?.revision) else {
+            guard change.condition.holds(current?.revision), !isRefusedByPurge(change) else {
                 return .conflict(index: index, revision: current?.revision)
             }
             guard check.add(change, replacing: current, in: self) else {
@@ -91,6 +91,7 @@ extension StoredConfiguration {
         // Clients cause flapping bans, and must not be able to cause a scan of all connections.
         case .ban:
             change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
+        case .purge: change.value != nil && self[.purge][key] == nil
         case .apiKey, .connector, .stream, .group: false
         }
     }
@@ -104,7 +105,7 @@ extension StoredConfiguration {
             Self.update(
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
-        case .tenant, .user, .rules, .connector, .stream, .group: break
+        case .tenant, .user, .rules, .connector, .stream, .group, .purge: break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
     }

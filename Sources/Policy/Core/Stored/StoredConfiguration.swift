@@ -1,6 +1,6 @@
 import Base
 
-/// All tenants, users, rules, bans, API keys, connectors, streams and groups, at one revision.
+/// All tenants, users, rules, bans, API keys, definitions and purges, at one revision.
 ///
 /// A value whose copies are cheap, so any thread may keep and read one. A lookup is a binary
 /// search. Bounded by `StoredLimits`.

@@ -10,6 +10,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case connector
     case stream
     case group
+    case purge
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }

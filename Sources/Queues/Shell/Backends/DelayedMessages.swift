@@ -63,6 +63,11 @@ package struct DelayedMessages {
     private let tenant: TenantName
     private let channel: NodeChannel
 
+    init(tenant: TenantName, channel: NodeChannel) {
+        self.tenant = tenant
+        self.channel = channel
+    }
+
     package static func run<Value: Sendable>(
         of tenant: TenantName, on gateway: AdminGateway,
         _ body: @escaping @Sendable (DelayedMessages) throws -> Value

@@ -27,7 +27,7 @@ struct HandoverCoordinator {
         record = assignment.record
         revision = assignment.revision
         queues = assignment.record.queues.map { ManagedQueue($0, channel) }
-        barrier = InsertBarrier(queue: queues[0], environment: environment)
+        barrier = InsertBarrier(queue: queues[0]) { [environment] in environment.isStopping }
     }
 
     func advance() throws(QueueError) {

@@ -49,10 +49,12 @@ extension AdminHandler {
         case .streamReaders(let index, let serial):
             isSent = listReaders(on: index, after: serial, request, ticket)
         case .insertState(let index, let age):
-            if index == services.address.worker || Int(index.rawValue) >= services.host.workers {
-                respond(ticket, .bytes([insertState(of: index, ageNanoseconds: age).rawValue]))
-            } else {
-                isSent = pass(request, to: index, ticket)
+            isSent = report(of: index, request, ticket) { hasInserts(olderThan: age) }
+        case .purgeState(let index, let age, let revision):
+            isSent = report(of: index, request, ticket) {
+                (services.options.configurationStore?.snapshot.revision ?? 0) < revision
+                    || hasInserts(olderThan: age)
+                    || hasCommands(in: .retain, olderThan: age)
             }
         case .report: respond(ticket, .bytes(services.port.connectorReport(of: queue.clientID)))
         }
@@ -71,17 +73,36 @@ extension AdminHandler {
         return true
     }
 
-    private func insertState(of index: WorkerIndex, ageNanoseconds age: UInt64)
-        -> ConnectorRequest.InsertState
-    {
-        guard index == services.address.worker else { return .noSuchWorker }
-        let moment = Instant(
-            nanoseconds: services.now.nanoseconds - min(age, services.now.nanoseconds))
-        let isProposed = services.client.map[.inbox].contains {
+    /// Responds with the `InsertState` of a worker of this node.
+    private func report(
+        of index: WorkerIndex, _ request: ConnectorRequest, _ ticket: UInt64, isPending: () -> Bool
+    ) -> Bool {
+        let state: ConnectorRequest.InsertState
+        if index == services.address.worker {
+            state = isPending() ? .pending : .done
+        } else if Int(index.rawValue) >= services.host.workers {
+            state = .noSuchWorker
+        } else {
+            return pass(request, to: index, ticket)
+        }
+        respond(ticket, .bytes([state.rawValue]))
+        return true
+    }
+
+    private func hasInserts(olderThan nanoseconds: UInt64) -> Bool {
+        hasCommands(in: .inbox, olderThan: nanoseconds)
+            || worker.router.hasStoredFanOuts(queuedBy: moment(nanosecondsAgo: nanoseconds))
+    }
+
+    private func hasCommands(in store: StoreKind, olderThan nanoseconds: UInt64) -> Bool {
+        let moment = moment(nanosecondsAgo: nanoseconds)
+        return services.client.map[store].contains {
             services.client.hasPendingCommand(in: $0.id, proposedBy: moment)
         }
-        return isProposed || worker.router.hasStoredFanOuts(queuedBy: moment)
-            ? .pending : .done
+    }
+
+    private func moment(nanosecondsAgo age: UInt64) -> Instant {
+        Instant(nanoseconds: services.now.nanoseconds - min(age, services.now.nanoseconds))
     }
 
     private func listReaders(

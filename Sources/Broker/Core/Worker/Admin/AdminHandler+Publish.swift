@@ -35,7 +35,7 @@ extension AdminHandler {
             let now = services.now
             services.input.wakeUps.recordRoundTrip(of: WakeUpPolicy.apiIndex, at: now)
         }
-        guard services.tenants.admits(publish.tenant) else { return refuse(.tenantUnknown) }
+        guard admitsData(of: publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if services.isDraining, !publish.isSystem { return refuse(.stopped) }
         guard let tenant = services.tenants.register(publish.tenant),

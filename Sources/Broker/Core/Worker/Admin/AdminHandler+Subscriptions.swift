@@ -54,7 +54,7 @@ extension AdminHandler {
         services.clock.settleDowntime()
         let name = session.name.tenant
         let key = InboxKeys.routingKey(session.name.inboxName)
-        guard services.tenants.admits(name) else {
+        guard admitsData(of: name) else {
             return respond(ticket, .refused(.tenantUnknown))
         }
         guard let tenant = services.tenants.register(name) else {

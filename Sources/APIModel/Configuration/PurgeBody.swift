@@ -1,0 +1,12 @@
+/// The state of the removal of a deleted tenant's or user's data.
+package struct PurgeBody: ResponseBody {
+    package let complete: Bool
+    package let sessions: Int?
+    package let revision: UInt64?
+
+    package init(isComplete: Bool, sessions: Int?, revision: UInt64?) {
+        complete = isComplete
+        self.sessions = sessions
+        self.revision = revision
+    }
+}
