@@ -5,8 +5,9 @@ extension ClusterVersion {
 
     /// A stored ban may discard the wills of its clients.
     @inlinable package var bansWills: Bool { self >= .purges }
-    /// A stored user's name may contain a colon.
-    @inlinable package var hasColonsInUserNames: Bool { self >= .purges }
+    /// A stored subscription says whether the API has added it. The authorizer is asked about all
+    /// others when their session is resumed.
+    @inlinable package var marksAPISubscriptions: Bool { self >= .purges }
     /// The purge of a tenant is recorded, so that it finishes after a crash.
     @inlinable package var recordsPurges: Bool { self >= .purges }
 }

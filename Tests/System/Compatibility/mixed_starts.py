@@ -1,7 +1,6 @@
 """Starts this checkout and release 0.10.0 on the data of old cluster versions. `make upgrade-test` runs it.
 
-OLD_APUS names the program of 0.10.0, which is the last release that runs versions 2 to 7. It reports the version of the
-node registry as the active one.
+OLD_APUS names the program of 0.10.0, which is the last release that runs versions 2 to 7.
 """
 
 import os

@@ -72,7 +72,7 @@ PORT_IN_USE = "a former port of the nodes is in use, and a network namespace nee
 # A start raises data from 0.4.0 on to this format, unless it has a later one.
 OLDEST_FORMAT = 8
 # Older data and a restored backup get this format.
-NEWEST_FORMAT = 8
+NEWEST_FORMAT = 9
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 

@@ -1,7 +1,7 @@
 """A stopped cluster of an old version serves at once, and reaches version 8 when no member is missing.
 
-The API shows the version that a node writes, which is never below 8. The version of the node registry shows in that a
-cluster of version 2 admits no front node. mixed_starts.py reads it for the other versions, with release 0.10.0.
+A data directory has format 8 at once. The active version, which `apus ctl cluster version` shows, is that of the node
+registry. While it is 2, the cluster admits no front node. mixed_starts.py checks it for every old version.
 """
 
 import released
