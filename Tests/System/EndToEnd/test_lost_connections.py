@@ -7,7 +7,7 @@ import unittest
 import harness
 from mqtt_client import CONNECT, prefixed
 
-DEVICES = ["kept", "banned", "deleted", "denied"]
+DEVICES = ["kept", "banned", "deleted", "denied", "silenced"]
 PASSWORD = "secret"
 
 
@@ -35,14 +35,16 @@ class LostConnectionTests(unittest.TestCase):
         watcher = self.connect(node, "watcher", user="watcher", password=PASSWORD)
         watcher.subscribe("wills/#")
         self.change(node, "POST", "/bans", {"user": "banned"})
+        self.change(node, "POST", "/bans", {"user": "silenced", "noWill": True})
         self.change(node, "DELETE", "/users/deleted?keepSessions=true")
         self.change(node, "PUT", "/rules", {"text": "default allow\ndeny publish wills/denied\n"})
         for name in DEVICES:
             self.change(node, "DELETE", f"/sessions/{name}?discard=true&will=true")
-        harness.wait_until(lambda: sum(
-            value for name, value in node.metrics().items()
-            if name.startswith("apus_messages_dropped_total") and "noPubPermission" in name) == 3)
-        self.assertEqual(watcher.receive().topic, "wills/kept")
+        for reason in "noPubPermission", "willSuppressed":
+            harness.wait_until(lambda reason=reason: sum(
+                value for name, value in node.metrics().items()
+                if name.startswith("apus_messages_dropped_total") and reason in name) == 1)
+        self.assertEqual({watcher.receive().topic for _ in range(3)}, {"wills/kept", "wills/banned", "wills/deleted"})
         self.assertEqual(watcher.pending(), [])
 
     def test_connect_that_its_client_has_closed_takes_nothing_over(self):

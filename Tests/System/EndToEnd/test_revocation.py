@@ -108,6 +108,7 @@ class WillTests(StoredUserTest):
         for user, revoke in [
             ("banned", lambda: self.ban("client banned")),
             ("changed", lambda: self.add_user("changed", self.tenant, "other")),
+            ("deleted", lambda: self.change("DELETE", f"/users/deleted?tenant={self.tenant}")),
             ("ruled", lambda: self.set_rules(rules + "deny connect user=ruled\n")),
         ]:
             with self.subTest(user):
@@ -149,7 +150,7 @@ class ResumedSessionTests(RevocationTest):
         cls.service = MockServer(lambda _: ALLOW)
         cls.addClassCleanup(cls.service.close)
         return {"authorisation.http.url": cls.service.url, "authorisation.http.cacheTime": "0s",
-                "authorisation.http.timeout": "10s", "loops": 1, "limits.streamBytes": "100GiB"}
+                "authorisation.http.timeout": "4s", "loops": 1, "limits.streamBytes": "100GiB"}
 
     def setUp(self):
         self.answer(lambda _: ALLOW)

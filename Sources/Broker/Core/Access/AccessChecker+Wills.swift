@@ -31,11 +31,15 @@ extension AccessChecker {
 
     /// Why a will is discarded whatever the rules say; nil if it is not.
     func suppression(ofWillIn tenant: TenantSlot, of client: () -> ClientIdentity?) -> EventCause? {
-        guard services.tenants.admits(services.tenants[tenant].pointee.name) else {
+        let name = services.tenants[tenant].pointee.name
+        guard services.tenants.admits(name) else {
             return EventCause("the client's tenant was removed", "tenancy.unknown")
         }
-        guard let stored = services.options.configurationStore?.snapshot,
-            stored.count(of: .ban) > 0, let client = client(),
+        guard let stored = services.options.configurationStore?.snapshot else { return nil }
+        if stored.isPurging(name) {
+            return EventCause("the client's tenant was deleted, and is being purged")
+        }
+        guard stored.count(of: .ban) > 0, let client = client(),
             stored.bansWill(of: client, services.wallTime)
         else { return nil }
         return EventCause("the client's ban discards wills; see 'apus ctl bans list'")
