@@ -80,10 +80,11 @@ struct BanTarget {
         var tenants = Set(sessions.map { $0.cell(\.tenant) })
         guard kind == .user else { return tenants }
         for (owner, user) in readings(in: tenant) {
-            let path = Self.path("users", in: owner).with(["prefix": user])
-            guard let users = search(path, UserBody.self, where: { $0.name == user })
-            else { return nil }
-            tenants.formUnion(users.map { $0.cell(\.tenant) })
+            // The list of all tenants takes no prefix. If it is too long, the sessions decide.
+            let path = Self.path("users", in: owner).with(["prefix": owner == nil ? nil : user])
+            let users = search(path, UserBody.self, where: { $0.name == user })
+            if users == nil, tenant != nil { return nil }
+            tenants.formUnion((users ?? []).map { $0.cell(\.tenant) })
         }
         return tenants
     }
