@@ -10,6 +10,7 @@ import harness
 NOT_AUTHORIZED = 0x87
 # So many that their removal takes many commands, and waits for their routes.
 MANY_SESSIONS = 5_000
+WITH_DELAYS = {"settings": {"ExtendedTopics": True}}
 
 
 class DeletionTest(harness.ClusterTest):
@@ -52,7 +53,7 @@ class DeletionTest(harness.ClusterTest):
         for first in range(0, count, 500):
             items = [{"clientID": f"{user}-{number}", "user": user, "subscription": {"filter": "all", "qos": 1}}
                      for number in range(first, min(first + 500, count))]
-            body = self.call(200, "POST", "/import/subscriptions", {"tenant": tenant, "subscriptions": items})
+            body = self.call(200, "POST", f"/import/subscriptions?tenant={tenant}", {"subscriptions": items})
             self.assertNotIn('"error"', json.dumps(body))
 
     def sessions(self, tenant):
@@ -73,7 +74,7 @@ class DeletionTest(harness.ClusterTest):
 class TenantDeletionTests(DeletionTest):
     def test_a_purge_removes_every_kind_of_data_and_spares_other_tenants(self):
         for tenant in "left", "quiet":
-            self.call(201, "PUT", f"/tenants/{tenant}", {})
+            self.call(201, "PUT", f"/tenants/{tenant}", WITH_DELAYS)
             self.add_user(tenant)
             with self.client(tenant, "backend", clean=False) as backend:
                 for topic_filter in "orders/#", "$share/team/jobs", "$oshare/line/steps":
@@ -118,7 +119,7 @@ class TenantDeletionTests(DeletionTest):
         for kind, fill in fillers.items():
             with self.subTest(kind):
                 tenant = kind.split()[0]
-                self.call(201, "PUT", f"/tenants/{tenant}", {})
+                self.call(201, "PUT", f"/tenants/{tenant}", WITH_DELAYS)
                 fill(tenant)
                 problem = self.call(409, "DELETE", f"/tenants/{tenant}")
                 self.assertEqual(problem["code"], "tenantNotEmpty")
@@ -138,7 +139,7 @@ class TenantDeletionTests(DeletionTest):
             self.call(201, "PUT", "/tenants/keyed", {})
             message = {"tenant": "keyed", "topic": "a", "payload": payload, "qos": 1, "retain": True}
             self.call(200, "POST", "/publish", message, headers={"Idempotency-Key": "first"})
-            self.assertIn(payload, self.ctl("retained", "get", "a", "--tenant", "keyed"))
+            self.assertIn(payload, self.ctl("retained", "show", "a", "--tenant", "keyed"))
             self.ctl("tenants", "delete", "keyed", "--purge")
 
     def test_a_purge_finishes_after_a_crash_and_the_name_is_refused_until_then(self):

@@ -86,8 +86,8 @@ class RuleWarningTests(unittest.TestCase):
         changed = "allow publish news\n" + APPENDED
         self.assertIn(":4: has no effect", self.store(changed))
         self.assertIn(":5: has no effect", self.refusal(changed + "deny publish plant/b\n"))
-        for group in (["rules"], []):
-            exported = self.node.ctl(*group, "export").stdout
+        for group, target in (["rules"], []), ([], ["-"]):
+            exported = self.node.ctl(*group, "export", *target).stdout
             self.node.api("DELETE", "/rules")
             done = self.node.ctl(*group, "import", "-", stdin=exported)
             self.assertEqual(done.returncode, 0, done.stderr)
