@@ -239,6 +239,18 @@ class ResumedSessionTests(RevocationTest):
         self.expect(self.resume("current"), *["tasks"] * 6)
         self.assertEqual(former.pending(), [])
 
+    def test_a_group_keeps_its_backlog_if_its_only_member_is_denied(self):
+        self.prepare("only", "$share/night/shifts", "mark")
+        self.publish(*["shifts"] * 6)
+        self.deny("shifts")
+        only = self.resume("only")
+        for _ in range(2):
+            self.publish("shifts", "mark")
+            self.expect(only, "mark")
+        self.deny()
+        self.assertEqual(only.subscribe("$share/night/shifts"), 1)
+        self.expect(only, *["shifts"] * 8)
+
     def test_a_denied_replay_keeps_its_position(self):
         self.change("PUT", "/streams/log", {"topics": ["log/#"]})
         self.prepare("reader", "$stream/log/log/#", "done")

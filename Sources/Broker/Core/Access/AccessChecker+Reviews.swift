@@ -65,7 +65,8 @@ extension AccessChecker {
             session.pointee.access?.reviewedFilters?.deny(filter.bytes)
             let cause = EventCause(
                 "the authorizer denies this subscription of the resumed session, so its messages "
-                    + "are dropped; allow it there, delete it, or add it again through the API")
+                    + "are dropped; delete it, or allow it there or add it again through the API, "
+                    + "and then disconnect the client")
             services.report(.subActionDisallow, session, because: cause) {
                 .access(.subActionDisallow(filter: filter.text, qos: Int(filter.qos.rawValue)))
             }

@@ -29,6 +29,10 @@ final class ReviewedFilters {
 
     func allows(_ filter: [UInt8]) -> Bool { allowed.filters.contains(ByteKey(filter)) }
 
+    func denies(_ filter: [UInt8]) -> Bool {
+        denied.filters.contains(ByteKey(filter)) && !allows(filter)
+    }
+
     func allow(_ filter: [UInt8]) { allowed.insert(filter) }
 
     func deny(_ filter: [UInt8]) { denied.insert(filter) }

@@ -42,14 +42,18 @@ extension GroupHandler {
         return parsed
     }
 
-    /// Determines a member's level of access under the current rules.
+    /// Determines a member's level of access under the current rules and the review of its
+    /// resumed session.
     func reviewAccess(
         _ membership: GroupMembership, ifSubscribable level: GroupMemberAccess.Level,
         _ session: SessionHandle
     ) {
         let qos = membership.options.maximumQoS
-        let isAllowed = accessChecker.permits(
-            .subscribe, parsedFilter(of: membership, session), qos, session)
+        let filter = SharedName(membership.filter)?.filter ?? membership.filter
+        let isAllowed =
+            session.pointee.access?.reviewedFilters?.denies(filter) != true
+            && accessChecker.permits(
+                .subscribe, parsedFilter(of: membership, session), qos, session)
         membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
         services.groupAcknowledgements.mark(membership)
     }

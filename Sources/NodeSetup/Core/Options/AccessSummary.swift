@@ -66,6 +66,12 @@ package enum AccessSummary {
             notes.append(
                 "every login asks the login service, because authentication.http.cacheTime is 0s")
         }
+        if !configuration.authorisation.http.url.isEmpty {
+            notes.append(
+                "the authorisation callback is asked about every connect and subscription, and "
+                    + "about the subscriptions of each resumed session; the messages of one that "
+                    + "it denies are dropped")
+        }
         return notes
     }
 

@@ -14,6 +14,10 @@ extension SubscriptionHandler {
             for entry in task.entries where !entry.code.isFailure {
                 entry.accessFilters.forEach(reviewed.allowNew)
             }
+            for membership in session.pointee.cold?.share?.memberships ?? []
+            where membership.restriction.level != .full {
+                groupHandler.reviewAccess(membership, ifSubscribable: .full, session)
+            }
         }
         task.waiting = 1
         streams?.subscribe(task, session)
