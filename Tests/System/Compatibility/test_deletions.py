@@ -10,7 +10,7 @@ class DeletionTests(OldClusterTest):
         (node,) = cluster.nodes
         self.assertEqual(node.ctl("users", "set", "leaving/ann", stdin="secret\n").returncode, 0)
         items = [{"clientID": name, "user": name, "subscription": {"filter": "a"}} for name in ("ann", "bob")]
-        node.change("POST", "/import/subscriptions?tenant=leaving", {"subscriptions": items})
+        node.api("POST", "/import/subscriptions?tenant=leaving", {"subscriptions": items})
         self.assertIn("Removed sessions: 1.", node.ctl("users", "delete", "leaving/ann").stdout)
         refused = node.ctl("tenants", "delete", "leaving", "--purge")
         self.assertEqual(refused.returncode, 1)

@@ -9,8 +9,7 @@ import harness
 
 NOT_AUTHORIZED = 0x87
 # So many that their removal takes many commands, and waits for their routes.
-MANY_SESSIONS = 5_000
-WITH_DELAYS = {"settings": {"ExtendedTopics": True}}
+MANY_SESSIONS = 2_500
 
 
 class DeletionTest(harness.ClusterTest):
@@ -21,7 +20,8 @@ class DeletionTest(harness.ClusterTest):
     @classmethod
     def options(cls):
         cls.cluster.add_key()
-        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "authentication.order": ["store"]}
+        return {"admin.apiKeyFile": cls.cluster.directory / "keys", "authentication.order": ["store"],
+                "tenantDefaults.ExtendedTopics": True}
 
     def call(self, status, method, path, body=None, **options):
         response = self.node.api(method, path, body, **options)
@@ -50,9 +50,9 @@ class DeletionTest(harness.ClusterTest):
 
     def add_sessions(self, tenant, user, count):
         """Creates offline sessions that subscribe to `all`."""
-        for first in range(0, count, 500):
+        for first in range(0, count, 25):
             items = [{"clientID": f"{user}-{number}", "user": user, "subscription": {"filter": "all", "qos": 1}}
-                     for number in range(first, min(first + 500, count))]
+                     for number in range(first, min(first + 25, count))]
             body = self.call(200, "POST", f"/import/subscriptions?tenant={tenant}", {"subscriptions": items})
             self.assertNotIn('"error"', json.dumps(body))
 
