@@ -25,7 +25,7 @@ operations:
       201:
         description: Created.
         hasETag: true
-    errors: [412, 422, 429, 504]
+    errors: [409, 412, 422, 429, 504]
 
   DELETE /api/v1/rules:
     operationId: deleteRules
