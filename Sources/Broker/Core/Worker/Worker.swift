@@ -70,8 +70,7 @@ package final class Worker {
         startBalancer()
     }
 
-    /// A waiting closure holds its layer, which holds the closure.
-    deinit { services.operations = PendingOperations() }
+    deinit { services.operations.releaseClosures() }
 
     // MARK: Turn
 

@@ -8,6 +8,8 @@ import KV
 /// `WorkerServices.retryLater` says what may exceed the second limit.
 struct PendingOperations: ~Copyable {
     private var slab = Slab<Operation>()
+    /// The indexes of the `rare` operations. A slab does not release its elements by itself.
+    private var closures: Set<Int32> = []
     private var retries = DelayedList<RetriedWork>(delay: WorkerLimits.retryAfter, kind: .retry)
     /// Inserts that `RangeClient` has refused. They fail once their fan-out has counted its legs.
     var refusedInserts: [InsertTask] = []
@@ -20,17 +22,32 @@ struct PendingOperations: ~Copyable {
     /// Returns the token for a new request, or nil if too many are in flight.
     @inline(__always)
     mutating func open(_ operation: consuming Operation) -> UInt64? {
-        slab.count < WorkerLimits.operationsMax ? UInt64(slab.insert(operation)) : nil
+        guard slab.count < WorkerLimits.operationsMax else { return nil }
+        let index = slab.insert(operation)
+        if case .rare = slab[pointer: index].pointee { closures.insert(index) }
+        return UInt64(index)
     }
 
     /// Forgets a request that `RangeClient` has refused.
-    mutating func cancel(_ token: UInt64) { slab.remove(Self.index(token)) }
+    mutating func cancel(_ token: UInt64) { _ = remove(Self.index(token)) }
 
     /// Returns the operation of a result. A query to several ranges stays open until its last one.
     @inline(__always)
     mutating func take(for completion: Completion) -> Operation {
         let index = Self.index(completion.token)
-        return completion.outstanding == 0 ? slab.remove(index) : slab[pointer: index].pointee
+        return completion.outstanding == 0 ? remove(index) : slab[pointer: index].pointee
+    }
+
+    @inline(__always)
+    private mutating func remove(_ index: Int32) -> Operation {
+        if case .rare = slab[pointer: index].pointee { closures.remove(index) }
+        return slab.remove(index)
+    }
+
+    /// Called when the worker stops. A waiting closure holds its layer, which holds the closure.
+    mutating func releaseClosures() {
+        for index in exchange(&closures, with: []) { slab.remove(index) }
+        retries = DelayedList(delay: WorkerLimits.retryAfter, kind: .retry)
     }
 
     private static func index(_ token: UInt64) -> Int32 { Int32(truncatingIfNeeded: token) }
