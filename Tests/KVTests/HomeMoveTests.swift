@@ -80,7 +80,8 @@ struct HomeMoveTests {
         let rewrite = net.rewrite
         net.rewrite = { [unowned net] frame in
             rewrite(&frame)
-            if frame.kind == .raft, net[1].host.isMovingHome { frame.body = [] }
+            let isMoving = net[0].host.isMovingHome || net[1].host.isMovingHome
+            if frame.kind == .raft, isMoving { frame.body = [] }
         }
         #expect(net[0].host.moveHome(net.range, to: Self.target))
         #expect(net.run { net.leader(of: net.range)?.leader == net[1].host.address })

@@ -455,6 +455,8 @@ struct QuiescentTickTests {
             }
             follower.wait(ticks: 10)
         }
-        #expect(follower.mail(to: Self.leader).filter { $0 != .nodeAlive } == [.replicaQuery])
+        // A relayed frame pads a heartbeat.
+        let routine: [MessageKind] = [.nodeAlive, .nodeHealth, .relayed]
+        #expect(follower.mail(to: Self.leader).filter { !routine.contains($0) } == [.replicaQuery])
     }
 }

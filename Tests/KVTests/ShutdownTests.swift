@@ -239,14 +239,20 @@ struct HangingDiskTests {
 
 /// A new leader gets no response from a live node that other nodes may be able to reach.
 struct UnreachablePeerTests {
+    /// Silence proves nothing within `ConnectivityLimits.recoveryTime` after the links have opened.
+    private func settledGroup() throws -> ThreeNodeConsensus {
+        let consensusGroup = try ThreeNodeConsensus()
+        consensusGroup.tick(100 + Int(ConnectivityLimits.recoveryTime / ConsensusOptions().tick))
+        return consensusGroup
+    }
+
     private func recordSilence(to member: ThreeNodeConsensus.Member) {
         member.receive(.nodeSilent) { $0.append(bigEndian: UInt64(4)) }
     }
 
     @Test("a leader that cannot reach a node transfers leadership and may lead again later")
     func handsOver() throws {
-        let consensusGroup = try ThreeNodeConsensus()
-        consensusGroup.tick(100)
+        let consensusGroup = try settledGroup()
         let first = try #require(consensusGroup.leader)
         recordSilence(to: first)
         consensusGroup.tick(20)
@@ -264,8 +270,7 @@ struct UnreachablePeerTests {
 
     @Test("a range keeps its leader when no replica can reach the node")
     func allApart() throws {
-        let consensusGroup = try ThreeNodeConsensus()
-        consensusGroup.tick(100)
+        let consensusGroup = try settledGroup()
         let leader = try #require(consensusGroup.leader)
         for member in consensusGroup.members { recordSilence(to: member) }
         consensusGroup.tick(200)
