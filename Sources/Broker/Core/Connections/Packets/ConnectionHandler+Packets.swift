@@ -15,20 +15,22 @@ extension ConnectionHandler {
         services.input.beginReading(index)
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
-        let publishesBefore = services.metrics[.publishesIn]
+        let publishesBefore = services.metrics.load(.publishesIn)
         let directBefore = services.metrics.directDeliveries
         let consumed = handlePackets(bytes, session)
         services.input.wakeUps.recordRead(from: index)
-        if services.metrics[.publishesIn] != publishesBefore, services.input.wakeUps.isAutomatic {
+        if services.metrics.load(.publishesIn) != publishesBefore,
+            services.input.wakeUps.isAutomatic
+        {
             services.input.wakeUps.recordPublishes(
-                Int(truncatingIfNeeded: services.metrics[.publishesIn] &- publishesBefore),
+                Int(truncatingIfNeeded: services.metrics.load(.publishesIn) &- publishesBefore),
                 from: index,
                 isDirect: services.metrics.directDeliveries != directBefore, at: services.now)
         }
         if isTraced { services.output.tracer?.consumed(consumed, session) }
         services.input.endReading()
         services.sessions.countInput(
-            consumed, messages: services.metrics[.publishesIn] &- publishesBefore, session)
+            consumed, messages: services.metrics.load(.publishesIn) &- publishesBefore, session)
         pauseIfOutputBacklogged(session)
         return consumed
     }

@@ -32,8 +32,18 @@ package struct WorkerMetrics: Sendable {
         @inline(__always) set { exported[Int(unsafeBitCast(metric, to: UInt8.self))] = newValue }
     }
 
+    /// Reads a counter in place. For the subscript, the compiler copies all counters if the value
+    /// is kept across a call.
+    @inline(__always)
+    mutating func load(_ metric: MetricID) -> UInt64 {
+        let offset = Int(unsafeBitCast(metric, to: UInt8.self)) &* MemoryLayout<UInt64>.stride
+        return withUnsafeMutableBytes(of: &exported) {
+            $0.load(fromByteOffset: offset, as: UInt64.self)
+        }
+    }
+
     /// Message copies for sessions of all kinds. Used to measure the work done in a turn.
-    var deliveriesCaused: UInt64 { self[.publishesOut] &+ storedOut }
+    var deliveriesCaused: UInt64 { mutating get { load(.publishesOut) &+ storedOut } }
     /// While input is handled, this grows only for messages that pass through no queue in a range.
-    var directDeliveries: UInt64 { self[.publishesOut] &+ self[.deliveriesSent] }
+    var directDeliveries: UInt64 { mutating get { load(.publishesOut) &+ load(.deliveriesSent) } }
 }
