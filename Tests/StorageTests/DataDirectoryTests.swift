@@ -59,14 +59,14 @@ struct DataDirectoryTests {
         withExtendedLifetime(first) {}
     }
 
-    @Test("a directory in format 1 opens and is upgraded to format 2")
+    @Test("a directory in format 1 opens and is raised to the oldest supported format")
     func olderFormat() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("data")
         _ = try Self.open(path)
         try directory.write("apus data 1\n", to: "data/format")
         #expect(try Self.open(path).identity.node == NodeID(5))
-        #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 2\n")
+        #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 8\n")
     }
 
     @Test("data from a later release, corrupt data and unrelated files are rejected")
