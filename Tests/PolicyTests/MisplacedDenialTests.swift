@@ -8,7 +8,7 @@ struct MisplacedDenialTests {
     /// `;` separates the lines. The default is the last line.
     private static func table(_ text: String, default effect: String = "deny") throws -> AccessTable
     {
-        let lines = text.split(separator: ";") + ["default \(effect)"]
+        let lines = text.split(separator: ";").map(String.init) + ["default \(effect)"]
         return try StoredRules(tenant: nil, text: lines.joined(separator: "\n")).table()
     }
 
