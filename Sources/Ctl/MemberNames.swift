@@ -493,12 +493,11 @@ extension NodeBody: NamedMembers {
     static var memberNames: Names { [
         \.id: "id", \.name: "name", \.address: "address", \.role: "role", \.state: "state",
         \.version: "version", \.clientAddress: "clientAddress", \.zone: "zone",
-         \.isDrained: "isDrained", \.isReachable: "isReachable",
-        \.isExcluded: "isExcluded", \.isCatchingUp: "isCatchingUp", \.isDiskFull: "isDiskFull",
-        \.isSelf: "isSelf", \.isJoining: "isJoining", \.isUnfit: "isUnfit",
-        \.isRecovering: "isRecovering", \.unfitReason: "unfitReason", \.starts: "starts",
-        \.rangesLed: "rangesLed", \.rangesVoted: "rangesVoted", \.rangesFollowed: "rangesFollowed",
-        \.clients: "clients",
+        \.isDrained: "isDrained", \.isReachable: "isReachable", \.isExcluded: "isExcluded",
+        \.isCatchingUp: "isCatchingUp", \.isDiskFull: "isDiskFull", \.isSelf: "isSelf",
+        \.isJoining: "isJoining", \.isUnfit: "isUnfit", \.isRecovering: "isRecovering",
+        \.unfitReason: "unfitReason", \.starts: "starts", \.rangesLed: "rangesLed",
+        \.rangesVoted: "rangesVoted", \.rangesFollowed: "rangesFollowed", \.clients: "clients",
     ] }
 }
 
@@ -587,15 +586,15 @@ extension PublishResult: NamedMembers {
     ] }
 }
 
-extension PurgeBody: NamedMembers {
-    static var memberNames: Names { [
-        \.complete: "complete", \.sessions: "sessions", \.revision: "revision",
-    ] }
-}
-
 extension PublishResult.Failure: NamedMembers {
     static var memberNames: Names { [
         \.status: "status", \.code: "code", \.detail: "detail",
+    ] }
+}
+
+extension PurgeBody: NamedMembers {
+    static var memberNames: Names { [
+        \.complete: "complete", \.sessions: "sessions", \.revision: "revision",
     ] }
 }
 
@@ -834,6 +833,7 @@ extension RulesBody: NamedMembers {
 extension RulesRequestBody: NamedMembers {
     static var memberNames: Names { [
         \.text: "text", \.format: "format", \.locked: "locked",
+        \.keepIneffective: "keepIneffective",
     ] }
 }
 

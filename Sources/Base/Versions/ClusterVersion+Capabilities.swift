@@ -1,5 +1,5 @@
-/// What the versions after the oldest supported one permit. Code asks for one of these, and compares
-/// no version with a constant.
+/// What the versions after the oldest supported one permit. Code asks for one of these, and
+/// compares no version with a constant.
 extension ClusterVersion {
     // MARK: Version 9
 

@@ -20,8 +20,8 @@ declare namespace API {
   }
   interface Ban {
     client?: string; user?: string; address?: string; network?: string; tenant?: string;
-    expiresAt?: number; reason?: string; locked?: boolean; flapping?: { user?: string;
-    address?: string; }; revision: number; warnings?: Array<string>;
+    expiresAt?: number; reason?: string; locked?: boolean; noWill?: boolean;
+    flapping?: { user?: string; address?: string; }; revision: number; warnings?: Array<string>;
   }
   interface BanPage {
     items: Array<Ban>; cursor?: string;
@@ -104,7 +104,7 @@ declare namespace API {
     kind: "group" | "sink" | "reader" | "session"; tenant: string; name: string; group?: string;
     stream?: string; filter?: string; backlog?: number; backlogBytes?: number; lag?: number;
     oldestAgeSeconds?: number; deadLetters?: number; retentionPercent?: number; rate?: number;
-    blockedBy?: { code: "unavailable" | "notFinalized" | "offline" | "stalled" | "noMembers" | "returning" | "unacknowledged" | "deadLettersFull" | "paused" | "starting" | "retrying" | "blocked" | "gap" | "streamDeleted";
+    blockedBy?: { code: "unavailable" | "offline" | "stalled" | "noMembers" | "returning" | "unacknowledged" | "deadLettersFull" | "paused" | "starting" | "retrying" | "blocked" | "gap" | "streamDeleted";
     text: string; sequence?: number; member?: string; };
   }
   interface ConsumerList {
@@ -154,7 +154,7 @@ declare namespace API {
     items: Array<ExportedUser>; cursor?: string;
   }
   interface FinalizedUpgrade {
-    previousVersion: number; activeVersion: number; isRepairing?: boolean;
+    previousVersion: number; activeVersion: number;
   }
   interface Finding {
     code: string; effect: "none" | "delays" | "mayPrevent" | "prevents"; text: string;
@@ -229,9 +229,9 @@ declare namespace API {
   interface Node {
     id: number; name: string; address: string; role: "full" | "front" | "store";
     state: "up" | "down" | "leaving"; version: string; clientAddress: string; zone: string;
-    isAnswering: boolean; isDrained: boolean; isReachable: boolean; isExcluded: boolean;
-    isCatchingUp: boolean; isDiskFull: boolean; isSelf: boolean; isJoining: boolean;
-    isUnfit: boolean; isRecovering: boolean; unfitReason: string; starts: number; rangesLed: number;
+    isDrained: boolean; isReachable: boolean; isExcluded: boolean; isCatchingUp: boolean;
+    isDiskFull: boolean; isSelf: boolean; isJoining: boolean; isUnfit: boolean;
+    isRecovering: boolean; unfitReason: string; starts: number; rangesLed: number;
     rangesVoted: number; rangesFollowed: number; clients: number;
   }
   interface NodeConfiguration {
@@ -254,6 +254,9 @@ declare namespace API {
   interface PublishResult {
     outcome?: "delivered" | "noMatchingSubscribers" | "accepted" | "duplicate";
     error?: { status: number; code: string; detail: string; };
+  }
+  interface Purge {
+    complete: boolean; sessions?: number; revision?: number;
   }
   interface QueuePage {
     items: Array<QueuedMessage>; cursor?: string;
@@ -456,8 +459,8 @@ declare namespace API {
     name: string; settings: Record<string, unknown>; fileSettings?: Record<string, unknown>;
     inheritedSettings?: Record<string, unknown>; effectiveSettings?: Record<string, unknown>;
     source?: "store" | "file" | "builtIn" | "implicit"; connections?: number; rates?: TenantRates;
-    users: number; bans: number; keys: number; hasRules: boolean; revision?: number;
-    warnings?: Array<string>;
+    users: number; bans: number; keys: number; hasRules: boolean; isBeingPurged?: boolean;
+    revision?: number; warnings?: Array<string>;
   }
   interface TenantHistory {
     time: number; intervalSeconds: number; samples: Array<TenantSample>;
