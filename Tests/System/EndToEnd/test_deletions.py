@@ -74,7 +74,7 @@ class DeletionTest(harness.ClusterTest):
 class TenantDeletionTests(DeletionTest):
     def test_a_purge_removes_every_kind_of_data_and_spares_other_tenants(self):
         for tenant in "left", "quiet":
-            self.call(201, "PUT", f"/tenants/{tenant}", WITH_DELAYS)
+            self.call(201, "PUT", f"/tenants/{tenant}", {})
             self.add_user(tenant)
             with self.client(tenant, "backend", clean=False) as backend:
                 for topic_filter in "orders/#", "$share/team/jobs", "$oshare/line/steps":
@@ -119,7 +119,7 @@ class TenantDeletionTests(DeletionTest):
         for kind, fill in fillers.items():
             with self.subTest(kind):
                 tenant = kind.split()[0]
-                self.call(201, "PUT", f"/tenants/{tenant}", WITH_DELAYS)
+                self.call(201, "PUT", f"/tenants/{tenant}", {})
                 fill(tenant)
                 problem = self.call(409, "DELETE", f"/tenants/{tenant}")
                 self.assertEqual(problem["code"], "tenantNotEmpty")
