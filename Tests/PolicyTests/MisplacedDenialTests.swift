@@ -42,6 +42,7 @@ struct MisplacedDenialTests {
             "allow subscribe a $SYS/#; deny subscribe #",
             "allow publish a/b user=guest; deny publish,subscribe # user=guest",
             "allow publish a/# user=ann; deny publish a/b",
+            "allow subscribe #; deny subscribe %c/secret; allow subscribe $app/#",
             "allow publish a/# listener=tcp; deny publish a/b",
             "allow publish a/+/x; deny publish a/b/#; allow publish a/#",
             "allow publish a/#; deny publish b/# user=guest",

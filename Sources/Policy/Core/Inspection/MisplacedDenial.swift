@@ -22,7 +22,14 @@ package struct MisplacedDenial: Sendable {
         guard table.format == .apus else { return [] }
         var search = Search(table)
         var allowLines: [Int: Int] = [:]
+        let lastAllowLine = table.rules.last(where: \.isAllowing)?.line ?? 0
         return RedundantDenials.find(in: table, budget: AccessTable.overruledWorkMax) { denial in
+            // A placeholder in the first level can make a denial match topics that begin with `$`,
+            // which no comparison of filters shows.
+            let mayMatchMore = denial.filters.contains { pattern in
+                pattern.hasMark && pattern.widest == [UInt8(ascii: "#")]
+            }
+            if mayMatchMore, table.isDefaultAllow || denial.line < lastAllowLine { return nil }
             guard let (allowLine, open) = search.target(of: denial) else { return nil }
             allowLines[denial.line] = allowLine
             return open
