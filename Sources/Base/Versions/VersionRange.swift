@@ -26,7 +26,7 @@ package struct VersionRange: Equatable, Sendable, WireRecord {
 
     /// Explains to the operator why this node and a peer refuse each other for their versions.
     package func conflict(with peer: VersionRange) -> String {
-        guard peer.oldest >= Self.supported.oldest else {
+        guard peer.oldest >= Self.supported.oldest || oldest > Self.supported.oldest else {
             return "the peer is at cluster version \(peer.oldest), and this release needs "
                 + "\(Self.supported.oldest); finalize with 0.10.0, or stop all nodes and "
                 + "upgrade them"
