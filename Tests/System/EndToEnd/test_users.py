@@ -72,12 +72,12 @@ class UserTests(harness.ClusterTest):
             self.ctl("users", "generate", *arguments, code=64)
 
     def test_plain_passwords_are_imported_in_bulk(self):
-        text = "".join(f"plain/u{number}:pä:ss{number}\n" for number in range(101))
+        text = "".join(f"plain/u{number}:pä;ss{number}\n" for number in range(101))
         self.assertIn("--format plain", self.ctl("users", "import", "-", stdin=text, code=64).stderr)
         done = self.ctl("users", "import", "-", "--format", "plain", "--algorithm", "scram", stdin=text)
-        self.assertNotIn("pä:ss", done.stdout + done.stderr)
+        self.assertNotIn("pä;ss", done.stdout + done.stderr)
         for number in 0, 1, 100:
-            self.assert_password(f"plain/u{number}", f"pä:ss{number}")
+            self.assert_password(f"plain/u{number}", f"pä;ss{number}")
 
     def test_users_of_emqx_keep_their_passwords(self):
         for digest, position, hashed in ("sha256", "prefix", b"0f3apw"), ("sha512", "suffix", b"pw0f3a"):
