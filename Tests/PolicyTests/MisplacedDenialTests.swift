@@ -43,6 +43,7 @@ struct MisplacedDenialTests {
             "allow publish a/b user=guest; deny publish,subscribe # user=guest",
             "allow publish a/# user=ann; deny publish a/b",
             "allow subscribe #; deny subscribe %c/secret; allow subscribe $app/#",
+            "allow publish #; deny publish +/secret; allow publish $app/#",
             "allow publish a/# listener=tcp; deny publish a/b",
             "allow publish a/+/x; deny publish a/b/#; allow publish a/#",
             "allow publish a/#; deny publish b/# user=guest",
@@ -76,7 +77,7 @@ struct MisplacedDenialTests {
         #expect(error?.line == 3 && error?.remedy == "move it above line 1, or remove it")
     }
 
-    @Test("removing all found rules changes no decision", arguments: Seed.series(4))
+    @Test("removing all found rules changes no decision", arguments: Seed.series(40))
     func anySyntax(seed: Seed) throws {
         var generator = RuleGenerator(random: seed.random())
         var foundCount = 0

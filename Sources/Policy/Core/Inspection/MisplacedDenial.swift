@@ -23,13 +23,22 @@ package struct MisplacedDenial: Sendable {
         var search = Search(table)
         var allowLines: [Int: Int] = [:]
         let lastAllowLine = table.rules.last(where: \.isAllowing)?.line ?? 0
+        let isOpenByDefault = table.isDefaultAllow || table.rules.contains(where: \.allowsByDefault)
+        let lastDollarLine = table.rules.last(where: \.mayAllowDollarTopics)?.line ?? 0
         return RedundantDenials.find(in: table, budget: AccessTable.overruledWorkMax) { denial in
             // A placeholder in the first level can make a denial match topics that begin with `$`,
             // which no comparison of filters shows.
             let mayMatchMore = denial.filters.contains { pattern in
                 pattern.hasMark && pattern.widest == [UInt8(ascii: "#")]
             }
-            if mayMatchMore, table.isDefaultAllow || denial.line < lastAllowLine { return nil }
+            if mayMatchMore, isOpenByDefault || denial.line < lastAllowLine { return nil }
+            // So can a leading wildcard in a denial of publishing, but not in a permission.
+            if denial.actions.contains(.publish),
+                denial.filters.contains(where: \.startsWithWildcard),
+                isOpenByDefault || denial.line < lastDollarLine
+            {
+                return nil
+            }
             guard let (allowLine, open) = search.target(of: denial) else { return nil }
             allowLines[denial.line] = allowLine
             return open
@@ -121,6 +130,10 @@ package struct MisplacedDenial: Sendable {
 extension AccessRule {
     fileprivate var isCatchAll: Bool { !isAllowing && deniesEverything && !isLiteral }
 
+    fileprivate var mayAllowDollarTopics: Bool {
+        isAllowing && actions.contains(.publish) && filters.contains(where: \.mayStartWithDollar)
+    }
+
     /// Whether this permission matches something that a part of a denial matches.
     fileprivate func allowsSome(of part: AccessRule) -> Bool {
         if covers(part, in: .apus) { return true }
@@ -141,6 +154,14 @@ extension FilterPattern {
     }
 
     private static func isMark(_ byte: UInt8) -> Bool { (clientMark...tenantMark).contains(byte) }
+
+    fileprivate var startsWithWildcard: Bool {
+        bytes.first == UInt8(ascii: "+") || bytes.first == UInt8(ascii: "#")
+    }
+
+    fileprivate var mayStartWithDollar: Bool {
+        bytes.first.map { $0 == UInt8(ascii: "$") || Self.isMark($0) } ?? false
+    }
 
     /// The filter with `+` for each level that has a placeholder.
     fileprivate var withWildcards: [UInt8] {
