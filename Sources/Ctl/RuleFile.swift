@@ -31,7 +31,7 @@ enum RuleFile {
     }
 
     /// The request that restores exported rules, with any denial that has no effect. It has the
-    /// member for that only if needed, because a node of an earlier release refuses it.
+    /// member for that only if needed, because 0.10.0 refuses it.
     static func restoring(_ body: JSONValue) -> JSONValue {
         let format = body["format"]?.text.flatMap(AccessFormat.init(rawValue:)) ?? .apus
         let rules = StoredRules(tenant: nil, format: format, text: body["text"]?.text ?? "")

@@ -112,7 +112,7 @@ enum BanEndpoint {
         return .json(summary)
     }
 
-    /// Refuses bans that a node of the previous release would misread.
+    /// Refuses bans that 0.10.0 would misread.
     private static func requireVersion(for bans: [StoredBan], _ request: AdminRequest)
         async throws(Problem)
     {

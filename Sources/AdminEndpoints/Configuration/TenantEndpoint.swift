@@ -177,10 +177,10 @@ enum TenantEndpoint {
         let name = try request.tenant(named: request.parameters[0])
         let (purges, condition) = (try request.flag("purge") == true, try request.condition())
         let (purge, subject) = (StoredPurge(tenant: name), "stored tenant '\(name)'")
-        // An earlier release can neither count nor remove all the data.
+        // 0.10.0 can neither count nor remove all the data.
         guard try await request.client.activeVersion().recordsPurges else {
             throw Problem(
-                .conflict, "upgradeNotFinalized",
+                .conflict, "upgradeIncomplete",
                 ClusterVersion.purges.refusal(of: "deletions of tenants"))
         }
         let stored = try await request.currentConfiguration()
