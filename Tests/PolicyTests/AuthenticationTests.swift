@@ -26,6 +26,9 @@ struct AuthenticationTests {
         request.certificate?.organization = "works"
         #expect(rule.principal("acme/alice", request).tenant.text == "acme")
         rule.fromCertificate = .organization
+        // A certificate cannot leave the tenant of its listener.
+        #expect(rule.refusal(of: rule.principal("acme/alice", request), request) != nil)
+        request.listenerTenant = nil
         #expect(rule.principal("acme/alice", request).tenant.text == "works")
         #expect(rule.principal("acme/alice", request).user == "acme/alice")
         #expect(rule.principal("works/alice", request).user == "alice")
