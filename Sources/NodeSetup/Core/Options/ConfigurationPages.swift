@@ -16,8 +16,9 @@ package enum ConfigurationPages {
                 lines.append(String(repeating: "  ", count: depth) + groups[depth] + ":")
             }
             let indent = String(repeating: "  ", count: groups.count)
-            // In a file, the default would say that the login service verifies prefixes.
-            let isComment = row.name == "tenancy.fromUsername" && configuration.doubtsServicePrefix
+            // In a file, the default would say that a login service verifies prefixes.
+            let isComment =
+                row.name == "tenancy.fromUsername" && !configuration.tenancy.isFromUsernameExplicit
             lines.append(
                 line(
                     indent + (isComment ? "# " : "") + (parts.last ?? ""), row.shown(configuration),
