@@ -1,4 +1,4 @@
-/// The rules that decide what applying a log entry of an earlier version does.
+/// The rules that decide what applying a log entry does, for each cluster version.
 ///
 /// Replicas have their checkpoints at different entries, and later commands depend on the results
 /// of earlier ones. An old entry must therefore do exactly what it did, and no rule may be deleted.

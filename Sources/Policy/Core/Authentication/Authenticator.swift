@@ -104,7 +104,7 @@ public struct AuthenticationRefusal: Equatable, Sendable {
     /// Empty if no option is the cause.
     package var option: String?
     package private(set) var serverReference: String?
-    /// Who the client is, if it was refused although its login is valid.
+    /// The client's tenant and user, if it was refused although its login is valid.
     package var principal: Principal?
 
     public init(reasonCode: UInt8, text: String) {

@@ -47,7 +47,7 @@ package struct AccessInspector: Sendable {
         return (tenant, isCertified || isUser || isNamed && exists)
     }
 
-    /// Who the request's certificate says that the client is. `isAdmissible` is false if a valid
+    /// The tenant and user that the request's certificate names. `isAdmissible` is false if a valid
     /// certificate with these names would not lead to that tenant either.
     package func certificateLogin(
         _ request: AuthenticationRequest

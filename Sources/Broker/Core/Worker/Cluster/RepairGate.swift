@@ -7,7 +7,7 @@ import KV
 /// The gate closes when the terms of the ranges show a recovery, and opens when the node registry
 /// says that it has been repaired.
 enum RepairGate {
-    /// A registry of an earlier version cannot record a repair, so that waits for the upgrade.
+    /// Whether the active cluster version can record a repair. Until then, the audit waits.
     static func canAudit(_ registry: NodeRegistry) -> Bool {
         registry.activeVersion?.repairsAfterRecovery == true
     }
