@@ -10,6 +10,18 @@ extension ClusterVersion {
     @inlinable package var marksAPISubscriptions: Bool { self >= .purges }
     /// The purge of a tenant is recorded, so that it finishes after a crash.
     @inlinable package var recordsPurges: Bool { self >= .purges }
+    /// A stored queue without an explicit limit grows to its share of the disk, also offline.
+    @inlinable package var growsOfflineQueues: Bool { self >= .purges }
+    /// The messages of one retained topic are fanned out in the order of their commits.
+    @inlinable package var ordersRetainedFanOut: Bool { self >= .purges }
+    /// A member that unsubscribes keeps its leases until it acknowledges them or leaves.
+    @inlinable package var keepsLeasesOfLeavers: Bool { self >= .purges }
+    /// A group shares its messages between the members of all nodes, each within its window.
+    @inlinable package var sharesGroupsEvenly: Bool { self >= .purges }
+    /// A new connection of the same user with the same will cancels a postponed will.
+    @inlinable package var cancelsWillsByUser: Bool { self >= .purges }
+    /// A restore may leave sinks, sources and webhooks paused.
+    @inlinable package var pausesRestoredCopies: Bool { self >= .purges }
 }
 
 extension ClusterVersion {
