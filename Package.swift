@@ -372,21 +372,36 @@ if !coreOnly {
     ]
 }
 
-if let chosenTests {
-    var kept: Set<String> = []
-    func keep(_ name: String) {
-        guard kept.insert(name).inserted else { return }
-        for dependency in targets.first(where: { $0.name == name })?.dependencies ?? [] {
-            if case .byNameItem(let name, _) = dependency { keep(name) }
+/// The names of the targets that `name` depends on, directly or not.
+var closures: [String: Set<String>] = [:]
+@MainActor
+func dependencies(of name: String) -> Set<String> {
+    if let known = closures[name] { return known }
+    var found: Set<String> = []
+    for dependency in targets.first(where: { $0.name == name })?.dependencies ?? [] {
+        if case .byNameItem(let name, _) = dependency {
+            found.formUnion(dependencies(of: name).union([name]))
         }
     }
+    closures[name] = found
+    return found
+}
+
+// SwiftPM compiles a target again only if a direct dependency has changed. A target would keep the
+// old layout of a type that it gets through a re-export, and then crash.
+for target in targets {
+    target.dependencies = dependencies(of: target.name).sorted().map { .byName(name: $0) }
+}
+
+if let chosenTests {
+    var kept: Set<String> = []
     for name in chosenTests {
         let known = targets.filter(\.isTest).map(\.name)
         guard targets.contains(where: { $0.name == name }) else {
             print("error: there is no test target '\(name)'; use \(known.joined(separator: ", "))")
             exit(1)
         }
-        keep(name)
+        kept.formUnion(dependencies(of: name).union([name]))
     }
     targets.removeAll { !kept.contains($0.name) }
     products = []
