@@ -77,6 +77,16 @@ struct MisplacedDenialTests {
         #expect(error?.line == 3 && error?.remedy == "move it above line 1, or remove it")
     }
 
+    @Test("a new permission above a stored denial that had an effect is refused")
+    func overruledLater() throws {
+        let old = try Self.table("deny subscribe q/s; allow subscribe q/#")
+        let new = try Self.table("allow subscribe q/#; deny subscribe q/s; allow subscribe q/#")
+        let error = #expect(throws: PolicyFileError.self) {
+            try MisplacedDenial.refuse(in: new, path: "f", besides: old)
+        }
+        #expect(error?.line == 2)
+    }
+
     @Test("removing all found rules changes no decision", arguments: Seed.series(40))
     func anySyntax(seed: Seed) throws {
         var generator = RuleGenerator(random: seed.random())

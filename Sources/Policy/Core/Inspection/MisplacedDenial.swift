@@ -45,12 +45,12 @@ package struct MisplacedDenial: Sendable {
         }.compactMap { rule in allowLines[rule.line].map { Self(rule: rule, allowLine: $0) } }
     }
 
-    /// Throws for the misplaced denials of `table`, except those that `old` already has.
+    /// Throws for the misplaced denials of `table`, except those that are misplaced in `old` too.
     package static func refuse(
         in table: AccessTable, path: String, besides old: @autoclosure () -> AccessTable? = nil
     ) throws(PolicyFileError) {
         var found = all(in: table)
-        if !found.isEmpty, let known = old()?.rules {
+        if !found.isEmpty, let known = old().map(all)?.map(\.rule) {
             found.removeAll { denial in known.contains(where: denial.isSameRule) }
         }
         guard let first = found.first else { return }
