@@ -134,6 +134,21 @@ class TenantDeletionTests(DeletionTest):
         self.ctl("tenants", "delete", "implicit", "--purge")
         self.call(404, "DELETE", "/tenants/implicit?purge=true")
 
+    def test_a_successor_sees_no_drops_or_refusals_of_the_purged_tenant(self):
+        def histories(tenant):
+            return [len(self.call(200, "GET", f"/{kind}?tenant={tenant}")["items"]) for kind in ("drops", "refusals")]
+        for tenant in "former", "other":
+            self.call(201, "PUT", f"/tenants/{tenant}", {})
+            self.add_user(tenant)
+            self.add_sessions(tenant, "ann", 1)
+            self.publish(tenant, "all", qos=0)
+            self.assertNotEqual(self.node.login(user=f"{tenant}/ann", password="wrong"), 0)
+            harness.wait_until(lambda tenant=tenant: all(histories(tenant)), "both histories have an entry")
+        self.ctl("tenants", "delete", "former", "--purge")
+        self.call(201, "PUT", "/tenants/former", {})
+        harness.wait_until(lambda: histories("former") == [0, 0], "the histories are empty")
+        self.assertTrue(all(histories("other")))
+
     def test_a_successor_can_use_the_idempotency_keys_again(self):
         for payload in "old", "new":
             self.call(201, "PUT", "/tenants/keyed", {})

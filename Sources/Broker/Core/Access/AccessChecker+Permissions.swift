@@ -171,6 +171,7 @@ extension AccessChecker {
         let slots = changed?.compactMap { services.tenants.slot(of: $0) }
         authorizations.observe(rulesEpoch: epoch, for: slots)
         reviewQueueScreen(for: changed)
+        services.watchPurges(of: changed)
     }
 
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more

@@ -121,6 +121,8 @@ package struct DropHistory {
         DroppedMessages(record.event, reason: reason, count: 1, isClientMessage: false)
     }
 
+    mutating func forget(_ tenant: TenantName) { table.removeAll { $0.tenant == tenant.text } }
+
     // MARK: Queries
 
     /// Returns the most relevant drops for a receiver, for a shared group that matches the topic,

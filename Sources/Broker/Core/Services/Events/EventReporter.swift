@@ -11,6 +11,8 @@ package struct EventReporter: ~Copyable {
     var platform = PlatformEventQueue()
     var history = DropHistory()
     var refusals = RefusalHistory()
+    /// The tenants whose entries are being removed from these two. Bounded by the stored purges.
+    var purgedTenants: Set<TenantName> = []
     var lastSeen = LastSeenTable()
     /// Nil unless a trace is running.
     var tracer: Tracer?

@@ -37,6 +37,10 @@ struct RecentTable<Key: Hashable, Entry> {
         if slots.count >= countMax { discardQuarter() }
     }
 
+    mutating func removeAll(where isRemoved: (Entry) -> Bool) {
+        slots = slots.filter { !isRemoved($0.value.entry) }
+    }
+
     private mutating func discardQuarter() {
         var ranked = slots.map { (key: $0, share: $1.share, lastUse: $1.lastUse, rank: 0) }
         ranked.sort { $0.lastUse > $1.lastUse }

@@ -117,6 +117,8 @@ package struct RefusalHistory {
         add(attempt, event, because: cause, at: time)
     }
 
+    mutating func forget(_ tenant: TenantName) { table.removeAll { $0.key.tenant == tenant } }
+
     /// The cause for a client that has not waited for its CONNACK.
     static func abandoned(in phase: SessionPhase) -> EventCause {
         let step = phase == .authenticating ? "its login was checked" : "its session was opened"
