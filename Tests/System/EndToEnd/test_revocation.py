@@ -219,6 +219,37 @@ class ResumedSessionTests(RevocationTest):
         self.assertLess(topics.index("pump/queued"), topics.index("pump/live"))
         self.assertCountEqual(topics, ["pump/queued", "pump/live", "pump/unstored", "jobs"])
 
+    def test_removing_a_denied_subscription_does_not_release_its_messages(self):
+        for name in ("by-client", "by-operator"):
+            self.deny()
+            self.prepare(name, "secret/#", "mark")
+            self.publish("secret/1", "secret/2", "secret/1", "mark")
+            if name == "by-client":
+                self.answer(lambda _: BROKEN)
+                client = self.resume(name)
+                client.unsubscribe("secret/#")
+                client.disconnect()
+            else:
+                self.change("DELETE", f"/sessions/{name}/subscriptions?filter=secret%2F%23")
+            self.answer(lambda ask: DENY if ask["topic"].startswith("secret") else ALLOW)
+            self.expect(self.resume(name), "mark")
+            self.assertCountEqual([ask["topic"] for ask in self.asked()], ["mark", "secret/1", "secret/2"])
+
+    def test_messages_of_a_removed_subscription_arrive_if_their_topics_are_allowed(self):
+        self.prepare("moved", "old/#")
+        topics = [f"old/{number % 300}" for number in range(600)]
+        self.publish(*topics)
+        self.change("DELETE", "/sessions/moved/subscriptions?filter=old%2F%23")
+        self.expect(self.resume("moved"), *topics)
+
+    def test_unsubscribing_during_a_review_ends_its_wait_and_releases_nothing(self):
+        self.prepare("eve", "hidden/#", "open")
+        self.answer(lambda ask: BROKEN if ask["topic"] == "hidden/#" else DENY if "hidden" in ask["topic"] else ALLOW)
+        eve = self.resume("eve")
+        self.publish("hidden/live", "open")
+        eve.unsubscribe("hidden/#")
+        self.expect(eve, "open")
+
     def test_a_subscription_from_the_api_is_not_checked(self):
         self.prepare("valve", "own")
         self.change("POST", "/sessions/valve/subscriptions", {"filter": "given", "qos": 1})

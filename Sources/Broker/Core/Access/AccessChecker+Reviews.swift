@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 
@@ -8,32 +9,56 @@ extension AccessChecker {
     struct SubscribedFilter {
         let bytes: [UInt8]
         let qos: QoS
+        /// Whether this is the topic of a queued message whose subscription has been removed.
+        var isTopic = false
 
         var text: String { String(decoding: bytes, as: UTF8.self) }
         var action: AccessAction { .subscribe(filter: text, qos: qos.rawValue) }
     }
 
-    func beginReview(_ session: SessionHandle) {
-        session.pointee.access?.reviewedFilters = ReviewedFilters()
+    func beginReview(_ reviewed: ReviewedFilters, _ session: SessionHandle) {
+        session.pointee.access?.reviewedFilters = reviewed
         session.pointee.flags.insert(.checksDelivery)
     }
 
-    /// Without a denial, the session's deliveries cost no more than those of a new one.
+    /// Without a denial or a backlog, deliveries cost no more than those of a new session.
     func endReview(_ session: SessionHandle) {
-        guard session.pointee.access?.reviewedFilters?.hasDenials != true else { return }
+        guard session.pointee.access?.reviewedFilters?.isHarmless != false else { return }
         session.pointee.access?.reviewedFilters = nil
         updateDeliveryChecks(session)
+    }
+
+    /// Whether a pushed entry must wait, because only a removed subscription can have queued it.
+    /// Starts the review of its topic.
+    @inline(never)
+    func holdsForReview(_ entry: PushedEntry, _ session: SessionHandle) -> Bool {
+        guard let reviewed = session.pointee.access?.reviewedFilters, !entry.flags.owesPubrel
+        else { return false }
+        if case .before(let firstLive) = reviewed.leftovers, entry.sequence >= firstLive {
+            reviewed.leftovers = .none
+            endReview(session)
+        }
+        guard reviewed.leftovers.includes(entry.sequence) else { return false }
+        let message = Message(record: entry.record, tenant: session.pointee.tenant)
+        let topic = Array(message.topicName)
+        // A replay reads its stream only while its filters are allowed.
+        guard !QueueRole(message.publisher).publishesReplays, !reviewed.covers(topic) else {
+            return false
+        }
+        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        reviewed.reviewTopic(SubscribedFilter(bytes: topic, qos: qos, isTopic: true))
+        return true
     }
 
     /// Whether the authorizer must be asked. One that applies the rules itself would deny the whole
     /// filter if they deny a part of it, so such a filter is left to the checks of deliveries.
     func needsReview(_ filter: SubscribedFilter, _ session: SessionHandle) -> Bool {
         guard let access = session.pointee.access,
-            access.reviewedFilters?.allows(filter.bytes) == false
+            access.reviewedFilters?.hasVerdict(on: filter) == false
         else { return false }
         guard case .denied? = access.deferredRules?.judge(filter.action, of: access.identity)
         else { return true }
-        access.reviewedFilters?.allow(filter.bytes)
+        access.reviewedFilters?.record(isAllowed: true, for: filter)
         return false
     }
 
@@ -60,9 +85,11 @@ extension AccessChecker {
         case .failed: return false
         case .allowed(let needsDeliveryCheck):
             if needsDeliveryCheck { session.pointee.access?.asksDeliveries = true }
-            session.pointee.access?.reviewedFilters?.allow(filter.bytes)
+            session.pointee.access?.reviewedFilters?.record(isAllowed: true, for: filter)
         case .denied:
-            session.pointee.access?.reviewedFilters?.deny(filter.bytes)
+            session.pointee.access?.reviewedFilters?.record(isAllowed: false, for: filter)
+            // The drop of each message is logged.
+            if filter.isTopic { break }
             let cause = EventCause(
                 "the authorizer denies this subscription of the resumed session, so its messages "
                     + "are dropped; delete it, or allow it there or add it again through the API, "

@@ -48,9 +48,10 @@ final class SubscriptionHandler {
         guard session.pointee.access?.isAsked == true,
             sendBuffer.versions.active.marksAPISubscriptions,
             attachment.hasMoreSubscriptions || attachment.hasReplays
+                || attachment.queuedMessages > 0
                 || !attachment.subscriptions.allSatisfy(\.isFromAPI)
         else { return }
-        reviewer.add(session, hasBacklog: attachment.queuedMessages > 0)
+        reviewer.add(session, attachment)
     }
 
     /// Called when a connection ends.

@@ -134,7 +134,9 @@ extension Deliverer {
                     sendWaiting(stored, session)
                     return session.pointee.phase == .live
                 } else if !stored.hasWaiting, !stored.isDownloading,
-                    session.pointee.mayPush(entry.sequence, entry.flags)
+                    session.pointee.mayPush(entry.sequence, entry.flags),
+                    !session.pointee.flags.contains(.checksDelivery)
+                        || !accessChecker.holdsForReview(entry, session)
                 {
                     push(entry, block, stored, session)
                     return session.pointee.phase == .live
@@ -173,6 +175,11 @@ extension Deliverer {
             }
             if let download = entry.download, download.cachedRecord == nil {
                 return readSlice(of: download, session)
+            }
+            if session.pointee.flags.contains(.checksDelivery) {
+                var isHeld = false
+                entry.withView { view, _ in isHeld = accessChecker.holdsForReview(view, session) }
+                if isHeld { return }
             }
             stored.removeFirstWaiting()
             stored.download = entry.download

@@ -13,6 +13,8 @@ import Policy
 /// kept, and only its messages are dropped: a client with Session Present need not subscribe again,
 /// so it would not recover from a mistaken denial.
 ///
+/// A queued message that no subscription matches starts another review, which asks about its topic.
+///
 /// Confined to the worker's loop. Holds one review for each connection; see `ReviewQueue`.
 final class SubscriptionReviewer {
     /// The most filters of one session that the authorizer is asked about at a time.
@@ -36,12 +38,27 @@ final class SubscriptionReviewer {
         self.groupHandler = groupHandler
     }
 
-    func add(_ session: SessionHandle, hasBacklog: Bool) {
+    func add(_ session: SessionHandle, _ attachment: AttachResult) {
+        let hasBacklog = attachment.queuedMessages > 0
+        let leftovers: ReviewedFilters.Leftovers =
+            attachment.hasMoreSubscriptions
+            ? .any : hasBacklog ? .before(sequence: attachment.nextSequence) : .none
+        let ref = session.ref
+        let reviewed = ReviewedFilters(leftovers) { [unowned self] topic in
+            services.withSession(ref) { begin(SubscriptionReview(ref, topic: topic), .backlog, $0) }
+        }
+        accessChecker.beginReview(reviewed, session)
+        let digest = SubscriptionReview.digest(of: attachment.subscriptions, services.hash)
+        begin(
+            SubscriptionReview(ref, attachedDigest: digest), hasBacklog ? .backlog : .idle, session)
+    }
+
+    private func begin(
+        _ review: SubscriptionReview, _ priority: ReviewQueue.Priority, _ session: SessionHandle
+    ) {
         session.pointee.stored?.awaitsReview = true
-        accessChecker.beginReview(session)
-        let tenant = session.pointee.tenant
-        enqueue(SubscriptionReview(session.ref), hasBacklog ? .backlog : .idle, tenant)
-        startReviews(of: tenant)
+        enqueue(review, priority, session.pointee.tenant)
+        startReviews(of: session.pointee.tenant)
     }
 
     private func enqueue(
@@ -67,6 +84,7 @@ final class SubscriptionReviewer {
         while let session = services.find(review.session) {
             if review.open.isEmpty {
                 if review.hasMorePages { return readPage(review, session) }
+                if review.hasChanged { session.pointee.access?.reviewedFilters?.leftovers = .any }
                 release(session)
                 break
             }
@@ -80,7 +98,8 @@ final class SubscriptionReviewer {
         let query = InboxQuery.subscriptions(name, skip: UInt32(review.skip))
         let isSent = services.query(query, about: name) { [self] response in
             guard let session = services.find(review.session) else { return endTurn(of: tenant) }
-            guard let page = response.flatMap(SubscriptionsResponse.decode), review.take(page)
+            guard let page = response.flatMap(SubscriptionsResponse.decode),
+                review.take(page, services.hash)
             else { return retry(review, tenant) }
             for subscription in page.subscriptions {
                 let filters = SubscriptionReview.filters(of: subscription)
@@ -109,7 +128,6 @@ final class SubscriptionReviewer {
         accessChecker.review(batch, session) { [self] verdicts in
             guard let session = services.find(review.session) else { return endTurn(of: tenant) }
             let failed = zip(batch, verdicts).filter { !accessChecker.apply($1, to: $0, session) }
-            review.open += failed.map(\.0)
             guard failed.isEmpty else { return retry(review, tenant) }
             if hasReturned { advance(review, tenant) } else { isSettled = true }
         }
@@ -122,6 +140,7 @@ final class SubscriptionReviewer {
         guard services.now >= due else {
             return services.retryLater { [self] in retry(review, tenant, at: due) }
         }
+        review.restart()
         enqueue(review, .retry, tenant)
         endTurn(of: tenant)
     }
