@@ -114,6 +114,51 @@ struct MemoryAccountTests {
                 + totals.value(DropReason.sessionClosed, of: .standard) == 4_000)
     }
 
+    /// A node with a memory limit, and a camera that sends pictures of 100 kB with QoS 0.
+    private struct Camera {
+        let node: RefusalRig
+        private let wire: RigWire
+
+        init() throws {
+            var limits = NodeLimits()
+            limits.memory = 1_000 << 20
+            node = try RefusalRig { $0.limits = NodeLimitStore(limits) }
+            wire = try node.open("camera")
+        }
+
+        func send(_ count: Int, to topic: String = "a") {
+            for _ in 0..<count {
+                wire.send(ClientPackets.publish(topic, [UInt8](repeating: 7, count: 100_000)))
+                node.pass(1)
+            }
+            node.pass()
+        }
+    }
+
+    @Test("a burst of QoS 0 is kept, also for a reader that sends packets meanwhile")
+    func burst() throws {
+        let camera = try Camera()
+        let recorder = try camera.node.subscriber(qos: .atMostOnce)
+        camera.send(120)
+        recorder.send([0xC0, 0])
+        camera.send(30)
+        #expect(camera.node.drops(.slowConsumer) == 0)
+    }
+
+    @Test("QoS 0 is dropped for a reader that would need too long, and kept for its neighbor")
+    func burstBesideStalledReader() throws {
+        let camera = try Camera()
+        _ = try camera.node.subscriber("stalled", qos: .atMostOnce)
+        camera.send(60)
+        for _ in 0..<15 {
+            camera.node.rig.skip(.milliseconds(100))
+            camera.node.pass(2)
+        }
+        _ = try camera.node.subscriber("healthy", qos: .atMostOnce)
+        camera.send(80)
+        #expect(camera.node.drops(.slowConsumer) == 80)
+    }
+
     @Test("a device that reads nothing gives its memory up at the write timeout")
     func stalledHolders() throws {
         let node = try RefusalRig([

@@ -61,25 +61,6 @@ extension Deliverer {
         }
     }
 
-    /// Drops a QoS 0 message if the client has too much unread output, and returns true if it did.
-    /// While the client's input is paused for unread output, every QoS 0 message is dropped;
-    /// otherwise the pause might never end.
-    func isTooSlow(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
-        guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull),
-            session.pointee.pause.isFor(.outputBacklog)
-                || services.output.isAbove(
-                    services.output.memory.isFull(session.pointee.tenant)
-                        ? OutputBacklogs.bytesMin
-                        : WorkerLimits.outputQoS0Max + session.pointee.outputAllowance, session)
-        else { return false }
-        services.reportSlowConsumer(session)
-        services.drop(
-            .slowConsumer, message, session,
-            because: services.output.memory.isFull(session.pointee.tenant)
-                ? services.memoryVerdict(session.pointee.tenant).cause : nil)
-        return true
-    }
-
     /// Writes a PUBLISH. Returns false if the message was dropped because it has expired or exceeds
     /// the client's maximum packet size.
     func write(_ message: inout Message, _ options: Delivery, to session: SessionHandle) -> Bool {

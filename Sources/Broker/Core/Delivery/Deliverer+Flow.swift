@@ -41,7 +41,7 @@ extension Deliverer {
         reviewDownloads()
         for _ in 0..<min(services.output.backlogs.count, WorkerLimits.backlogsPerReview)
         where services.output.backlogs.count > 0 {
-            let (session, isStalled) = services.output.reviewNextBacklog()
+            let (session, isStalled) = services.output.reviewNextBacklog(now: services.now)
             guard session.pointee.phase == .live else { continue }
             if isStalled, services.output.memory.isFull(session.pointee.tenant) {
                 OutputWriter.markFull(session)

@@ -55,12 +55,13 @@ package enum WorkerLimits {
     package static let sharedReplayDelay = Duration.milliseconds(500)
     /// Unsent output bytes above which QoS 1 and 2 messages wait in the session's queue.
     package static let outputHighWatermark = 1 << 20
-    /// Unsent output bytes above which QoS 0 is dropped. This is well above the high watermark, so
-    /// that a spike within one turn does not lose messages that the socket would have accepted at
-    /// the end of the turn.
-    package static let outputQoS0Max = 4 << 20
+    /// Unsent output bytes up to which QoS 0 is kept at any read rate, so that a client that pauses
+    /// for some seconds loses nothing.
+    package static let burstBytesMin = 4 << 20
+    /// Beyond that, QoS 0 is dropped for a client that needs longer than this for its backlog.
+    package static let burstSecondsMax = 10
     /// Unsent output bytes above which a client is not read until its output has drained. This is
-    /// the only bound on queued responses. It is higher than QoS 0 messages alone can reach.
+    /// the only bound on queued responses. A burst of QoS 0 messages raises it.
     package static let outputHeldMax = 8 << 20
     /// Payloads of at least this size are sent by reference, so that receivers share one copy.
     package static let sharedPayloadMin = 8 << 10

@@ -41,7 +41,11 @@ extension ConnectionHandler {
         guard services.output.isAbove(WorkerLimits.outputHeldMax, session),
             session.pointee.phase == .live, !session.pointee.pause.isPaused,
             services.output.isAbove(
-                WorkerLimits.outputHeldMax + session.pointee.outputAllowance, session)
+                WorkerLimits.outputHeldMax
+                    + max(
+                        session.pointee.outputAllowance,
+                        services.output.backlogs.burstBytes(of: session)
+                            - WorkerLimits.burstBytesMin), session)
         else { return }
         services.pauseInput(session, for: .outputBacklog)
         OutputWriter.markFull(session)

@@ -101,7 +101,7 @@ extension Deliverer {
         var freed = 0
         for download in downloads.reversed() {
             if let session = services.find(download.session) {
-                let hasRoom = mayCache(-freed, session.pointee.tenant, shares)
+                let hasRoom = hasSpareMemory(-freed, session.pointee.tenant, shares)
                 freed += review(download, hasRoom: hasRoom, session)
             } else {
                 download.cancel()
@@ -109,7 +109,7 @@ extension Deliverer {
             download.isListed = download.cachedRecord != nil
         }
         downloads = downloads.filter(\.isListed)
-        for key in pinnedRecords.unneeded(hasRoom: { mayCache($0, $1, shares) }) {
+        for key in pinnedRecords.unneeded(hasRoom: { hasSpareMemory($0, $1, shares) }) {
             pinnedRecords.remove(key, &services.output.memory)
         }
     }
@@ -135,7 +135,7 @@ extension Deliverer {
         return download.recordIdle(isMemoryFull: isFull, hasRoom: mayKeep)
     }
 
-    private func mayCache(_ bytes: Int, _ tenant: TenantSlot, _ shares: MemoryShares) -> Bool {
+    func hasSpareMemory(_ bytes: Int, _ tenant: TenantSlot, _ shares: MemoryShares) -> Bool {
         let record = services.tenants[tenant]
         return !services.output.memory.isFull(tenant)
             && shares.hasRoom(
@@ -149,7 +149,7 @@ extension Deliverer {
         if pinnedRecords.contains(download.key) { return 0..<download.size }
         let added =
             services.sharedRecords.mayContain(download.key) ? 0 : download.size + download.size / 4
-        return mayCache(added, session.pointee.tenant, nodeLoad.shares(services.limits))
+        return hasSpareMemory(added, session.pointee.tenant, nodeLoad.shares(services.limits))
             ? 0..<download.size : download.nextRead
     }
 

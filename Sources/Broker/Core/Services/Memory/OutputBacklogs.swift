@@ -18,6 +18,9 @@ struct OutputBacklogs {
         /// A sample of the latest packets: their size, and the QoS 0 messages among them.
         var sampledBytes = 0
         var sampledQoS0 = 0
+        var readRate = ReadRate()
+        /// The most unsent bytes that QoS 0 messages were allowed to reach.
+        var burstBytes = 0
 
         /// The QoS 0 messages in the output. It may be encrypted, so the sample decides.
         var unsentQoS0: Int {
@@ -91,11 +94,27 @@ struct OutputBacklogs {
     }
 
     /// Records the port's counts for a stalled connection. Returns the change of the charge.
-    mutating func recordStalled(_ session: SessionHandle, held: Int, unsent: Int) -> Int {
+    mutating func recordStalled(_ session: SessionHandle, held: Int, unsent: Int, now: Instant)
+        -> Int
+    {
         guard let at = position(of: session) else { return 0 }
         entries[at].isStalled = true
         entries[at].unsent = unsent
+        entries[at].readRate.record(sent: Int(session.pointee.traffic.bytesOut) - unsent, now: now)
         return held - exchange(&entries[at].charged, with: held)
+    }
+
+    func readRate(of session: SessionHandle) -> ReadRate {
+        position(of: session).map { entries[$0].readRate } ?? ReadRate()
+    }
+
+    func burstBytes(of session: SessionHandle) -> Int {
+        position(of: session).map { entries[$0].burstBytes } ?? 0
+    }
+
+    mutating func recordBurst(_ bytes: Int, _ session: SessionHandle) {
+        guard let at = position(of: session) else { return }
+        entries[at].burstBytes = max(entries[at].burstBytes, bytes)
     }
 
     mutating func remove(_ session: SessionHandle) -> Entry? {

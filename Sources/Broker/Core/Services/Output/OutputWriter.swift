@@ -204,16 +204,23 @@ struct OutputWriter: ~Copyable {
         }
     }
 
+    /// Records that a QoS 0 message of `bytes` joins a full output.
+    mutating func allowBurst(adding bytes: Int, _ session: SessionHandle) {
+        let unsent = unsentCount(session)
+        if unsent > WorkerLimits.burstBytesMin { backlogs.recordBurst(unsent + bytes, session) }
+    }
+
     /// Measures the next connection of `backlogs`, which must not be empty. Returns whether output
     /// waits for its client.
-    mutating func reviewNextBacklog() -> (session: SessionHandle, isStalled: Bool) {
+    mutating func reviewNextBacklog(now: Instant) -> (session: SessionHandle, isStalled: Bool) {
         let session = backlogs.nextToReview()
         settle(session)
         guard let held = port.use({ $0.stalledOutputBytes(session.pointee.connection) }) else {
             _ = endBacklog(session, isReset: false)
             return (session, false)
         }
-        let change = backlogs.recordStalled(session, held: held, unsent: unsentCount(session))
+        let change = backlogs.recordStalled(
+            session, held: held, unsent: unsentCount(session), now: now)
         memory.charge(change, to: session.pointee.tenant)
         return (session, true)
     }

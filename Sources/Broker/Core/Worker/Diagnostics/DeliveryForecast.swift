@@ -16,6 +16,8 @@ struct DeliveryForecast {
     let isLoopLate: Bool
     /// The bytes that the client's connection has not sent yet.
     let unsentBytes: Int
+    /// Whether the client is so far behind that QoS 0 is dropped.
+    let dropsQoS0: Bool
     /// The time for which the client stays isolated, or nil if it is not.
     let isolation: Duration?
     /// Whether the client is known to be an essential subscriber.
@@ -212,10 +214,8 @@ struct DeliveryForecast {
         if check.qos == .atMostOnce {
             let disk = isStored && settings.queueQoS0Offline ? diskFinding : nil
             guard isBehind else { return [disk] }
-            let isDropped =
-                unsentBytes > WorkerLimits.outputQoS0Max + session.pointee.outputAllowance
-            let text = isDropped ? "reads so slowly that QoS 0 is dropped" : "is behind"
-            let effect: Finding.Effect = isDropped ? .prevents : .delays
+            let text = dropsQoS0 ? "reads so slowly that QoS 0 is dropped" : "is behind"
+            let effect: Finding.Effect = dropsQoS0 ? .prevents : .delays
             return [disk, Finding("slowConsumer", effect, "The client \(text): \(state)")]
         }
         let messages = isStored ? check.storedMessages : session.pointee.windows.queue.count
