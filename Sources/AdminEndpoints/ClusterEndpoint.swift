@@ -2,6 +2,7 @@ import APIModel
 import Admin
 import Base
 import NodeAPI
+import Policy
 
 /// Endpoints that list the cluster's nodes, and that drain and remove nodes.
 enum ClusterEndpoint {
@@ -17,7 +18,10 @@ enum ClusterEndpoint {
     static func list(_ request: AdminRequest) async throws(Problem) -> Output<NodeListBody> {
         let status = try await request.client.status()
         let health = try await request.client.call { $0.health($1) }
-        return .json(NodeListBody(status.nodes, health, status.zones))
+        var body = NodeListBody(status.nodes, health, status.zones)
+        let paused: [String] = request.configurationStore.snapshot.pausedByRestore
+        if !paused.isEmpty { body.pausedByRestore = paused }
+        return .json(body)
     }
 
     /// Bootstraps a new cluster on an empty node that is waiting for its seeds. The seeds then join

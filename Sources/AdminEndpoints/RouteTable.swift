@@ -42,6 +42,7 @@ package enum RouteTable {
         BanEndpoint.routes,
         KeyEndpoint.routes,
         BackupEndpoint.routes,
+        RestorePauseEndpoint.routes,
         ClusterEndpoint.routes,
         RangeEndpoint.routes,
         PresplitEndpoint.routes,

@@ -34,6 +34,13 @@ extension ApusNode {
         try await administer { try $0.deadLetters(of: $0.record(name)).purge() }
     }
 
+    /// Resumes the sinks, sources and webhooks that `apus restore` has paused, as
+    /// `apus ctl cluster resume` does.
+    /// - Throws: `Failure`.
+    public func resumeAfterRestore() async throws {
+        try await administer { try $0.endRestorePause() }
+    }
+
     func administer<Value: Sendable>(
         _ body: @escaping @Sendable (SinkAdministration) throws -> Value
     ) async throws(Failure) -> Value {

@@ -9,7 +9,7 @@ struct ClusterCommand: ParsableCommand {
         commandName: "cluster", abstract: "Show, configure, bootstrap or recover the cluster.",
         subcommands: [
             Status.self, Ranges.self, Replicas.self, Version.self, Finalize.self, Init.self,
-            Verify.self, Recover.self, Rebalance.self,
+            Verify.self, Recover.self, Rebalance.self, Resume.self,
         ])
 
     /// `apus ctl cluster status`.
@@ -51,6 +51,10 @@ struct ClusterCommand: ParsableCommand {
                     rows.first { $0[0] == id }.map { "\(id) (\($0[2]))" } ?? id
                 }
                 summary += "\nBroken link: from \(ends[0]) to \(ends[1])."
+            }
+            if let names = Resume.pausedNames(response) {
+                summary += "\nPaused since the restore: \(names)."
+                summary += "\nUnless this cluster is a trial, run `apus ctl cluster resume`."
             }
             return CtlReport(
                 json: response, text: CtlReport.table([head] + rows) + "\n\n" + summary)
@@ -139,6 +143,32 @@ struct ClusterCommand: ParsableCommand {
             let response = try client.send(.post, "cluster/init")
             return CtlReport(
                 json: response, text: "The node at \(client.address) has bootstrapped a cluster.")
+        }
+    }
+
+    /// `apus ctl cluster resume`.
+    struct Resume: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Resume the sinks, sources and webhooks that a restore has paused.",
+            discussion: """
+                Run this when the original no longer runs. A sink or source that an operator has \
+                paused stays paused.
+                """)
+
+        /// Nil if nothing is paused.
+        fileprivate static func pausedNames(_ response: JSONView<NodeListBody>) -> String? {
+            let names = (response[\.pausedByRestore]?.list ?? []).compactMap(\.text)
+            return names.isEmpty ? nil : names.joined(separator: ", ")
+        }
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            let before = try client.send(.get, "cluster/nodes").view(NodeListBody.self)
+            _ = try client.send(.post, "cluster/resume")
+            let names = Self.pausedNames(before)
+            return CtlReport(
+                json: ["outcome": .text("resumed")],
+                text: names.map { "Resumed: \($0)." } ?? "Nothing is paused by a restore.",
+                isUnchanged: names == nil)
         }
     }
 

@@ -510,7 +510,7 @@ extension NodeGaps: NamedMembers {
 extension NodeListBody: NamedMembers {
     static var memberNames: Names { [
         \.nodes: "nodes", \.zones: "zones", \.toleratedFailures: "toleratedFailures",
-        \.brokenLinks: "brokenLinks",
+        \.brokenLinks: "brokenLinks", \.pausedByRestore: "pausedByRestore",
     ] }
 }
 

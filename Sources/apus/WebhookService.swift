@@ -3,6 +3,7 @@ import Integrations
 import NodeRuntime
 import NodeServices
 import NodeSetup
+import Policy
 
 /// Runs the webhooks as a service of the node.
 final class WebhookService: NodeService {
@@ -10,12 +11,15 @@ final class WebhookService: NodeService {
     private let webhooks: Webhooks
 
     init(_ configuration: Configuration, _ assembly: NodeAssembly) throws(NodeStartError) {
+        let store = assembly.adminGateway.configuration
         webhooks = try NodeStartError.inConfiguration {
             try Webhooks(
                 configuration.webhooks, hub: assembly.options.platformEvents,
                 metrics: WebhookMetrics(in: assembly.adminGateway.serviceMetrics),
                 clock: { Clocks.boot }, wallTime: assembly.environment.wallTime,
-                log: assembly.environment.log)
+                log: assembly.environment.log,
+                // A node that joins a restored cluster learns of the pause only when it is current.
+                isPaused: { !store.isCurrent || store.snapshot.pausesWebhooks })
         }
     }
 

@@ -26,7 +26,7 @@ extension Codec {
             .rules: put(StoredRules.self), .ban: put(StoredBan.self),
             .apiKey: put(StoredAPIKey.self), .connector: put(StoredConnector.self),
             .stream: put(StoredStream.self), .group: put(StoredGroup.self),
-            .purge: put(StoredPurge.self),
+            .purge: put(StoredPurge.self), .restorePause: put(StoredRestorePause.self),
         ]
     }
 

@@ -19,6 +19,7 @@ struct FieldPrinter {
         "SessionSummary.isLeavingGroups": "false",
         "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
         "HandOverCommand.member": "''", "StoredBan.discardsWills": "false",
+        "StoredConnector.isPausedByRestore": "false",
     ]
 
     private(set) var cases: [String: Cases] = [:]

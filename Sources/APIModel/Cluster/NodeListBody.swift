@@ -18,6 +18,7 @@ package struct NodeListBody: ResponseBody {
     package let zones: [Zone]
     package let toleratedFailures: Int
     package let brokenLinks: [Link]
+    package var pausedByRestore: [String]?
 
     package init(_ nodes: [AdminNode], _ health: WorkerHealth, _ zones: [AdminZone]) {
         self.nodes = nodes.map { NodeBody($0, health, zones) }

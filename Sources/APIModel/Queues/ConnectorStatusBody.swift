@@ -29,7 +29,7 @@ package struct ConnectorStatusBody: ResponseBody {
         summary = outline?.summary ?? ""
         topics = outline?.topics ?? []
         revision = status.revision
-        paused = record.isPaused
+        paused = !record.forwardsMessages
         progress = Inline(ConnectorProgress(status.partitions, now))
         deadLetters = status.deadLetters.messages
         deadLetterBytes = Int(status.deadLetters.bytes).nonZero
@@ -37,7 +37,11 @@ package struct ConnectorStatusBody: ResponseBody {
             ConnectorPartitionBody(
                 partition: $0, owner: $1.owner, progress: Inline(ConnectorProgress([$1], now)))
         }
-        warnings = parsed?.warning.map { [$0] }
+        let restored: String? =
+            record.isPausedByRestore && !record.isPaused
+            ? "a restore has paused this \(record.role); see `apus ctl cluster resume`" : nil
+        let all: [String] = [parsed?.warning, restored].compactMap { $0 }
+        warnings = all.nonEmpty
     }
 }
 

@@ -112,6 +112,7 @@ enum MonitorEndpoint {
         let responses = try await journals(.alerts, request)
         let own = await snapshot(of: request.client.adminGateway.node, request.client)
         var alerts = AlertRules.cluster(responses.nodes, own)
+        alerts += RestorePauseEndpoint.alerts(request.configurationStore.snapshot)
         let safeguards = try await journals(.safeguards, request)
         alerts += Safeguard.alerts(safeguards) + RuleFileComparison.alerts(safeguards)
         for (node, entries) in responses.journals { alerts += entries.map { (Alert($0), node) } }

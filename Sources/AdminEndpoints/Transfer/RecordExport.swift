@@ -97,8 +97,8 @@ enum RecordExport {
         case .connector: StoredConnector.Role.allCases.map { "\($0)s" }
         case .stream: ["streams"]
         case .group: ["groups"]
-        // A purge concerns the data of this cluster, and must not reach another.
-        case .purge: []
+        // These concern the data of this cluster, and must not reach another.
+        case .purge, .restorePause: []
         }
     }
 
@@ -122,7 +122,7 @@ enum RecordExport {
         case .connector: return step(connector)
         case .stream: return step(stream)
         case .group: return step(group)
-        case .purge: return Step(item: nil, byteCount: 0, cursor: [])
+        case .purge, .restorePause: return Step(item: nil, byteCount: 0, cursor: [])
         }
     }
 

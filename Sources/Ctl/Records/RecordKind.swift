@@ -22,7 +22,7 @@ enum RecordKind: String, CaseIterable, ExpressibleByArgument {
             case .connector: [.sinks, .sources]
             case .stream: [.streams]
             case .group: [.groups]
-            case .purge: []
+            case .purge, .restorePause: []
             }
         }
     }

@@ -9,6 +9,8 @@ import Policy
 final class WebhookEndpoint: Sendable {
     private static let firstRetryDelay = Duration.milliseconds(250)
     private static let retryDelayMax = Duration.seconds(30)
+    /// How soon a waiting task notices that it may continue.
+    private static let pauseStep = Duration.milliseconds(100)
     private static let warningInterval = Duration.seconds(60)
     /// The statuses that reject the batch itself, so that a retry would only hold up later events.
     private static let finalStatuses = [400, 422]
@@ -95,6 +97,9 @@ final class WebhookEndpoint: Sendable {
     }
 
     private func run() async {
+        while environment.isPaused(), !state.withLock({ $0.isClosed }) {
+            await BackgroundTasks.pause(Self.pauseStep)
+        }
         repeat {
             await pause(state.withLock { $0.settings.options.batchDelay }) {
                 $0.isHurried || $0.queue.hasFullBatch(size: $0.settings.options.batchSize)
@@ -130,7 +135,7 @@ final class WebhookEndpoint: Sendable {
     private func pause(_ span: Duration, until isOver: (State) -> Bool) async {
         var left = span
         while left > .zero, !state.withLock({ $0.isClosed || isOver($0) }) {
-            let step = min(left, .milliseconds(100))
+            let step = min(left, Self.pauseStep)
             await BackgroundTasks.pause(step)
             left -= step
         }

@@ -15,6 +15,8 @@ package final class Webhooks: Sendable {
         let clock: @Sendable () -> Instant
         let wallTime: @Sendable () -> WallTime
         let log: @Sendable (EventLevel, String) -> Void
+        /// While it holds, events are queued and no request is made. Must not block.
+        let isPaused: @Sendable () -> Bool
     }
 
     private let hub: PlatformEventHub
@@ -24,10 +26,12 @@ package final class Webhooks: Sendable {
     package init(
         _ options: WebhookConfiguration, hub: PlatformEventHub, metrics: WebhookMetrics,
         clock: @escaping @Sendable () -> Instant, wallTime: @escaping @Sendable () -> WallTime,
-        log: @escaping @Sendable (EventLevel, String) -> Void
+        log: @escaping @Sendable (EventLevel, String) -> Void,
+        isPaused: @escaping @Sendable () -> Bool
     ) throws(PolicyFileError) {
         self.hub = hub
-        environment = Environment(metrics: metrics, clock: clock, wallTime: wallTime, log: log)
+        environment = Environment(
+            metrics: metrics, clock: clock, wallTime: wallTime, log: log, isPaused: isPaused)
         try reload(options)
     }
 
@@ -57,7 +61,7 @@ package final class Webhooks: Sendable {
         let all = endpoints.withLock { Array($0.values) }
         for endpoint in all { endpoint.hurry() }
         let deadline = environment.clock() + Self.shutdownWait
-        while !all.allSatisfy(\.isIdle), environment.clock() < deadline {
+        while !all.allSatisfy(\.isIdle), !environment.isPaused(), environment.clock() < deadline {
             BlockingPool.pause(.milliseconds(10))
         }
         for endpoint in all { endpoint.close(because: "the node is stopping") }

@@ -113,7 +113,9 @@ struct MosquittoImport {
     mutating func addBridge(
         _ definition: ConnectorDefinition, number: UInt64, _ client: MosquittoDatabase.Client?
     ) {
-        let record = definition.record(number: number)
+        var record = definition.record(number: number)
+        // A trial node would take the bridge's remote session from a running mosquitto.
+        record.isPausedByRestore = true
         var queues = record.queues.map {
             var queue = ImportedSession(Self.name($0.clientID), limits: definition.queueLimits)
             queue.subscriptions = definition.subscriptions

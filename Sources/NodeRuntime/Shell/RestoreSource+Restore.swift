@@ -12,6 +12,7 @@ import Policy
 /// Makes the data directory of a single node.
 extension RestoreSource {
     /// The node and its cluster get new random IDs, so nodes of the old cluster are refused.
+    /// The directory gets the newest format, because an older release would ignore its pauses.
     package func restore(
         to target: RestoreTarget, rangeCounts: RangeCounts, process: Int32,
         now: @escaping @Sendable () -> Instant
@@ -19,7 +20,7 @@ extension RestoreSource {
         let node = NodeOptions.newID(SecureRandom.uint64())
         let ranges = NodeOptions.initialRanges(perStore: rangeCounts, node: node, workers: 1)
         try target.build(
-            cluster: NodeOptions.newClusterID, node: node, version: position.version,
+            cluster: NodeOptions.newClusterID, node: node, version: VersionRange.supported.newest,
             clock: ClockRecord(restoring: position.time, at: Clocks.wall), process: process,
             now: now
         ) { loader throws(StoreError) in
@@ -53,7 +54,7 @@ extension RestoreSource {
             {
                 origins.insert(SinkQueueID.origin(name: record.name, number: record.number)[...])
                 record.idOffset &+= 1 + random.next() >> 32
-                value = value.dropLast(record.value.count) + record.value
+                value = ConfigurationRows.value(value, with: record)
             }
             if let stream = ConfigurationRows.record(StoredStream.self, key: pair.key, value: value)
             {

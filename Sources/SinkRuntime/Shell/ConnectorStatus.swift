@@ -82,7 +82,7 @@ package struct ConnectorStatus: Sendable {
             report.state = .blocked
             report.lastError = problem
         }
-        if record.isPaused { report.state = .paused }
+        if !record.forwardsMessages { report.state = .paused }
         if queue.summary == nil || response != nil && response?.bytes == nil {
             report.state = .unknown
             let subject = queue.summary == nil ? "the range of the queue" : "the owner"

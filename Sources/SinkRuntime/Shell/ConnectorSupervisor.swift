@@ -102,7 +102,7 @@ final class ConnectorSupervisor {
                 pause = SinkLimits.reviewRetry
             }
         }
-        measure(queues, isPaused: assignment.record.isPaused)
+        measure(queues, isPaused: !assignment.record.forwardsMessages)
         if let coordinator = HandoverCoordinator(assignment, channel, environment) {
             guard partitions[0].run != nil else { return pause }
             try coordinator.advance()

@@ -59,7 +59,7 @@ final class PartitionOwnership {
                 stop(within: SinkLimits.stopTime)
             }
             let isCutOff =
-                candidates.count > 1 && monitor.report.state == .retrying
+                candidates.count > 1 && monitor.report.state == .retrying && run.orders.mayConnect
                 && probe.reaches(run.definition.addresses) == false
             if isCutOff { cutOffAt = now }
             monitor.setCutOff(isCutOff)
@@ -144,7 +144,10 @@ final class PartitionOwnership {
         }
         let current = try queue.channel.currentConfiguration().connector(record.role, record.name)
         guard current?.revision == assignment.revision else { throw .lost }
-        run.order { $0.isPaused = record.isPaused }
+        run.order {
+            $0.isPaused = !record.forwardsMessages
+            $0.mayConnect = !record.isPausedByRestore
+        }
         // A thread that is stopping still works with the earlier definition, and may move its
         // position. The change is in force only when the next run has settled that position.
         let isRunCurrent = run.record.runs(like: record)

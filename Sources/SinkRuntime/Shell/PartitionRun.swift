@@ -13,6 +13,8 @@ final class PartitionRun: Sendable {
     /// What the supervisor tells the partition's thread.
     struct Orders: Equatable {
         var isPaused = true
+        /// False while a restore keeps the connector from using the network.
+        var mayConnect = false
         /// If set, the thread starts nothing new, and is cancelled at this time.
         var stopBy: Instant?
         /// For a source, the sinks whose messages it would bring back.
@@ -45,6 +47,7 @@ final class PartitionRun: Sendable {
         (self.partition, self.queue) = (partition, queue)
         (self.monitor, self.environment) = (monitor, environment)
         state.withLock {
+            $0.mayConnect = !assignment.record.isPausedByRestore
             $0.handover = assignment.record.handover
             $0.handover?.phase = .stopping
         }

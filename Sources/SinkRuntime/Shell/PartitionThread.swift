@@ -73,7 +73,8 @@ struct PartitionThread {
             if orders.stopBy != nil, intake?.isBusy != true { break }
             // Resuming then retries at once.
             if orders.isPaused { retryNow() }
-            var deadline = maintain()
+            var deadline =
+                orders.mayConnect ? maintain() : run.channel.now + SinkLimits.reviewInterval
             if let feeder, let delivery, !orders.isPaused, orders.handover == nil {
                 let next = feeder.step(
                     searchWindow: delivery.searchWindow, lastRemoval: delivery.finishedAt)

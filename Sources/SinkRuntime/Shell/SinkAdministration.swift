@@ -142,6 +142,7 @@ package struct SinkAdministration {
         let stored = try update(name, if: .always) { old, _ throws(QueueError) in
             guard var record = old, !record.isDeleted else { throw notFound(name) }
             record.isPaused = isPaused
+            if !isPaused { record.isPausedByRestore = false }
             return record
         }
         return try waitUntilInForce(stored)

@@ -11,7 +11,8 @@ struct RestoreCommand: ParsableCommand {
         commandName: "restore", abstract: "Make a new single node from a backup.",
         discussion: """
             Run it as the user that will run the node. The node begins a new cluster, which \
-            nodes with empty directories can join.
+            nodes with empty directories can join. Its sinks, sources and webhooks are paused \
+            until you run `apus ctl cluster resume`.
             """)
 
     @Argument(help: "The backup.", completion: .directory) var directory: String
@@ -26,13 +27,16 @@ struct RestoreCommand: ParsableCommand {
             let backup = try Backup(verifying: directory)
             let aged = AgedSource(backup, at: Clocks.wall)
             let source: any RestoreSource = keepExpired ? backup : aged
-            try source.restore(
+            try PausedSource(source).restore(
                 to: target, rangeCounts: RangeCounts(loops: LoopGroup.defaultWorkerCount),
                 process: getpid(), now: { Clocks.boot })
             let headline =
                 "Restored to \(data.printable). Start one node with this directory, without "
                 + "cluster.nodes and cluster.join."
             print(backup.report(headline).text)
+            print(
+                "\nSinks, sources and webhooks are paused. When this node replaces the old "
+                    + "cluster, resume those that were running: apus ctl cluster resume")
             guard aged.expiredMessages > 0 else { return }
             print(
                 "\nExpired messages: \(aged.expiredMessages). Their Message Expiry Interval has "

@@ -124,6 +124,11 @@ struct MigrateMosquittoCommand: ParsableCommand {
             print("Some clients lose access. Read the first section before you go on.")
         }
         print("Start the node: apus serve --config \(output.printable)/apus.yaml")
+        if !migration.data.connectors.isEmpty {
+            print(
+                "The bridges are paused. When this node replaces mosquitto, resume them: "
+                    + "apus ctl cluster resume")
+        }
         print(
             "Key for the console and apus ctl: \(output.printable)/\(MosquittoMigration.keyFile)"
         )

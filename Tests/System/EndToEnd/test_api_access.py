@@ -161,6 +161,7 @@ CALLS = {
     "resumeBalancer": Call("operator", "cluster", 204),
     "showClusterVersion": Call("viewer", "cluster", 200),
     "finalizeUpgrade": Call("admin", "cluster", 200),
+    "resumeAfterRestore": Call("operator", "cluster", 204),
     "listReplicaCounts": Call("viewer", "cluster", 200),
     "setVoters": Call("admin", "cluster", 202, {"voters": 1}),
 }

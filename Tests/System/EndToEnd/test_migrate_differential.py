@@ -229,6 +229,7 @@ class SameBehaviour(MigrationTest):
         self.old.start()
         self.assertEqual(observe(), expected, "mosquitto")
         report = self.migrate("--no-database", options=options)
+        self.assertEqual(self.node.api("POST", "/cluster/resume").status, 204)
         self.assertEqual(observe(), expected, report)
         return report
 

@@ -70,6 +70,9 @@ class DataTests(MigrationTest):
                      f"queued messages: {sum(map(len, queues.values()))}", "messages for bridges: 500"):
             self.assertIn(f"  {line}\n", report)
         self.assertNotIn("Not carried over", report)
+        self.assertIn("apus ctl cluster resume", report)
+        self.assertEqual(self.node.api("GET", "/cluster/nodes").json["pausedByRestore"], ["sink cloud"])
+        self.assertEqual(self.node.api("POST", "/cluster/resume").status, 204)
         app = self.connect("app", "site/app", clean=False)
         self.assertEqual(payloads(app, 1), [b"during the move"])
         app.publish("all", "after"), app.publish("up/a", "500")

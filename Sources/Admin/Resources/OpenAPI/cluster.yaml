@@ -128,6 +128,15 @@ operations:
         a seed that does, responds with 409 (clusterExists).
     errors: [409, 504]
 
+  POST /api/v1/cluster/resume:
+    operationId: resumeAfterRestore
+    tags: [cluster]
+    summary: Resume the sinks, sources and webhooks that a restore or a migration has paused.
+    description: A sink or source that an operator has paused stays paused.
+    responses:
+      204: Nothing waits for this request any more.
+    errors: [409, 504]
+
   POST /api/v1/cluster/nodes/{node}/drain:
     operationId: drainNode
     tags: [cluster]
@@ -190,6 +199,9 @@ schemas:
             mayFail:
               description: Whether every range would keep its majority, and clients would find a node, if all nodes
                 of the zone failed now.
+      pausedByRestore:
+        description: What POST /cluster/resume would start, such as 'sink archive' and 'webhooks'. Absent if there is
+          nothing.
       brokenLinks:
         description: The pairs of running nodes, by ID, of which 'to' does not hear 'from'. At most 256. A node
           that is cut off from all others is listed as down instead.

@@ -10,9 +10,19 @@ package enum ConfigurationRows {
     /// creates a tenant nor is lost when a script replaces a tenant's settings.
     package static let upgradeFromRelease6: (key: [UInt8], value: [UInt8]) = ([tag, 0, 6], [1])
 
-    /// Whether a key of the configuration belongs to a record.
+    /// The row that a restore adds, as if the first command had stored it.
+    package static var restorePause: (key: [UInt8], value: [UInt8]) {
+        ([tag] + StoredRestorePause().key.bytes, UInt64(1).bigEndianBytes)
+    }
+
+    /// The value of a row with another record and the same revision.
+    package static func value(_ old: [UInt8], with record: some StoredRecord) -> [UInt8] {
+        Array(old.prefix(revisionBytes)) + record.value
+    }
+
+    /// Whether a key of the configuration belongs to a record that an operator would count.
     package static func isRecord(_ key: [UInt8]) -> Bool {
-        !key.starts(with: [tag, 0])
+        !key.starts(with: [tag, 0]) && !key.starts(with: [tag, StoredKind.restorePause.rawValue])
     }
 
     /// The record in a row of the configuration, or nil if it is of another kind.

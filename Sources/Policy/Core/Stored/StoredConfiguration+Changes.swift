@@ -92,7 +92,7 @@ extension StoredConfiguration {
         case .ban:
             change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
         case .purge: change.value != nil && self[.purge][key] == nil
-        case .apiKey, .connector, .stream, .group: false
+        case .apiKey, .connector, .stream, .group, .restorePause: false
         }
     }
 
@@ -105,7 +105,7 @@ extension StoredConfiguration {
             Self.update(
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
-        case .tenant, .user, .rules, .connector, .stream, .group, .purge: break
+        case .tenant, .user, .rules, .connector, .stream, .group, .purge, .restorePause: break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
     }

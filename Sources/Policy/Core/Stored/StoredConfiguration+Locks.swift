@@ -32,7 +32,7 @@ extension StoredConfiguration {
         switch kind {
         case .ban: Versioned<StoredBan>(pair)?.record.isLocked ?? true
         case .rules: Versioned<StoredRules>(pair)?.record.isLocked ?? true
-        case .tenant, .user, .apiKey, .connector, .stream, .group, .purge: false
+        case .tenant, .user, .apiKey, .connector, .stream, .group, .purge, .restorePause: false
         }
     }
 }

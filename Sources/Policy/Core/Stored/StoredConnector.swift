@@ -6,8 +6,8 @@ import Base
 /// ```
 ///   name:   sink/NAME or source/NAME
 ///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained,
-///           8 overrides origin, 16 has handover) | ID offset u64 | tenant | 0 | [ handover | ]
-///           definition
+///           8 overrides origin, 16 has handover, 32 paused by a restore) | ID offset u64 |
+///           tenant | 0 | [ handover | ] definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -30,7 +30,11 @@ package struct StoredConnector: StoredRecord {
     /// Added to the incarnation in message IDs. A restore changes it, because the restored queues
     /// use sequence numbers again, and a destination would take new messages for duplicates.
     package var idOffset: UInt64 = 0
+    /// An operator has paused it. It stays connected.
     package var isPaused = false
+    /// It opens no connection, because the original may still use the same remote session or
+    /// consumer group. Stored from `ClusterVersion.pausesRestoredCopies`.
+    package var isPausedByRestore = false
     /// The record is a tombstone, and is removed after its queues.
     package var isDeleted = false
     /// The matching retained messages have yet to be queued.
@@ -54,6 +58,8 @@ package struct StoredConnector: StoredRecord {
 
     package var key: StoredKey { .connector(role, name) }
 
+    package var forwardsMessages: Bool { !isPaused && !isPausedByRestore }
+
     package func followsRelease6(in configuration: StoredConfiguration) -> Bool {
         configuration.comesFromRelease6 != overridesOrigin
     }
@@ -73,6 +79,7 @@ package struct StoredConnector: StoredRecord {
         var flags: UInt8 = (isPaused ? 1 : 0) | (isDeleted ? 2 : 0) | (awaitsRetained ? 4 : 0)
         if overridesOrigin { flags |= 8 }
         if handover != nil { flags |= 16 }
+        if isPausedByRestore { flags |= 32 }
         let rest = (handover?.encoded ?? []) + definition
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
         return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], rest].joined())
@@ -101,5 +108,6 @@ package struct StoredConnector: StoredRecord {
         isDeleted = value[9] & 2 != 0
         awaitsRetained = value[9] & 4 != 0
         overridesOrigin = value[9] & 8 != 0
+        isPausedByRestore = value[9] & 32 != 0
     }
 }

@@ -11,6 +11,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case stream
     case group
     case purge
+    case restorePause
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }

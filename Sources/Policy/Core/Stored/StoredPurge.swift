@@ -56,7 +56,7 @@ extension StoredConfiguration {
         switch change.key.kind {
         case .tenant, .user, .rules, .ban, .apiKey: return isPurging(tenant)
         // A definition must be able to become a tombstone.
-        case .connector, .stream, .group, .purge: return false
+        case .connector, .stream, .group, .purge, .restorePause: return false
         }
     }
 }

@@ -22,6 +22,7 @@ extension ConnectorDefinition {
         var record = record(number: old?.number ?? number)
         record.idOffset = old?.idOffset ?? 0
         record.isPaused = old?.isPaused ?? false
+        record.isPausedByRestore = old?.isPausedByRestore ?? false
         let before = old.flatMap { try? ConnectorDefinition($0).sink }
         let replayed = before?.replaysRetained == true ? before?.topics ?? [] : []
         record.awaitsRetained =
