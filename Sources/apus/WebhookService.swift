@@ -9,8 +9,12 @@ import Policy
 final class WebhookService: NodeService {
     let reloadSubject = "webhooks"
     private let webhooks: Webhooks
+    private let saved: SavedWebhookEvents?
 
     init(_ configuration: Configuration, _ assembly: NodeAssembly) throws(NodeStartError) {
+        saved =
+            configuration.storage == .disk
+            ? SavedWebhookEvents(dataDirectory: configuration.dataDirectory) : nil
         let store = assembly.adminGateway.configuration
         webhooks = try NodeStartError.inConfiguration {
             try Webhooks(
@@ -23,8 +27,10 @@ final class WebhookService: NodeService {
         }
     }
 
-    /// A webhook begins to work with its first event.
+    /// The saved events must wait until the node has locked its data directory.
     func start() {}
+
+    func nodeStarted() { webhooks.start(with: saved) }
 
     func reload(_ configuration: Configuration) throws -> ServiceReload {
         try webhooks.reload(configuration.webhooks)

@@ -19,8 +19,8 @@ final class WebhookEndpoint: Sendable {
         var settings: WebhookSettings
         var client: OutboundHTTP
         var queue = WebhookQueue()
-        /// The number of events in the batch that is being posted.
-        var inFlight = 0
+        /// The events of the current batch that have no outcome yet.
+        var inFlight: ArraySlice<EncodedPlatformEvent> = []
         var isRunning = false
         /// Set at shutdown: batches are sent without delay.
         var isHurried = false
@@ -64,28 +64,69 @@ final class WebhookEndpoint: Sendable {
     func hurry() { state.withLock { $0.isHurried = true } }
 
     /// Discards the remaining events and accepts no more.
-    func close(because reason: String) {
-        let count = state.withLock { state in
-            let remaining = state.queue.count + state.inFlight
-            settle(remaining, isDelivered: false, &state)
-            (state.queue, state.inFlight, state.isClosed) = (WebhookQueue(), 0, true)
-            return state.unloggedDiscards
+    func close(because reason: String) { discard(close().count, because: reason) }
+
+    /// Saves the remaining events and accepts no more. Blocks the calling thread.
+    func close(savingTo saved: SavedWebhookEvents) {
+        let events = close()
+        do {
+            if !events.isEmpty {
+                try saved.save(events, for: url)
+                environment.log(.notice, "\(name): saved \(events.count) events for the next start")
+            }
+            discard(0, because: "the node is stopping")
+        } catch {
+            discard(events.count, because: "\(error)")
         }
-        if count > 0 { environment.log(.warning, "\(name): discarded \(count) events; \(reason)") }
+    }
+
+    /// Puts the saved events before all others. Call it while `Environment.isPaused` holds.
+    func load(from saved: SavedWebhookEvents) {
+        do {
+            let events = try saved.take(for: url)
+            add(events, isOldest: true)
+        } catch {
+            environment.log(.warning, "\(name): cannot load the saved events: \(error)")
+        }
     }
 
     func enqueue(_ events: [EncodedPlatformEvent]) {
-        let starts = state.withLock { state in
-            let tenants = state.settings.tenants
-            let wanted = tenants.isEmpty ? events : events.filter { tenants.contains($0.tenant) }
-            guard !state.isClosed, !wanted.isEmpty else { return false }
-            environment.metrics.queued.add(wanted.count)
-            let discarded = state.queue.append(wanted, bytesMax: state.settings.options.queueBytes)
+        let tenants = state.withLock { $0.settings.tenants }
+        let wanted = tenants.isEmpty ? events : events.filter { tenants.contains($0.tenant) }
+        add(wanted, isOldest: false)
+    }
+
+    private func add(_ events: [EncodedPlatformEvent], isOldest: Bool) {
+        guard !events.isEmpty else { return }
+        let starts = state.withLock { state -> Bool in
+            guard !state.isClosed else { return false }
+            environment.metrics.queued.add(events.count)
+            let added = isOldest ? events + state.queue.takeAll() : events
+            let discarded = state.queue.append(added, bytesMax: state.settings.options.queueBytes)
             settle(discarded, isDelivered: false, &state)
             defer { state.isRunning = true }
             return !state.isRunning
         }
         if starts { BackgroundTasks.start { [self] in await run() } }
+    }
+
+    /// Returns the remaining events, oldest first.
+    private func close() -> [EncodedPlatformEvent] {
+        state.withLock { state -> [EncodedPlatformEvent] in
+            let remaining = Array(state.inFlight) + state.queue.takeAll()
+            state.inFlight = []
+            state.isClosed = true
+            return remaining
+        }
+    }
+
+    /// Counts events as discarded, and logs them with those that no line has reported yet.
+    private func discard(_ count: Int, because reason: String) {
+        let total = state.withLock { state -> Int in
+            settle(count, isDelivered: false, &state)
+            return state.unloggedDiscards
+        }
+        if total > 0 { environment.log(.warning, "\(name): discarded \(total) events; \(reason)") }
     }
 
     /// Counts events that have left the queue for good.
@@ -106,7 +147,7 @@ final class WebhookEndpoint: Sendable {
             }
             let batch = state.withLock { state in
                 let batch = state.queue.takeBatch(size: state.settings.options.batchSize)
-                state.inFlight = batch.count
+                state.inFlight = batch[...]
                 return batch
             }
             await deliverInParts(batch[...])
@@ -194,7 +235,7 @@ final class WebhookEndpoint: Sendable {
         let (hasRecovered, hasDiscards) = state.withLock { state in
             guard !state.isClosed else { return (false, false) }
             settle(count, isDelivered: reason == nil, &state)
-            state.inFlight -= count
+            state.inFlight.removeFirst(count)
             defer { if reason == nil { state.isFailing = false } }
             return (state.isFailing && reason == nil, state.unloggedDiscards > 0)
         }

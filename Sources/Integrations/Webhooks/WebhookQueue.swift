@@ -18,6 +18,7 @@ package struct WebhookQueue: Sendable {
         private(set) var byteCount = 0
 
         var oldest: Entry? { entries.first ?? nil }
+        var all: [Entry] { entries.compactMap { $0 } }
 
         mutating func append(_ entry: Entry) {
             entries.append(entry)
@@ -76,6 +77,13 @@ package struct WebhookQueue: Sendable {
             if backlogs[tenant] != nil { rotation.append(tenant) }
         }
         return batch.sorted { $0.number < $1.number }.map(\.event)
+    }
+
+    /// Removes all events, and returns them in the order of their arrival.
+    package mutating func takeAll() -> [EncodedPlatformEvent] {
+        let entries = backlogs.values.flatMap(\.all)
+        self = WebhookQueue()
+        return entries.sorted { $0.number < $1.number }.map(\.event)
     }
 
     /// Cuts the largest backlogs down to a common level, at which all fit into `target` bytes.

@@ -5,6 +5,10 @@ import Policy
 /// The webhooks of a node: one `WebhookEndpoint` for each URL of `webhooks.urls`.
 ///
 /// Safe to use from any thread. Without a URL it starts no thread and asks for no events.
+///
+/// ```
+///   init: events are queued -> start: saved events go first, requests begin -> stop: save the rest
+/// ```
 package final class Webhooks: Sendable {
     /// How long `stop` waits for the remaining events.
     private static let shutdownWait = Duration.seconds(5)
@@ -22,6 +26,9 @@ package final class Webhooks: Sendable {
     private let hub: PlatformEventHub
     private let environment: Environment
     private let endpoints = Guarded<[String: WebhookEndpoint]>([:])
+    private let started: Latch
+    /// Nil before `start`, and on a node that keeps nothing on disk.
+    private let saved = Guarded<SavedWebhookEvents?>(nil)
 
     package init(
         _ options: WebhookConfiguration, hub: PlatformEventHub, metrics: WebhookMetrics,
@@ -29,9 +36,12 @@ package final class Webhooks: Sendable {
         log: @escaping @Sendable (EventLevel, String) -> Void,
         isPaused: @escaping @Sendable () -> Bool
     ) throws(PolicyFileError) {
+        let started = Latch()
+        self.started = started
         self.hub = hub
         environment = Environment(
-            metrics: metrics, clock: clock, wallTime: wallTime, log: log, isPaused: isPaused)
+            metrics: metrics, clock: clock, wallTime: wallTime, log: log,
+            isPaused: { !started.hasOpened || isPaused() })
         try reload(options)
     }
 
@@ -56,7 +66,25 @@ package final class Webhooks: Sendable {
         for endpoint in removed { endpoint.close(because: "its URL was removed") }
     }
 
-    /// Sends the remaining events for up to `shutdownWait`. Blocks the calling thread.
+    /// Call it once, when the process has locked its data directory. Blocks the calling thread.
+    package func start(with saved: SavedWebhookEvents?) {
+        defer { started.open() }
+        guard let saved else { return }
+        self.saved.withLock { $0 = saved }
+        let all = endpoints.withLock { $0 }
+        for endpoint in all.values { endpoint.load(from: saved) }
+        do {
+            let count = try saved.removeAll(besides: Array(all.keys))
+            guard count > 0 else { return }
+            environment.log(
+                .warning, "webhooks: discarded the saved events of \(count) URLs that were removed")
+        } catch {
+            environment.log(.warning, "webhooks: \(error)")
+        }
+    }
+
+    /// Sends the remaining events for up to `shutdownWait`, and then saves the rest. Blocks the
+    /// calling thread.
     package func stop() {
         let all = endpoints.withLock { Array($0.values) }
         for endpoint in all { endpoint.hurry() }
@@ -64,6 +92,10 @@ package final class Webhooks: Sendable {
         while !all.allSatisfy(\.isIdle), !environment.isPaused(), environment.clock() < deadline {
             BlockingPool.pause(.milliseconds(10))
         }
-        for endpoint in all { endpoint.close(because: "the node is stopping") }
+        guard let saved = saved.withLock({ $0 }) else {
+            for endpoint in all { endpoint.close(because: "the node is stopping") }
+            return
+        }
+        for endpoint in all { endpoint.close(savingTo: saved) }
     }
 }

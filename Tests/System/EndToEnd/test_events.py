@@ -258,6 +258,21 @@ class WebhookTests(harness.ClusterTest):
         self.node.restart()
         self.assertEqual(receiver.accepted(), [("connected", "a"), ("disconnected", "a")])
 
+    def test_waiting_events_survive_orderly_restarts_in_order(self):
+        receiver = self.receiver()
+        receiver.status = 503
+        self.configure(receiver, batchSize=3)
+        expected = []
+        for names in ("abc", "de"):
+            expected += self.visit(*names)
+            self.node.restart()
+        expected += self.visit("f")
+        receiver.status = 200
+        harness.wait_until(lambda: len(receiver.accepted()) >= len(expected), "the saved events arrive")
+        self.assertCountEqual(receiver.accepted(), expected)
+        self.assertEqual([name for kind, name in receiver.accepted() if kind == "connected"], list("abcdef"))
+        self.assertEqual(list((self.node.data / "webhooks").iterdir()), [])
+
     def test_check_reports_bad_options(self):
         short = self.cluster.write("short", "letmein\n")
         for option, text in (

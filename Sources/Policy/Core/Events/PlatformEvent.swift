@@ -205,6 +205,14 @@ package struct EncodedPlatformEvent: Equatable, Sendable {
         json = event.json(id: id, node: node)
     }
 
+    /// An event for webhooks only, which are not ordered by client.
+    package init(_ type: PlatformEventType, tenant: TenantName, json: [UInt8]) {
+        self.type = type
+        self.tenant = tenant
+        clientID = ""
+        self.json = json
+    }
+
     /// The approximate memory that the event takes in a queue.
     package var byteCount: Int { json.count + clientID.utf8.count + 128 }
 }
