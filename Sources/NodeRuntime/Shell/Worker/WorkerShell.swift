@@ -102,7 +102,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// its vote.
     var isLeaving = false
     var hasLeft = false
-    private var nextTrim = Instant.zero
+    private var trimPolicy = MemoryTrimPolicy()
     var largeMessages = LargeMessageMeter()
     private(set) var machine = MachineWatch()
     /// When a full disk may next reclaim the space of messages that clients have consumed.
@@ -117,6 +117,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// Token of the timer for write timeouts, which runs while the loop has clients.
     private static let writeTimer: UInt64 = 3
     private var hasWriteTimer = false
+    /// Token of the timer for returning freed memory, which runs while the node has little room.
+    private static let trimTimer: UInt64 = 4
+    private var hasTrimTimer = false
     /// The $SYS topics are first published this soon after the node is ready.
     private static let sysStartInterval = Duration.milliseconds(10)
 
@@ -353,6 +356,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if token == Self.sysTimer { return publishSysTopics() }
         if token == Self.memoryToken { return measureMemory() }
         if token == Self.writeTimer { return checkWrites() }
+        if token == Self.trimTimer {
+            hasTrimTimer = false
+            if let used = options.usedMemory { trimMemory(used: used) }
+            return
+        }
         if token == LinkEndpoint.timerToken {
             links?.fired()
             return
@@ -562,15 +570,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
 
     // MARK: Memory and $SYS topics
 
-    /// Measures memory use once a second, or ten times a second under memory pressure. Under
-    /// pressure it also returns freed memory to the operating system, because the pressure would
-    /// otherwise outlast its cause.
+    /// Measures memory use once a second, or ten times a second under memory pressure.
     private func measureMemory() {
         beginTurn()
-        if options.load.pressure != .none || worker.hasTenantAtShare, loop.now >= nextTrim {
-            nextTrim = loop.now + .seconds(2)
-            ProcessMemory.trim()
-        }
         if !isReady, loop.now >= nextNotice, let obstacle = worker.obstacle ?? missingConfiguration
         {
             nextNotice = loop.now + .seconds(5)
@@ -595,11 +597,25 @@ final class WorkerShell: LoopHandler, WorkerPort {
         let health = options.store?.metrics.health ?? MachineHealth.Status()
         machine.review(now: Clocks.boot, wallTime: Clocks.wall, health).forEach(options.log)
         machine.review(worker.host.clusterView.unfit[options.node]).forEach(options.log)
-        if let used = options.usedMemory { worker.recordMemoryUse(used) }
+        if let used = options.usedMemory {
+            worker.recordMemoryUse(used)
+            trimMemory(used: used)
+        }
         if options.cluster != nil { worker.reviewQuorumDisks() }
         if let store = options.store { measureDisk(store) }
         let span = options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
         _ = loop.schedule(at: loop.now + span, token: Self.memoryToken)
+    }
+
+    private func trimMemory(used: Int) {
+        let limits = options.limits.current
+        let isShort = options.load.pressure != .none || worker.hasTenantAtShare
+        if trimPolicy.shouldTrim(used: used, limits, isShort: isShort, now: loop.now) {
+            ProcessMemory.trim()
+        }
+        guard !hasTrimTimer, MemoryTrimPolicy.isTight(used: used, limits) else { return }
+        hasTrimTimer = true
+        _ = loop.schedule(at: loop.now + WorkerLimits.overloadInterval, token: Self.trimTimer)
     }
 
     private func measureDisk(_ store: NodeStore) {
