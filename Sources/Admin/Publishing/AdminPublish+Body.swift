@@ -2,6 +2,7 @@ import APIModel
 import Base
 import MQTT
 import NodeAPI
+import Policy
 
 extension AdminPublish {
     /// Validates `body`, and that the caller of `request` may publish in its tenant.
@@ -14,7 +15,8 @@ extension AdminPublish {
         var message = AdminMessage(topic: Array(topic.utf8))
         guard (1...0xFFFF).contains(message.topic.count) else { throw Problem(.topicInvalid) }
         message.publisher = Array("$api".utf8)
-        message.qos = try body.qos.checkedQoS()
+        message.qos =
+            try body.qos == nil ? Self.defaultQoS(in: tenant, request) : body.qos.checkedQoS()
         message.retain = body.retain ?? false
         message.expirySeconds = try body.messageExpiryInterval
             .checked("messageExpiryInterval", 0...Int(UInt32.max)).map { UInt32($0) }
@@ -27,6 +29,12 @@ extension AdminPublish {
             ?? Array((body.payload ?? "").utf8)
         message.properties = try AdminProperties(body)
         self.init(tenant: tenant, message: message)
+    }
+
+    /// QoS 1, so that offline sessions get the message, unless the tenant would refuse it.
+    private static func defaultQoS(in tenant: TenantName, _ request: AdminRequest) -> QoS {
+        let settings = request.configurationStore.tenants.settings(for: tenant)
+        return settings.maximumQoS > 0 ? .atLeastOnce : .atMostOnce
     }
 }
 

@@ -93,7 +93,6 @@ package enum RequestEndpoint {
         // A device that returns later must not carry out a command that has timed out.
         publish.message.expirySeconds =
             publish.message.expirySeconds ?? UInt32(seconds.rounded(.up))
-        if body.qos == nil { publish.message.qos = .atLeastOnce }
         return Command(
             publish: publish, seconds: seconds, responseTopic: topic, correlation: correlation,
             isGenerated: body.responseTopic == nil)

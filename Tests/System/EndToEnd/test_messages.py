@@ -27,6 +27,24 @@ class MessageTests(harness.ClusterTest):
         client = self.connect(self.nodes[2], "logger", clean=False, version=4)
         self.assertEqual(client.receive().payload, b"14")
 
+    def test_a_publish_without_qos_is_queued_for_an_offline_session(self):
+        with self.connect(self.node, "pump", clean=False) as client:
+            client.subscribe("commands/#")
+        harness.wait_until(lambda: not self.node.api("GET", "/sessions/pump").json["online"])
+        message = {"topic": "commands/pump", "payload": "stop"}
+        for method, path, body in [("POST", "/publish", message | {"payload": "dropped", "qos": 0}),
+                                   ("POST", "/publish", message), ("PUT", "/messages/stop", message),
+                                   ("POST", "/publish/batch", {"messages": [message]})]:
+            self.assertEqual(self.node.api(method, path, body).status, 200)
+        client = self.connect(self.node, "pump", clean=False)
+        self.assertEqual([client.receive()[1:3] for _ in range(3)], [(b"stop", 1)] * 3)
+
+    def test_a_publish_without_qos_obeys_the_maximum_of_its_tenant(self):
+        self.node.ctl("tenants", "set", "lossy", "MaximumQoS=0").check_returncode()
+        message = {"tenant": "lossy", "topic": "a"}
+        harness.wait_until(lambda: self.node.api("POST", "/publish", message | {"qos": 1}).status == 403)
+        self.assertEqual(self.node.api("POST", "/publish", message).status, 200)
+
     def test_a_reload_changes_the_settings_of_a_connected_client(self):
         client = self.connect(self.node, user="acme/alice")
         self.node.config.write_text("tenants: {acme: {MQTT5Enabled: false}}\n")

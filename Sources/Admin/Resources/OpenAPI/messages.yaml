@@ -83,7 +83,7 @@ schemas:
       qos:
         minimum: 0
         maximum: 2
-        description: The default is 0.
+        description: The default is 1, or 0 if that is the tenant's MaximumQoS.
       retain:
         description: The default is false.
       payload:
