@@ -23,7 +23,7 @@ enum RebalanceEndpoint {
         options.delaySeconds =
             try body.delaySeconds.checked("delaySeconds", RebalanceLimits.delays)
             ?? options.delaySeconds
-        options.isLossless = body.lossless ?? false
+        options.isLossless = body.lossless ?? options.isLossless
         return options
     }
 

@@ -14,7 +14,8 @@ extension ClusterCommand {
                 The fuller nodes fail /readyz, and then disconnect their surplus. MQTT 5 clients \
                 receive the cluster.clientAddress of an emptier node. Persistent sessions keep \
                 their messages, and a client that reconnects in time publishes no will. Clean \
-                sessions with subscriptions move last, and miss what is published meanwhile.
+                sessions with subscriptions stay. With --no-lossless they move last, and miss \
+                what is published meanwhile.
                 """)
 
         private static let path = "cluster/rebalance"
@@ -36,8 +37,10 @@ extension ClusterCommand {
         )
         var delay: Seconds?
 
-        @Flag(help: "Leave clients connected that could miss a message.")
-        var lossless = false
+        @Flag(
+            inversion: .prefixedNo,
+            help: "Leave clients connected that could miss a message. (default: --lossless)")
+        var lossless: Bool?
 
         @Flag(help: "Show the running or last rebalance.")
         var status = false
@@ -48,7 +51,7 @@ extension ClusterCommand {
         @OptionGroup var waiting: WaitOptions
 
         func validate() throws {
-            let starts = rate != nil || tolerance != nil || delay != nil || lossless
+            let starts = rate != nil || tolerance != nil || delay != nil || lossless != nil
             guard [starts, status, stop].count(where: { $0 }) <= 1 else {
                 throw ValidationError("give either --status, --stop or the options of a start")
             }
@@ -75,7 +78,7 @@ extension ClusterCommand {
                 [
                     \.rate: rate.map(JSONValue.integer), \.delaySeconds: delay?.json,
                     \.tolerancePercent: tolerance.map(JSONValue.integer),
-                    \.lossless: .flag(lossless),
+                    \.lossless: .flag(lossless ?? Self.standard.isLossless),
                 ])
             var run = try client.send(status ? .get : .post, Self.path, body: status ? nil : body)
                 .view(RebalanceBody.self)

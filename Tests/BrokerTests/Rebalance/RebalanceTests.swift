@@ -18,11 +18,12 @@ struct RebalanceTests {
     }
 
     /// Starts a rebalance whose clients do not return, and gives its state two seconds later.
-    private func rebalance(_ stage: RigStage, _ clients: [RigClient], isLossless: Bool = false)
+    private func rebalance(_ stage: RigStage, _ clients: [RigClient], acceptsLoss: Bool = false)
         -> RebalanceRun?
     {
         var options = RebalanceOptions()
-        (options.delaySeconds, options.isLossless) = (0, isLossless)
+        options.delaySeconds = 0
+        if acceptsLoss { options.isLossless = false }
         let admin = RigAdminClient(stage.rig)
         _ = admin.ask(.rebalance(.start(options)), worker: 2)
         stage.pass(clients, for: .seconds(2))
@@ -54,16 +55,17 @@ struct RebalanceTests {
         }
     }
 
-    @Test("clean subscribers move last, whichever worker has them", arguments: [false, true])
-    func order(isLossless: Bool) throws {
+    @Test(
+        "clean subscribers move only on request, and last on any worker", arguments: [false, true])
+    func order(acceptsLoss: Bool) throws {
         let stage = try cluster()
         let clean = (0..<5).map { stage.client("clean-\($0)") }
         for client in clean { _ = stage.subscribe(client, "a") }
         let stored = (0..<4).map { stage.client("kept-\($0)", to: 1, expiry: 60) }
-        let run = rebalance(stage, clean + stored, isLossless: isLossless)
+        let run = rebalance(stage, clean + stored, acceptsLoss: acceptsLoss)
         #expect(stored.allSatisfy { $0.disconnect?.reasonCode == .useAnotherServer })
         let moved = clean.count { !$0.isConnected }
-        #expect(moved == (isLossless ? 0 : 2))
+        #expect(moved == (acceptsLoss ? 2 : 0))
         #expect(run?.atRisk == moved)
     }
 
@@ -77,7 +79,7 @@ struct RebalanceTests {
         clients[1].acknowledges = false
         clients[0].publish("b", "unconfirmed", qos: .atLeastOnce)
         stage.settle(clients) { !clients[1].received.isEmpty }
-        let run = rebalance(stage, clients)
+        let run = rebalance(stage, clients, acceptsLoss: true)
         #expect(run?.detail.contains("3 clients of node 1 cannot move") == true)
         #expect(clients.allSatisfy { $0.isConnected })
         #expect(stage.count(.rebalance) == 2)

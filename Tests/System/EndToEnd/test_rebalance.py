@@ -195,6 +195,21 @@ class DirectTests(harness.ClusterTest):
         self.assertEqual(self.node.ctl("cluster", "rebalance", "--rate", "0").returncode, 64)
         self.assertTrue(stays.is_connected())
 
+    def test_clean_subscribers_move_only_on_request(self):
+        clients = [self.connect(self.node, f"dashboard-{number}") for number in range(2)]
+        for client in clients:
+            client.subscribe("readings")
+        self.assertTrue(self.node.api("POST", PATH).json["lossless"])
+        wait_until(lambda: self.node.api("GET", PATH).json["state"] == "incomplete")
+        done = self.node.ctl("cluster", "rebalance", "--delay", "0s", "--wait")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("add --no-lossless", done.stderr)
+        self.assertTrue(all(client.is_connected() for client in clients))
+        self.addCleanup(self.node.wait_ready)
+        self.addCleanup(self.node.api, "DELETE", PATH)
+        self.node.ctl("cluster", "rebalance", "--delay", "0s", "--no-lossless").check_returncode()
+        wait_until(lambda: self.node.api("GET", PATH).json["atRisk"] == 1)
+
     def test_a_full_node_redirects_each_mqtt_5_client_once(self):
         for number in range(30):
             self.connect(self.node, f"early-{number}")

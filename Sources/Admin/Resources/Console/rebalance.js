@@ -60,17 +60,17 @@ function askToStart() {
   const number = { type: "number", required: true };
   openDialog({ title: "Rebalance the clients?", action: "Start" }, [
     el("p", {}, "Fuller nodes disconnect some of their clients, which then connect to other nodes. "
-      + "A client with a clean session misses what is published meanwhile."),
+      + "Clients that could miss a QoS 1 or 2 message stay."),
     grid("fields",
       input("Clients per second", "rate", { ...number, value: 500 }),
       input("Tolerance in percent", "tolerance", { ...number, value: 5 })),
     input("Delay in seconds", "delay", { ...number, value: 10 },
       "The time for load balancers to notice that the fuller nodes are not ready."),
-    checkbox("Move only clients that lose no QoS 1 or 2 message", "lossless"),
-  ], async ({ rate, tolerance, delay, lossless }) => {
+    checkbox("Also move clean subscribers, which miss what is published meanwhile", "lossy"),
+  ], async ({ rate, tolerance, delay, lossy }) => {
     await request("POST", path, {}, {
       rate: Number(rate), tolerancePercent: Number(tolerance), delaySeconds: Number(delay),
-      lossless: Boolean(lossless),
+      lossless: !lossy,
     });
     confirmChange("The rebalance has started.");
   });

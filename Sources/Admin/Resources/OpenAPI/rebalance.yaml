@@ -52,7 +52,7 @@ schemas:
         maximum: 600
         description: How long a node fails /readyz before its first disconnect. The default is 10.
       lossless:
-        description: Leave clients connected that could miss a message.
+        description: Leave clients connected that could miss a message. The default is true.
       planned:
         minimum: 0
         description: The disconnects of all rounds so far, done or intended.
@@ -94,4 +94,4 @@ schemas:
         maximum: 600
         description: How long a node fails /readyz before its first disconnect. The default is 10.
       lossless:
-        description: Leave clients connected that could miss a message.
+        description: Leave clients connected that could miss a message. The default is true.

@@ -9,7 +9,7 @@ package struct RebalanceOptions: Equatable, Sendable, WireRecord {
     /// How long a node is not ready before its first disconnect.
     package var delaySeconds = 10
     /// Whether clients of `MoveRank.atRisk` stay.
-    package var isLossless = false
+    package var isLossless = true
 
     package init() {}
 

@@ -203,7 +203,7 @@ struct RebalanceCoordinator {
         let fixed = bounds.indices.max { bounds[$0].lowerBound < bounds[$1].lowerBound } ?? 0
         return "\(bounds[fixed].lowerBound) clients of \(run.nodes[fixed].label) cannot move "
             + "without losing messages or publishing a will; give them client IDs and persistent "
-            + (run.options.isLossless ? "sessions, or omit --lossless" : "sessions")
+            + (run.options.isLossless ? "sessions, or add --no-lossless" : "sessions")
     }
 
     /// The growth of the nodes that do not shed. It includes clients that are new.
