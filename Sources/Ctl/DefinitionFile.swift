@@ -15,6 +15,7 @@ struct DefinitionFile {
         let name: String
         let json: JSONValue
         var isPaused = false
+        var isExported = false
 
         var text: String { String(decoding: json.encoded, as: UTF8.self) }
     }
@@ -98,7 +99,9 @@ struct DefinitionFile {
             let isPaused = (json["paused"] ?? .flag(false)).flag
         else { throw CtlError(.usage, "\(place): 'name', 'role' or 'paused' is not valid") }
         let renamed = name == nil ? definition : definition.setting("name", to: nil)
-        try add(Entry(role: role, name: chosen, json: renamed, isPaused: isPaused), path: place)
+        try add(
+            Entry(role: role, name: chosen, json: renamed, isPaused: isPaused, isExported: true),
+            path: place)
     }
 
     private mutating func add(_ entry: Entry, path: String) throws(CtlError) {
@@ -142,8 +145,13 @@ struct DefinitionFile {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
                 let before = try api.current(path)?.view(ConnectorStatusBody.self)
+                let body =
+                    entry.isExported && entry.role == .sink
+                    ? entry.json.keepingMeaning(
+                        ofSink: entry.name, replacing: before?[\.definition])
+                    : entry.json
                 let stored = try api.send(
-                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: entry.json
+                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: body
                 ).view(ConnectorStatusBody.self)
                 items.append(stored)
                 if !stored.agrees(with: before, in: \.revision) { isUnchanged = false }

@@ -183,7 +183,13 @@ struct ExportedRecord {
     }
 
     /// As in the API, a stream without `partitions` keeps those of the stream that it replaces.
+    /// For a sink, see `keepingMeaning`.
     func completed(from old: JSONValue?) throws -> ExportedRecord {
+        if kind == .sinks, let name = json["name"]?.text {
+            let kept = json["definition"]?.keepingMeaning(
+                ofSink: name, replacing: old?["definition"])
+            return try ExportedRecord(kind, json.setting("definition", to: kept))
+        }
         guard kind == .streams, let definition = json["definition"],
             definition["partitions"] ?? .null == .null,
             let count = old?["definition"]?["partitions"]

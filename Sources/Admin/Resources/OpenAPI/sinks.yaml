@@ -460,6 +460,8 @@ schemas:
         type: [boolean, string]
       retained:
         type: [boolean, string]
+        description: Also send the messages that are already retained. If an mqtt sink without from omits it, a new
+          sink gets true, and a replaced one keeps its value.
       from:
         type: object
         required: [stream]

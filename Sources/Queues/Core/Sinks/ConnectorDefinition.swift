@@ -66,6 +66,19 @@ package enum ConnectorDefinition: Sendable {
     /// What the operator should know about a valid definition.
     package var warning: String? { sink?.destination.warning }
 
+    /// See `SinkDefinition.completed`. A record that cannot be read counts as absent.
+    package func completed(replacing old: StoredConnector?) throws(QueueError)
+        -> ConnectorDefinition
+    {
+        guard let sink else { return self }
+        let before = old.flatMap { try? ConnectorDefinition($0).sink }
+        do throws(DefinitionError) {
+            return .sink(try sink.completed(replacing: before))
+        } catch {
+            throw QueueError(.definitionInvalid, error.description)
+        }
+    }
+
     /// A new record with this definition.
     package func record(number: UInt64) -> StoredConnector {
         switch self {

@@ -74,8 +74,8 @@ package struct SinkDefinition: Sendable {
     package let outageMaxAge: Duration?
     /// Whether `outageMaxAge` applies only to the messages for which `hasQoS0` is true.
     package let outageQoS0Only: Bool
-    /// Whether a new filter also queues the retained messages that it matches.
-    package let replaysRetained: Bool
+    /// The field `retained`: whether a new filter also queues its retained messages.
+    private let retained: Bool?
     package let condition: Condition?
     package private(set) var destination: SinkDestination
     /// The definition as it was written, without white space.
@@ -102,7 +102,7 @@ package struct SinkDefinition: Sendable {
         deadLetters = try QueueLimit(letters)
         blockAfter =
             try letters.number("blockAfter", in: 0...Self.blockAfterMax) ?? Blame.blockAfterDefault
-        replaysRetained = try reader.flag("retained") ?? false
+        retained = try reader.flag("retained")
         outageMaxAge = try reader.duration("outageMaxAge", in: DefinitionReader.messageAges)
         outageQoS0Only = try reader.flag("outageQoS0Only") ?? false
         guard outageMaxAge != nil || !outageQoS0Only else {
@@ -120,6 +120,25 @@ package struct SinkDefinition: Sendable {
             throw reader.error(
                 "partitions", "must be 1, because a two-way bridge has one connection", "remove it")
         }
+    }
+
+    package var replaysRetained: Bool { retained == true }
+
+    /// Whether a node adds `retained` when it stores this definition. The parser has no such
+    /// default, because it would change the stored definitions that lack the field.
+    package var leavesRetainedOpen: Bool {
+        if case .mqtt = destination { retained == nil && source == nil } else { false }
+    }
+
+    /// The definition to store. A new bridge gets `retained: true`, and a replaced one keeps the
+    /// value of `old`.
+    package func completed(replacing old: SinkDefinition?) throws(DefinitionError) -> SinkDefinition
+    {
+        guard leavesRetainedOpen, let value = old == nil ? true : old?.retained else { return self }
+        let others = FieldValue(.object, json).children.filter { $0.name != "retained" }
+        let members: [JSONText.Member] = others.map { ($0.name, $0.value.compact) }
+        let text = JSONText.object(members + [("retained", "\(value)")])
+        return try SinkDefinition(name: name, json: Array(text.utf8))
     }
 
     /// Infers the syntax of an HTTP body as 0.6.0 did.
