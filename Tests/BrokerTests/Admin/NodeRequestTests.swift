@@ -605,6 +605,19 @@ struct NodeRequestTests {
         #expect(admin.responses(1_000) == [.refused(.moved)])
     }
 
+    @Test(
+        "the metric of damaged frames includes those for ranges and their clients",
+        arguments: [MessageKind.proposal, .proposalResponse])
+    func damagedRangeFrames(kind: MessageKind) {
+        let (rig, admin, _) = serving(16)
+        _ = rig.reply(of: 0, to: [0, 0, 0, 2, kind.rawValue, 0], from: 1)
+        guard case .snapshot(let snapshot) = admin.ask(.snapshot, worker: 0) else {
+            Issue.record("the worker has sent no snapshot")
+            return
+        }
+        #expect(snapshot[.damagedFrames] == 1)
+    }
+
     @Test("a malformed request is rejected or counted, and never executed")
     func nonsense() {
         let (rig, admin, _) = serving(16)

@@ -28,6 +28,7 @@ extension WorkerShell {
         snapshot[.clockSkew] = metrics.health.clockSkew.magnitude / 1_000
         snapshot[.diskSlow] = metrics.health.isDiskSlow || metrics.health.isDiskHung ? 1 : 0
         snapshot[latency: .raftCommit] = metrics.consensus.commitLatency
+        snapshot[.damagedFrames] &+= metrics.consensus.damagedFrames
         snapshot[.snapshotsSent] = metrics.consensus.snapshotsSent
         snapshot[.snapshotsInstalled] = metrics.consensus.snapshotsInstalled
         snapshot[.rocksFileBytes] = metrics.rocks.fileBytes

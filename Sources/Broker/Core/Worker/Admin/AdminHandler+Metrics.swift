@@ -44,6 +44,7 @@ extension AdminHandler {
         snapshot[.connectionsOpen] = UInt64(services.sessions.count)
         snapshot[.parkedBytes] = UInt64(worker.router.parkedBytes)
         snapshot[.deliveriesLost] &+= services.host.metrics.qos0Lost
+        snapshot[.damagedFrames] &+= services.host.damagedFrames &+ services.client.damagedFrames
         snapshot[.publishesOpen] = UInt64(worker.router.openPublishCount)
         snapshot[.operationsOpen] = UInt64(services.operations.count)
         snapshot[.routeQueriesOpen] = UInt64(worker.router.openQueryCount)
