@@ -11,7 +11,7 @@ extension Problem {
             case .queryInvalid: .badRequest
             case .definitionInvalid: .unprocessableContent
             case .conditionFailed: .preconditionFailed
-            case .notEmpty, .conflict: .conflict
+            case .notEmpty, .wouldDiscard, .conflict: .conflict
             case .quotaExceeded: .tooManyRequests
             }
         self.init(status, error.kind.rawValue, error.description)

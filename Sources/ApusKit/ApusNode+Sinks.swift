@@ -5,10 +5,13 @@ extension ApusNode {
     /// Creates or replaces a sink of the cluster, and returns when it queues the messages of every
     /// node. The sink is stored, so repeating the call at each start changes nothing.
     /// - Parameter definition: JSON, as for `PUT /api/v1/sinks/{name}`.
+    /// - Parameter acceptLoss: Without it, a change that would discard stored messages is refused.
     /// - Throws: `Failure`.
-    public func putSink(_ name: String, definition: String) async throws {
+    public func putSink(_ name: String, definition: String, acceptLoss: Bool = false) async throws {
         try await administer {
-            _ = try $0.put(ConnectorDefinition(.sink, name: name, json: Array(definition.utf8)))
+            _ = try $0.put(
+                ConnectorDefinition(.sink, name: name, json: Array(definition.utf8)),
+                acceptsLoss: acceptLoss)
         }
     }
 
@@ -55,7 +58,7 @@ extension ApusNode {
                 case .unavailable, .conflict: .unavailable
                 case .unknown: .outcomeUnknown
                 case .definitionInvalid, .queryInvalid: .configuration
-                case .notFound, .conditionFailed, .notEmpty, .quotaExceeded: .refused
+                case .notFound, .conditionFailed, .notEmpty, .wouldDiscard, .quotaExceeded: .refused
                 }
             throw Failure(kind, error.description)
         }

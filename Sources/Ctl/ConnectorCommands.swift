@@ -45,10 +45,11 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         @Option(help: "The name, if the file has none. (default: that of the file)") var name:
             String?
         @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
+        @OptionGroup var loss: LossOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let parsed = try DefinitionFile(readText(file), path: file, Group.role, name: name)
-            return dryRun ? parsed.preview : try parsed.store(api)
+            return dryRun ? parsed.preview : try parsed.store(api, loss)
         }
     }
 

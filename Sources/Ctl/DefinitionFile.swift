@@ -138,9 +138,10 @@ struct DefinitionFile {
             json: ["items": .list(items)], text: lines.joined(separator: "\n"), notes: notes)
     }
 
-    func store(_ api: APIClient) throws(CtlError) -> CtlReport {
+    func store(_ api: APIClient, _ loss: LossOption) throws(CtlError) -> CtlReport {
         var (items, lines) = ([JSONView<ConnectorStatusBody>](), [String]())
         var isUnchanged = true
+        var notes = notes
         for entry in entries {
             do {
                 let path = APIPath("\(entry.role)s", entry.name)
@@ -151,9 +152,13 @@ struct DefinitionFile {
                         ofSink: entry.name, replacing: before?[\.definition])
                     : entry.json
                 let stored = try api.send(
-                    .put, path.with(["pause": entry.isPaused ? "true" : nil]), body: body
+                    .put, loss.add(to: path).with(["pause": entry.isPaused ? "true" : nil]),
+                    body: body
                 ).view(ConnectorStatusBody.self)
                 items.append(stored)
+                notes += stored.json.warnings.map { "warning: " + $0 }.filter {
+                    !self.notes.contains($0)
+                }
                 if !stored.agrees(with: before, in: \.revision) { isUnchanged = false }
             } catch {
                 guard entries.count > 1 else { throw error }

@@ -39,6 +39,7 @@ struct GroupsCommand: ParsableCommand {
         var maxDeliveries: String?
         @Option(help: "How long a member may take for one message, such as 30s, or none.")
         var ackTimeout: String?
+        @OptionGroup var loss: LossOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let deliveries = maxDeliveries.flatMap { Int($0) }.map { JSONValue.integer($0) }
@@ -61,7 +62,8 @@ struct GroupsCommand: ParsableCommand {
                     \.ackTimeout: ackTimeout == "none"
                         ? nil : ackTimeout.json ?? old?[\.ackTimeout],
                 ])
-            let stored = try api.send(.put, target.path, body: body).view(DeclaredGroupBody.self)
+            let stored = try api.send(.put, loss.add(to: target.path), body: body).view(
+                DeclaredGroupBody.self)
             return .state(
                 "The group \(stored.cell(\.subscription))", is: "declared",
                 already: stored.agrees(with: before, in: \.revision), json: stored.json)

@@ -33,6 +33,7 @@ struct StreamsCommand: ParsableCommand {
             String?
         @Option(help: "How long messages are kept. (default: 7d)") var age: String?
         @Option(help: "How much is kept. (default: 1GiB)") var bytes: String?
+        @OptionGroup var loss: LossOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             let before = try api.current(target.path)?.view(StreamBody.self)
@@ -54,7 +55,8 @@ struct StreamsCommand: ParsableCommand {
                     \.partitions: partitions.json ?? old?[\.partitions],
                     \.keep: keep,
                 ])
-            let stored = try api.send(.put, target.path, body: body).view(StreamBody.self)
+            let stored = try api.send(.put, loss.add(to: target.path), body: body).view(
+                StreamBody.self)
             var report = CtlReport.state(
                 "The stream \(stored.cell(\.name))", is: "stored",
                 already: stored.agrees(with: before, in: \.revision), json: stored.json)

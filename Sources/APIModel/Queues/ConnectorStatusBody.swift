@@ -15,7 +15,7 @@ package struct ConnectorStatusBody: ResponseBody {
     package let deadLetters: Int
     package let deadLetterBytes: Int?
     package let partitions: [ConnectorPartitionBody]
-    package let warnings: [String]?
+    package var warnings: [String]?
     package var definition: JSONValue?
 
     package init(_ status: ConnectorStatus, in stored: StoredConfiguration, now: WallTime) {

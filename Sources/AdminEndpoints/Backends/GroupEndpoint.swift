@@ -13,7 +13,7 @@ enum GroupEndpoint {
     static let routes =
         [
             Route("GET \(one)?tenant", .viewer, .tenant, show),
-            Route("PUT \(one)?tenant", .admin, .tenant, put),
+            Route("PUT \(one)?tenant&acceptLoss&checkLoss", .admin, .tenant, put),
             Route("DELETE \(one)?tenant&purge", .admin, .tenant, delete),
             Route("POST \(one)/skip?tenant&sequence", .operator, .tenant, skip),
         ] + letters.routes
@@ -62,9 +62,27 @@ enum GroupEndpoint {
         do { record = try StoredGroup(request.parameters[0], in: tenant, json: json) } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
+        if try request.flag("checkLoss") == true { return try await checkLoss(record, request) }
         let (revision, isNew) = try await store(record, request)
         let body = DeclaredGroupBody(record, revision)
         return .versioned(body, revision, status: isNew ? .created : .ok)
+    }
+
+    /// Responds with the stored declaration.
+    private static func checkLoss(_ new: StoredGroup, _ request: AdminRequest) async throws(Problem)
+        -> Output<DeclaredGroupBody>
+    {
+        let stored = try find(request)
+        let cause: String?
+        do {
+            cause = try await NodeChannel.run(on: request.client.adminGateway) {
+                try GroupAdministration.loss(from: stored.record, to: new, $0)
+            }
+        } catch {
+            throw Problem(error)
+        }
+        if let cause { throw Problem(QueueError(.wouldDiscard, cause)) }
+        return .versioned(DeclaredGroupBody(stored.record, stored.revision), stored.revision)
     }
 
     private static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
@@ -79,9 +97,11 @@ enum GroupEndpoint {
     {
         let condition = try request.condition()
         let purges = try request.flag("purge") == true
+        let acceptsLoss = try request.flag("acceptLoss") == true
         do {
             return try await GroupAdministration.put(
-                record, if: condition, purges: purges, on: request.client.adminGateway)
+                record, if: condition, purges: purges, acceptsLoss: acceptsLoss,
+                on: request.client.adminGateway)
         } catch {
             throw Problem(error)
         }

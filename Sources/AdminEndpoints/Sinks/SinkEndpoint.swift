@@ -25,7 +25,7 @@ struct SinkEndpoint {
             [
                 Route("GET /api/v1/\(role)s?tenant", .viewer, .tenant, list),
                 Route("GET \(one)?tenant", .viewer, .tenant, show),
-                Route("PUT \(one)?pause", .admin, .cluster, put),
+                Route("PUT \(one)?pause&acceptLoss&checkLoss", .admin, .cluster, put),
                 Route("DELETE \(one)?purge", .admin, .cluster, delete),
                 Route("POST \(one)/pause", .operator, .cluster, pause),
                 Route("POST \(one)/resume", .operator, .cluster, resume),
@@ -110,13 +110,33 @@ struct SinkEndpoint {
         let json = try input.bytes()
         let pauses = try request.flag("pause") == true
         let (definition, condition) = (try parse(json, request), try request.condition())
+        if try request.flag("checkLoss") == true { return try await checkLoss(definition, request) }
+        let acceptsLoss = try request.flag("acceptLoss") == true
         request.audit.note(definition.record(number: 0).tenant)
         request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
-        let (status, isNew) = try await run(request) {
-            try $0.put(definition, pauses: pauses, if: condition)
+        let (status, isNew, warnings) = try await run(request) {
+            try $0.put(definition, pauses: pauses, acceptsLoss: acceptsLoss, if: condition)
         }
-        return .versioned(
-            body(status, request), status.revision, status: isNew ? .created : .ok)
+        var result = body(status, request)
+        if !warnings.isEmpty { result.warnings = (result.warnings ?? []) + warnings }
+        return .versioned(result, status.revision, status: isNew ? .created : .ok)
+    }
+
+    /// Responds with the status of the stored definition, and the warnings about the change.
+    private func checkLoss(_ definition: ConnectorDefinition, _ request: AdminRequest)
+        async throws(Problem) -> Output<ConnectorStatusBody>
+    {
+        let stored = try find(request.parameters[0], request)
+        let (loss, status) = try await run(request) {
+            (
+                try ConnectorLoss(from: stored.record, to: definition, $0.channel),
+                try $0.status(of: [stored])[0]
+            )
+        }
+        if let cause = loss.cause { throw Problem(QueueError(.wouldDiscard, cause)) }
+        var result = body(status, request)
+        result.warnings = loss.warnings.isEmpty ? nil : loss.warnings
+        return .versioned(result, status.revision)
     }
 
     private func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {

@@ -18,7 +18,7 @@ enum StreamEndpoint {
     static let routes = [
         Route("GET /api/v1/streams?tenant&topic", .viewer, .tenant, list),
         Route("GET \(one)?tenant", .viewer, .tenant, show),
-        Route("PUT \(one)?tenant", .admin, .tenant, put),
+        Route("PUT \(one)?tenant&acceptLoss&checkLoss", .admin, .tenant, put),
         Route("DELETE \(one)?tenant", .admin, .tenant, delete),
         Route("GET \(one)/messages?\(search)&order&limit", .viewer, .tenant, messages),
         Route("GET \(one)/series?\(search)&field&step", .viewer, .tenant, series),
@@ -88,9 +88,12 @@ enum StreamEndpoint {
         } catch {
             throw Problem(QueueError(.definitionInvalid, error.description))
         }
+        if try request.flag("checkLoss") == true { return try await checkLoss(record, request) }
+        let acceptsLoss = try request.flag("acceptLoss") == true
         let isLimited = request.caller.tenant != nil && otherTenantHasKey(than: tenant, request)
         let (status, isNew) = try await run(request) {
-            let result = try $0.put(record, if: condition, isTenantsRequest: isLimited)
+            let result = try $0.put(
+                record, if: condition, isTenantsRequest: isLimited, acceptsLoss: acceptsLoss)
             try SinkAdministration(role: .sink, channel: $0.channel)
                 .awaitInterimFilters(for: record)
             return result
@@ -98,6 +101,19 @@ enum StreamEndpoint {
         var body = StreamBody(status)
         body.warnings = await diskWarning(for: record, request.client).map { [$0] }
         return .versioned(body, status.revision, status: isNew ? .created : .ok)
+    }
+
+    /// Responds with the status of the stored stream.
+    private static func checkLoss(_ new: StoredStream, _ request: AdminRequest)
+        async throws(Problem)
+        -> Output<StreamBody>
+    {
+        let stored = try find(request)
+        let (cause, status) = try await run(request) {
+            (try $0.loss(from: stored.record, to: new), $0.status(of: [stored])[0])
+        }
+        if let cause { throw Problem(QueueError(.wouldDiscard, cause)) }
+        return .versioned(StreamBody(status), stored.revision)
     }
 
     /// The default of `limits.streamBytes` admits one default stream on any disk. That stream also

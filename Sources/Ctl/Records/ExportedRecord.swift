@@ -28,6 +28,9 @@ struct ExportedRecord {
             ?? stored?.key.tenant
     }
 
+    /// Whether it is a stream, a group, a sink or a source, for which the node checks a loss.
+    var hasQueues: Bool { stored is any ManagedDefinition }
+
     var isPaused: Bool { json["paused"] == .flag(true) }
 
     /// Names the record in a report, without any secret.

@@ -24,7 +24,7 @@ struct ImportCommand: CtlSubcommand {
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @Flag(help: "Check the file, show what would change, and store nothing.") var dryRun = false
     @Flag(help: "Store all sinks and sources of the file as paused.") var paused = false
-    @Flag(help: "Import even if that destroys stored messages.") var acceptLoss = false
+    @OptionGroup var loss: LossOption
     @OptionGroup var selection: KindOptions
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
@@ -42,15 +42,17 @@ struct ImportCommand: CtlSubcommand {
                 + (try ImportWarnings(rehearsal, client).all(about: changes, isDryRun: dryRun)),
             about: "the file")
         result.refusals = rehearsal.refusals
-        if dryRun || !acceptLoss {
+        if dryRun || !loss.acceptLoss {
             var doubts: Set<String> = []
-            let survey = LossSurvey(before: before, after: rehearsal.after, client: client) {
+            let survey = LossSurvey(
+                before: before, after: rehearsal.after, isDryRun: dryRun, client: client
+            ) {
                 doubts.insert($0)
             }
             result.losses = survey.losses(of: changes)
             result.warn(doubts.sorted(), about: "stored messages")
         }
-        let obstacle = result.obstacle(acceptsLoss: acceptLoss)
+        let obstacle = result.obstacle(acceptsLoss: loss.acceptLoss)
         if dryRun { for part in parts { result.add(part.kind, part.steps, warnings: []) } }
         guard !dryRun, obstacle == nil else { return result.report(failure: obstacle) }
         for (index, (kind, steps)) in parts.enumerated() {
@@ -110,7 +112,8 @@ struct ImportCommand: CtlSubcommand {
                 return report.json.warnings
             }
             do throws(CtlError) {
-                let response = try client.send(request.method, request.path, body: request.body)
+                let path = step.record.hasQueues ? loss.add(to: request.path) : request.path
+                let response = try client.send(request.method, path, body: request.body)
                 warnings += response.warnings.map { "\(step.record.subject): \($0)" }
             } catch {
                 throw CtlError(error.kind, "\(step.place): \(error.text)")

@@ -33,10 +33,11 @@ struct DefinitionImport<Group: DefinitionGroup>: CtlSubcommand {
 
     @Argument(help: "The file, or - for standard input.", completion: .file()) var file: String
     @OptionGroup var tenant: TenantOption
+    @OptionGroup var loss: LossOption
 
     func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
         try RecordImport(read(file), path: file, tenant: tenant.tenant) {
             try Group.read($0, in: .standard).put
-        }.run(Group.collection, client)
+        }.run(Group.collection, client, loss)
     }
 }

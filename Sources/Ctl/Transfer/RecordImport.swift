@@ -34,12 +34,15 @@ struct RecordImport {
         }
     }
 
-    func run(_ things: String, _ client: APIClient) throws(CtlError) -> CtlReport {
+    func run(_ things: String, _ client: APIClient, _ loss: LossOption? = nil) throws(CtlError)
+        -> CtlReport
+    {
         var totals = ImportTotals(warnings: [])
         for (index, (line, put)) in puts.enumerated() {
             do throws(CtlError) {
                 let before = try client.current(put.path)
-                let stored = try client.send(.put, put.path, body: put.body)
+                let stored = try client.send(
+                    .put, loss?.add(to: put.path) ?? put.path, body: put.body)
                 let isSame =
                     before != nil
                     && ["definition", "format", "locked"].allSatisfy { stored[$0] == before?[$0] }

@@ -6,6 +6,8 @@ package struct QueueError: Error, Equatable, CustomStringConvertible {
     package enum Kind: String, Sendable {
         case unavailable, notFound, definitionInvalid, conditionFailed, notEmpty
         case conflict, quotaExceeded, queryInvalid
+        /// A new definition would discard stored messages.
+        case wouldDiscard
         /// A change may have taken effect, or will.
         case unknown
     }
@@ -26,6 +28,13 @@ package struct QueueError: Error, Equatable, CustomStringConvertible {
             .unknown,
             "the change of \(subject) is stored, but not yet in force on every queue; see "
                 + "`apus ctl cluster status`, and repeat the request to wait for it")
+    }
+
+    package static func lossUnknown(_ subject: String) -> QueueError {
+        QueueError(
+            .unavailable,
+            "the change may discard messages of \(subject), whose queues do not respond; retry, "
+                + "or use acceptLoss=true or --accept-loss")
     }
 
     /// The error for a response that is not the expected one.

@@ -41,9 +41,11 @@ extension NodeChannel {
     }
 
     /// Stores what `change` makes of the current record. Repeats if another change comes first.
+    /// Nothing is stored if `loss` finds that replacing the old record would discard messages.
     package func update<Record: ManagedDefinition>(
         _ key: StoredKey, _ subject: String, if condition: StoredChange.Condition,
         until deadline: Instant,
+        loss: (Record, Record) throws(QueueError) -> String? = { _, _ in nil },
         _ change: (Record?, StoredConfiguration) throws(QueueError) -> Record
     ) throws(QueueError) -> (old: Record?, new: Record, revision: UInt64) {
         repeat {
@@ -64,6 +66,12 @@ extension NodeChannel {
                 throw QueueError(.conflict, StoredPurge.refusal(for: new.tenant))
             }
             if !new.isDeleted { try new.check(replacing: old?.record, in: configuration) }
+            if let old, let cause = try loss(old.record, new) {
+                throw QueueError(
+                    .wouldDiscard,
+                    "\(subject): \(cause); nothing was changed, so keep the stored value, or use "
+                        + "acceptLoss=true or --accept-loss")
+            }
             if let revision = try put(new, replacing: old?.revision) {
                 return (old?.record, new, revision)
             }

@@ -11,7 +11,7 @@ import Sinks
 /// Each value serves one request, on a thread of its own. The caller bounds their number.
 package struct SinkAdministration {
     let role: StoredConnector.Role
-    let channel: NodeChannel
+    package let channel: NodeChannel
     let deadline: Instant
 
     package init(role: StoredConnector.Role, channel: NodeChannel) {
@@ -44,12 +44,13 @@ package struct SinkAdministration {
 
     // MARK: Changes
 
-    /// Creates or replaces a definition, and returns when its routes hold on every node.
+    /// Creates or replaces a definition, and returns when its routes hold on every node. The
+    /// warnings are those of `ConnectorLoss`.
     package func put(
-        _ definition: ConnectorDefinition, pauses: Bool = false,
+        _ definition: ConnectorDefinition, pauses: Bool = false, acceptsLoss: Bool = false,
         if condition: StoredChange.Condition = .always
     )
-        throws(QueueError) -> (status: ConnectorStatus, isNew: Bool)
+        throws(QueueError) -> (status: ConnectorStatus, isNew: Bool, warnings: [String])
     {
         let new = definition.record(number: channel.runtime.randomNumber() >> 16)
         if let problem = new.problem { throw QueueError(.definitionInvalid, problem) }
@@ -57,13 +58,22 @@ package struct SinkAdministration {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
         var isNew = false
-        let stored = try update(new.name, if: condition) { old, all throws(QueueError) in
+        var warnings: [String] = []
+        func loss(_ old: StoredConnector, _: StoredConnector) throws(QueueError) -> String? {
+            if acceptsLoss { return nil }
+            let found = try ConnectorLoss(from: old, to: definition, channel)
+            warnings = found.warnings
+            return found.cause
+        }
+        let stored = try update(new.name, if: condition, loss: loss) {
+            old, all throws(QueueError) in
             isNew = old == nil
             if isNew {
                 try Self.requireRoom(for: new, in: all, most: channel.configuration.connectorsMax)
             }
             if let old { try requireNoHandoverBacklog(of: old, changingTo: definition, in: all) }
-            var record = definition.record(replacing: old, number: new.number)
+            var record = try definition.completed(replacing: old).record(
+                replacing: old, number: new.number)
             // A sink that is stored again gets today's syntax.
             record.overridesOrigin = definition.sink != nil && all.comesFromRelease6
             if definition.sink != nil || old?.handover != nil {
@@ -72,7 +82,7 @@ package struct SinkAdministration {
             if pauses { record.isPaused = true }
             return record
         }
-        return (try waitUntilInForce(awaitHandover(of: stored)), isNew)
+        return (try waitUntilInForce(awaitHandover(of: stored)), isNew, warnings)
     }
 
     /// Waits until the new source gets all messages, and then briefly for the rest of the old one.
@@ -180,10 +190,12 @@ package struct SinkAdministration {
 
     private func update(
         _ name: String, if condition: StoredChange.Condition,
+        loss: (StoredConnector, StoredConnector) throws(QueueError) -> String? = { _, _ in nil },
         _ change: (StoredConnector?, StoredConfiguration) throws(QueueError) -> StoredConnector
     ) throws(QueueError) -> (record: StoredConnector, revision: UInt64) {
         let (_, new, revision) = try channel.update(
-            .connector(role, name), "\(role) '\(name)'", if: condition, until: deadline, change)
+            .connector(role, name), "\(role) '\(name)'", if: condition, until: deadline, loss: loss,
+            change)
         return (new, revision)
     }
 

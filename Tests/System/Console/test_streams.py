@@ -10,6 +10,29 @@ from selenium.webdriver.common.keys import Keys
 
 
 class StreamTests(ConsoleTest):
+    def test_a_stream_shrinks_below_its_content_only_after_a_confirmation(self):
+        def size():
+            return self.node.api("GET", "/streams/archive").json["definition"]["keep"]["bytes"]
+
+        self.node.api("PUT", "/streams/archive", {"topics": ["scans"], "keep": {"bytes": "1MiB"}})
+        self.addCleanup(self.node.api, "DELETE", "/streams/archive")
+        for _ in range(30):
+            self.node.api("POST", "/publish", {"topic": "scans", "payload": "x" * 4000})
+        self.load(self.node)
+        browser = self.open("Streams")
+        browser.click("archive")
+        browser.click("Edit")
+        browser.fill(bytes="64KiB" + Keys.ENTER)
+        browser.expect("deletes the oldest of its 30 messages")
+        browser.press(Keys.ESCAPE)
+        browser.expect("nothing was changed")
+        self.assertEqual(size(), "1MiB")
+        browser.click("Save")
+        wait_until(lambda: browser.count("dialog .danger"))
+        browser.run("document.querySelector('dialog .danger').click()")
+        browser.expect("The stream has been saved")
+        self.assertEqual(size(), "64KiB")
+
     def test_from_a_new_stream_to_the_chart_of_a_device(self):
         self.load(self.node)
         browser = self.open("Streams")

@@ -38,7 +38,8 @@ class BridgeRetainedTests(harness.ClusterTest):
         self.assertIsNone(self.put("plain", {"topics": ["plain/#"], "republish": {"topic": "out"}}))
         self.assertIsNone(self.put("plain", self.bridge("plain")))
         shown = self.node.ctl("sinks", "show", "plain", "--json").stdout
-        self.assertIn("Nothing was changed", self.node.ctl("sinks", "import", "-", stdin=shown).stdout)
+        self.node.ctl("sinks", "import", "-", stdin=shown).check_returncode()
+        self.assertIsNone(self.stored("plain"))
 
     def test_a_bridge_that_reads_a_stream_has_no_such_field(self):
         self.assertEqual(self.node.api("PUT", "/streams/log", {"topics": ["log/#"]}).status, 201)

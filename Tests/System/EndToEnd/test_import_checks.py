@@ -1,4 +1,4 @@
-"""What `apus ctl import` shows and checks before it changes anything."""
+"""What `apus ctl import`, and the PUT of a definition, check before they change anything."""
 
 import json
 import time
@@ -58,6 +58,17 @@ class ImportCheckTests(harness.ClusterTest):
         self.assert_refused(words + ".*--accept-loss", record)
         report = json.loads(self.run_import(text_of(record), "--dry-run", "--accept-loss", "--json").stdout)
         self.assertEqual(len(report["losses"]), 1)
+        if "definition" in record:
+            response = self.put(record)
+            self.assertEqual((response.status, response.json["code"]), (409, "wouldDiscard"))
+            self.assertRegex(response.json["detail"], words + ".*acceptLoss=true")
+            done = self.node.ctl(record["kind"], "import", "-", stdin=json.dumps(record))
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, words + ".*--accept-loss")
+
+    def put(self, record, query=""):
+        owner = f"tenant={record['tenant']}" if "tenant" in record else "pause=true"
+        return self.node.api("PUT", f"/{record['kind']}/{record['name']}?{owner}{query}", record["definition"])
 
     def assert_warns(self, words, record):
         self.assertRegex(self.run_import(text_of(record), "--dry-run").stderr, words)
@@ -98,6 +109,21 @@ class ImportCheckTests(harness.ClusterTest):
         self.run_import(text_of(stream("history", size="64KiB")), "--accept-loss")
         self.assertEqual(self.node.api("GET", "/streams/s?tenant=history").json["definition"]["keep"]["bytes"], "64KiB")
 
+    def test_a_check_stores_nothing_and_set_needs_the_flag(self):
+        def keep():
+            return self.node.api("GET", "/streams/s?tenant=checked").json["definition"]["keep"]
+
+        self.store(stream("checked", age="90d"))
+        self.fill("checked", 100)
+        self.assertEqual(self.put(stream("checked", age="1h"), "&checkLoss=true").status, 200)
+        self.assertEqual(self.put(stream("checked", size="64KiB"), "&checkLoss=true&acceptLoss=true").status, 409)
+        self.assertEqual(self.put(stream("checked", "absent"), "&checkLoss=true").status, 404)
+        command = ["streams", "set", "s", "--tenant", "checked", "--bytes", "64KiB"]
+        self.assertIn("--accept-loss", self.node.ctl(*command).stderr)
+        self.assertEqual(keep(), {"age": "90d", "bytes": "2MiB"})
+        self.node.ctl(*command, "--accept-loss").check_returncode()
+        self.assertEqual(keep(), {"age": "90d", "bytes": "64KiB"})
+
     def test_a_group_without_members_keeps_its_backlog(self):
         def group(**fields):
             return {"kind": "groups", "tenant": "jobs", "name": "g", "definition": {"filter": "in"} | fields}
@@ -106,7 +132,10 @@ class ImportCheckTests(harness.ClusterTest):
             self.store(group(keepWithoutMembers=keeps))
         self.fill("jobs")
         self.store(group(keepWithoutMembers=True, queueBytes="1KiB", maxAge="1s"))
-        self.assert_loses("10 messages without keepWithoutMembers", group())
+        self.assert_loses("10 messages without keepWithoutMembers", group(keepWithoutMembers=False))
+        command = ["groups", "set", "g", "--tenant", "jobs", "--no-keep-without-members"]
+        self.assertEqual(self.node.ctl(*command).returncode, 1)
+        self.assertEqual(self.node.ctl(*command, "--accept-loss").returncode, 0)
 
     def test_a_sink_keeps_its_backlog(self):
         self.store(sink("queued"))
@@ -114,11 +143,22 @@ class ImportCheckTests(harness.ClusterTest):
         self.assert_loses("queueBytes", sink("queued", queueBytes="8KiB", whenFull="dropOldest"))
         self.store(sink("queued", where="qos > 0"))
         self.assert_warns("'where'", sink("queued", where="qos >= 0"))
+        self.assertIn("'where'", self.put(sink("queued", where="qos >= 0")).json["warnings"][0])
         young = text_of(sink("queued", outageMaxAge="1s"))
         harness.wait_until(lambda: "outageMaxAge" in self.node.ctl("import", "-", "--dry-run", stdin=young).stderr)
         self.store(sink("queued", queueBytes="1MiB", whenFull="dropOldest", outageMaxAge="1h"))
         self.store(sink("queued", queueBytes="8KiB", topics=["other"]))
         self.assertEqual(self.node.api("GET", "/sinks/queued").json["backlog"], 10)
+
+    def test_a_sink_keeps_its_backlog_during_an_outage(self):
+        web = running(self, Web(lambda _: 503))
+        definition = {"tenant": "down", "topics": ["in"], "http": {"url": web.url}}
+        self.store({"kind": "sinks", "name": "down", "definition": definition})
+        self.addCleanup(self.node.api, "DELETE", "/sinks/down?purge=true")
+        self.fill("down")
+        harness.wait_until(lambda: self.node.api("GET", "/sinks/down").json["oldestAgeSeconds"] > 1)
+        definition["outageMaxAge"] = "1s"
+        self.assert_loses("outageMaxAge", {"kind": "sinks", "name": "down", "definition": definition})
 
     def test_a_slow_destination_is_no_outage(self):
         web = running(self, Web(lambda _: time.sleep(0.5) or 200))
@@ -139,6 +179,8 @@ class ImportCheckTests(harness.ClusterTest):
         harness.wait_until(lambda: self.node.api("GET", "/sinks/letters").json["deadLetters"] == 10)
         self.store(failing(queueBytes="1MiB", whenFull="dropOldest"))
         self.assert_loses("10 dead letters", failing(queueBytes="8KiB", whenFull="dropOldest"))
+        smaller = json.dumps(failing(queueBytes="8KiB", whenFull="dropOldest"))
+        self.node.ctl("sinks", "import", "-", "--accept-loss", stdin=smaller).check_returncode()
 
     def test_a_sink_keeps_what_it_has_not_read_from_its_stream(self):
         source = {"from": {"stream": "s"}}
@@ -203,7 +245,8 @@ class ImportCheckTests(harness.ClusterTest):
             self.assert_refused("TotalStoredRecordBytes", tenant("crowd", TotalStoredRecordBytes=100_000), record)
 
     def test_a_group_keeps_the_clean_member_that_holds_its_backlog(self):
-        self.store({"kind": "groups", "tenant": "shift", "name": "g", "definition": {"filter": "in"}})
+        self.store({"kind": "groups", "tenant": "shift", "name": "g",
+                    "definition": {"filter": "in", "keepWithoutMembers": False}})
         self.client("shift", "one").subscribe("$share/g/in")
         self.fill("shift")
         self.assert_loses("MQTT5Enabled.*group", tenant("shift", MQTT5Enabled=False))

@@ -42,7 +42,7 @@ class MessageTests(harness.ClusterTest):
     def test_a_publish_without_qos_obeys_the_maximum_of_its_tenant(self):
         self.node.ctl("tenants", "set", "lossy", "MaximumQoS=0").check_returncode()
         message = {"tenant": "lossy", "topic": "a"}
-        harness.wait_until(lambda: self.node.api("POST", "/publish", message | {"qos": 1}).status == 403)
+        harness.wait_until(lambda: self.node.api("POST", "/publish", message | {"qos": 1}).status == 422)
         self.assertEqual(self.node.api("POST", "/publish", message).status, 200)
 
     def test_a_reload_changes_the_settings_of_a_connected_client(self):

@@ -5,7 +5,7 @@
 
 import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { commonFields, connectorKinds } from "./connector-fields.js";
-import { openDialog } from "./dialog.js";
+import { confirmingLoss, openDialog } from "./dialog.js";
 import { el, fill } from "./dom.js";
 import { errorText, words } from "./format.js";
 import { button, checkbox, field, input, literal, tenantInput, valuesIn } from "./forms.js";
@@ -153,8 +153,9 @@ export function askForDefinition(role, { listedTenant }, old) {
     definitionFields(role, old?.definition ?? {}),
     role === "sink" && sampleFields(),
   ], async (values) => {
-    const saved = await request("PUT", `/${role}s/${segment(values.name)}`, {},
-      definitionOf(values), ifUnchanged(old?.revision)).catch((error) => {
+    const saved = await confirmingLoss(async (acceptLoss) => request(
+      "PUT", `/${role}s/${segment(values.name)}`, { acceptLoss }, definitionOf(values),
+      ifUnchanged(old?.revision))).catch((error) => {
       if (!hasStatus(error, "preconditionFailed")) throw error;
       throw new Error(`'${values.name}' ${old ? "has changed meanwhile" : "exists already"}`);
     });

@@ -1,6 +1,7 @@
 // Modal dialogs that ask for input or for a confirmation.
 
 import { el } from "./dom.js";
+import { capitalized } from "./format.js";
 import { button, form, submitButton } from "./forms.js";
 import { stack } from "./widgets.js";
 
@@ -17,7 +18,24 @@ export function openDialog({ title, action, isDestructive, isWide }, content, su
     submitButton(action, { style: isDestructive ? "primary danger" : "primary" }));
   const dialog = modal(title, Boolean(isWide),
     form("stack", (values) => submit(values).then(() => dialog.close()), content, buttons));
+  return dialog;
 }
+
+/**
+ * Stores a definition. If that would discard stored messages, the user must confirm it first.
+ * @param {(acceptLoss?: string) => Promise<any>} put sends the request with this query parameter
+ * @returns {Promise<any>}
+ */
+export const confirmingLoss = (put) => put().catch((error) => {
+  if (error.code !== "wouldDiscard") throw error;
+  // The rest of the message names the options of the API and the command line.
+  const [loss] = error.message.split("; ");
+  return new Promise((resolve, reject) => {
+    openDialog({ title: "Discard stored messages?", action: "Discard", isDestructive: true },
+      el("p", {}, `${capitalized(loss)}.`), async () => resolve(put("true")))
+      .addEventListener("close", () => reject(new Error(`${loss}; nothing was changed`)));
+  });
+});
 
 /**
  * Opens a dialog that only shows something.

@@ -1,7 +1,7 @@
 // The dialogs that declare a shared group, and withdraw a declaration.
 
 import { get, ifUnchanged, request, segment } from "./api.js";
-import { openDialog } from "./dialog.js";
+import { confirmingLoss, openDialog } from "./dialog.js";
 import { count } from "./format.js";
 import { checkbox, input } from "./forms.js";
 import { confirmChange } from "./toast.js";
@@ -38,13 +38,14 @@ export async function askForGroup({ tenant, reload }, group) {
       input("Acknowledge within", "ackTimeout", { value: ackTimeout, placeholder: "No limit" },
         "How long a member may hold a message, such as 30s.")),
   ], async (values) => {
-    await request("PUT", pathOf(group?.group ?? values.name), { tenant }, {
+    const path = pathOf(group?.group ?? values.name);
+    await confirmingLoss((acceptLoss) => request("PUT", path, { tenant, acceptLoss }, {
       filter: group?.filter ?? values.filter, strategy: values.strategy,
       keepWithoutMembers: Boolean(values.keeps),
       maxAge: values.maxAge || undefined, queueBytes: values.queueBytes || undefined,
       maxDeliveries: values.maxDeliveries ? Number(values.maxDeliveries) : undefined,
       ackTimeout: values.ackTimeout || undefined,
-    }, ifUnchanged(old?.revision));
+    }, ifUnchanged(old?.revision)));
     confirmChange("The group has been declared.");
     reload();
   });

@@ -3,7 +3,7 @@
 import { currentTenant } from "./access.js";
 import { get, hasStatus, ifUnchanged, request } from "./api.js";
 import { numberColumn, tenantColumns, textColumn, timeColumn, wordColumn } from "./columns.js";
-import { openDialog } from "./dialog.js";
+import { confirmingLoss, openDialog } from "./dialog.js";
 import { bytes, count, moment } from "./format.js";
 import { button, form, input, submitButton, tenantInput } from "./forms.js";
 import { live } from "./live.js";
@@ -123,10 +123,12 @@ function askForStream(tenant, old) {
     const { name, tenant: owner } = old ?? values;
     const { key, partitions } = old?.definition ?? values;
     const isUnchanged = values.topics === topics.join(", ");
-    await request("PUT", streamPath(name), { tenant: owner }, {
+    const definition = {
       topics: isUnchanged ? topics : values.topics.split(",").map((one) => one.trim()),
       key, partitions: partitions || undefined, keep: { age: values.age, bytes: values.bytes },
-    }, ifUnchanged(old?.revision)).catch((error) => {
+    };
+    await confirmingLoss((acceptLoss) => request("PUT", streamPath(name),
+      { tenant: owner, acceptLoss }, definition, ifUnchanged(old?.revision))).catch((error) => {
       if (!hasStatus(error, "preconditionFailed")) throw error;
       throw new Error(old ? "Somebody else has changed the stream." : "That name is in use.");
     });

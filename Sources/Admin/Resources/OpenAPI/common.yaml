@@ -101,6 +101,20 @@ components:
       description: Search all tenants. It needs a key without a tenant.
       schema:
         type: boolean
+    acceptLoss:
+      name: acceptLoss
+      in: query
+      description: Store the definition even if that discards stored messages. Otherwise such a change gets 409
+        (wouldDiscard).
+      schema:
+        type: boolean
+    checkLoss:
+      name: checkLoss
+      in: query
+      description: Store nothing, and check only whether the definition would discard stored messages. The response is
+        409 (wouldDiscard), or 200 with the existing record.
+      schema:
+        type: boolean
     ifMatch:
       name: If-Match
       in: header

@@ -32,7 +32,7 @@ operations:
     responses:
       200: Replaced.
       201: Created.
-    errors: [409, 412, 422, 429, 504]
+    errors: [404, 409, 412, 422, 429, 504]
 
   DELETE /api/v1/sinks/{name}:
     operationId: deleteSink
@@ -160,7 +160,7 @@ operations:
     responses:
       200: Replaced.
       201: Created.
-    errors: [409, 412, 422, 429, 504]
+    errors: [404, 409, 412, 422, 429, 504]
 
   DELETE /api/v1/sources/{name}:
     operationId: deleteSource

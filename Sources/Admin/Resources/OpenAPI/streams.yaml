@@ -30,7 +30,7 @@ operations:
     responses:
       200: Replaced.
       201: Created.
-    errors: [409, 412, 422, 429, 504]
+    errors: [404, 409, 412, 422, 429, 504]
 
   DELETE /api/v1/streams/{name}:
     operationId: deleteStream

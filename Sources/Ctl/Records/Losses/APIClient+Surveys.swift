@@ -34,7 +34,3 @@ extension JSONView where Body: NamedMembers {
     /// A count or size of a response, which may leave a zero out.
     func amount(_ field: PartialKeyPath<Body>) -> Int { self[field]?.integer ?? 0 }
 }
-
-extension CtlError {
-    static let queueUnavailable = CtlError(.unavailable, "a partition does not respond")
-}

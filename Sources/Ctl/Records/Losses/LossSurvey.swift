@@ -1,14 +1,15 @@
-import APIModel
-import Base
+import Integrations
+import JSONCoding
 import Policy
 
 /// Finds the changes of an import that can destroy messages that are stored now.
 ///
-/// It reads a queue only if a change tightens something that applies to it. A change that may be
-/// harmless causes a warning. If a tighter limit cannot be checked, it counts as a loss.
+/// The node checks streams, groups, sinks and sources, as it does when it stores them. A change
+/// that may be harmless causes a warning. If a change cannot be checked, it counts as a loss.
 /// Rules, bans and passwords never count, because revoking access must always work.
 struct LossSurvey {
     let before, after: ClusterModel
+    let isDryRun: Bool
     let client: APIClient
     /// May get the same warning many times.
     let warn: (String) -> Void
@@ -27,55 +28,22 @@ struct LossSurvey {
 
     private func loss(of step: ImportPlan.Step) throws -> String? {
         let doubt: (String) -> Void = { warn("\(step.place): \($0)") }
-        return switch step.record.kind {
-        case .tenants:
-            try step.record.tenant.flatMap {
-                try SettingsLoss(of: $0, from: before, to: after, client, warn: doubt).first()
-            }
-        case .streams: try versions(of: step).flatMap(loss(inStream:_:))
-        case .groups: try versions(of: step).flatMap(loss(inGroup:_:))
-        case .sinks, .sources:
-            try versions(of: step).flatMap {
-                try ConnectorLoss(from: $0, to: $1, client, warn: doubt).first()
-            }
-        case .rules, .bans, .users, .keys, .balancer, .voters: nil
+        if step.record.kind == .tenants, let tenant = step.record.tenant {
+            return try SettingsLoss(of: tenant, from: before, to: after, client, warn: doubt)
+                .first()
         }
-    }
-
-    private func versions<Record: StoredRecord>(of step: ImportPlan.Step) -> (Record, Record)? {
-        guard let key = step.record.stored?.key,
-            let old: Record = before.records.record(key)?.record,
-            let new: Record = after.records.record(key)?.record
+        guard step.record.hasQueues, step.action == .replaced,
+            let request = ImportCommand.request(for: step)
         else { return nil }
-        return (old, new)
-    }
-
-    /// Each partition has an equal part of `keep.bytes`.
-    private func loss(inStream old: StoredStream, _ new: StoredStream) throws -> String? {
-        guard new.bytes < old.bytes || new.age < old.age else { return nil }
-        let status = try client.send(
-            .get, APIPath("streams", new.name).with(["tenant": new.tenant.text])
-        ).view(StreamBody.self)
-        guard status.state != "unavailable" else { throw CtlError.queueUnavailable }
-        let largest = try status.list(\.partitions).map { $0.amount(\.bytes) }.max() ?? 0
-        let result = "deletes the oldest of its \(status.amount(\.messages)) messages"
-        if new.bytes < old.bytes, largest > new.bytes / new.partitions {
-            return "keep.bytes of \(Units.text(bytes: new.bytes)) \(result)"
-        }
-        guard new.age < old.age, let oldest = status.oldestAt,
-            .milliseconds(Int(after.now.milliseconds) - oldest) >= new.age
-        else { return nil }
-        return "keep.age of \(Units.text(duration: new.age)) \(result)"
-    }
-
-    /// `maxAge` and `queueBytes` apply only to the messages that a group gets later.
-    private func loss(inGroup old: StoredGroup, _ new: StoredGroup) throws -> String? {
-        guard old.keepsWithoutMembers, !new.keepsWithoutMembers else { return nil }
-        return try client.firstResult(GroupBody.self, APIPath("groups"), of: new.tenant) { group in
-            let count = group.amount(\.queuedMessages)
-            guard group.name == new.subscription, group.amount(\.members) == 0, count > 0
-            else { return nil }
-            return "it has no member, so it drops its \(count) messages without keepWithoutMembers"
+        do throws(CtlError) {
+            let path = request.path.with(["checkLoss": "true"])
+            let response = try client.send(request.method, path, body: request.body)
+            // A real import gets these warnings when it stores the record.
+            if isDryRun { for warning in response.warnings { doubt(warning) } }
+            return nil
+        } catch {
+            guard error.status == 409 else { throw error }
+            return error.text
         }
     }
 }

@@ -11,25 +11,44 @@ package enum GroupAdministration {
     /// needs `purges` while it has dead letters.
     package static func put(
         _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool = false,
-        on gateway: AdminGateway
+        acceptsLoss: Bool = false, on gateway: AdminGateway
     )
         async throws(QueueError) -> (revision: UInt64, isNew: Bool)
     {
-        try await NodeChannel.run(on: gateway) { try put(new, if: condition, purges: purges, $0) }
+        try await NodeChannel.run(on: gateway) {
+            try put(new, if: condition, purges: purges, acceptsLoss: acceptsLoss, $0)
+        }
     }
 
     /// The same, on the caller's thread.
     package static func put(
         _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool,
-        _ channel: NodeChannel
+        acceptsLoss: Bool = false, _ channel: NodeChannel
     ) throws(QueueError) -> (revision: UInt64, isNew: Bool) {
         if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
         let deadline = channel.now + ManagementLimits.operationTime
         let (old, stored, revision) = try channel.update(
-            new.key, new.subject, if: condition, until: deadline
+            new.key, new.subject, if: condition, until: deadline,
+            loss: { old, new throws(QueueError) in
+                try acceptsLoss ? nil : loss(from: old, to: new, channel)
+            }
         ) { (old: StoredGroup?, _) in new.isDeleted ? old?.tombstone ?? new : new }
         try channel.enforce((stored, revision), until: deadline)
         return (revision, old == nil)
+    }
+
+    /// Says which queued messages `new` would drop, or returns nil if they all stay. `maxAge` and
+    /// `queueBytes` apply only to the messages that a group gets later.
+    package static func loss(from old: StoredGroup, to new: StoredGroup, _ channel: NodeChannel)
+        throws(QueueError) -> String?
+    {
+        guard old.keepsWithoutMembers, !new.keepsWithoutMembers else { return nil }
+        guard let held = GroupStatus.read([old.queue], channel)[0] else {
+            throw .lossUnknown(old.subject)
+        }
+        guard held.members == 0, held.messages > 0 else { return nil }
+        return
+            "it has no member, so it drops its \(held.messages) messages without keepWithoutMembers"
     }
 
     private static func requireNoLetters(of group: StoredGroup, _ channel: NodeChannel)

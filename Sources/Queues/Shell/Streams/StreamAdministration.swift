@@ -37,9 +37,29 @@ package struct StreamAdministration {
         return budget
     }
 
+    /// Says which stored messages `new` would delete, or returns nil if they all stay.
+    package func loss(from old: StoredStream, to new: StoredStream) throws(QueueError) -> String? {
+        guard new.bytes < old.bytes || new.age < old.age else { return nil }
+        let held = StreamStatus(old, revision: 0, StreamPartitions.responses(of: [old], channel)[0])
+        guard held.state != .unavailable else { throw .lossUnknown(old.subject) }
+        let result = "deletes the oldest of its \(held.messages) messages"
+        // Each partition has an equal part of `keep.bytes`.
+        let part = UInt64(new.bytes / old.partitions)
+        if new.bytes < old.bytes, held.partitions.contains(where: { $0.bytes > part }) {
+            return "keep.bytes of \(Units.text(bytes: new.bytes)) \(result)"
+        }
+        guard new.age < old.age, let oldest = held.oldestAt,
+            Duration.milliseconds(channel.wallTime.lead(over: WallTime(milliseconds: oldest)))
+                >= new.age
+        else { return nil }
+        return "keep.age of \(Units.text(duration: new.age)) \(result)"
+    }
+
     /// Returns when the stream's routes hold on every node.
     package func put(
-        _ wanted: StoredStream, if condition: StoredChange.Condition, isTenantsRequest: Bool = false
+        _ wanted: StoredStream, if condition: StoredChange.Condition,
+        isTenantsRequest: Bool = false,
+        acceptsLoss: Bool = false
     )
         throws(QueueError)
         -> (status: StreamStatus, isNew: Bool)
@@ -51,7 +71,9 @@ package struct StreamAdministration {
             isTenantsRequest: isTenantsRequest
         )
         let (old, new, revision) = try channel.update(
-            wanted.key, wanted.subject, if: condition, until: deadline
+            wanted.key, wanted.subject, if: condition, until: deadline,
+            loss: { old, new throws(QueueError) in try acceptsLoss ? nil : loss(from: old, to: new)
+            }
         ) {
             (old: StoredStream?, all) throws(QueueError) in
             var new = wanted

@@ -77,6 +77,8 @@ package struct SinkDefinition: Sendable {
     /// The field `retained`: whether a new filter also queues its retained messages.
     private let retained: Bool?
     package let condition: Condition?
+    /// The field `where` as it was written.
+    package let conditionText: String?
     package private(set) var destination: SinkDestination
     /// The definition as it was written, without white space.
     package let json: [UInt8]
@@ -109,6 +111,7 @@ package struct SinkDefinition: Sendable {
             throw reader.error("outageQoS0Only", "needs outageMaxAge", "add that, such as 10s")
         }
         condition = try reader.value("where", Condition.init)
+        conditionText = try reader.text("where")
         destination = try SinkDestination(reader, topics: topics)
         let limits = try reader.object("batch", ["messages", "bytes", "delay"])
         let standard = destination.defaultBatch
@@ -136,9 +139,11 @@ package struct SinkDefinition: Sendable {
     {
         guard leavesRetainedOpen, let value = old == nil ? true : old?.retained else { return self }
         let others = FieldValue(.object, json).children.filter { $0.name != "retained" }
-        let members: [JSONText.Member] = others.map { ($0.name, $0.value.compact) }
-        let text = JSONText.object(members + [("retained", "\(value)")])
-        return try SinkDefinition(name: name, json: Array(text.utf8))
+        var members: [JSONText.Member] = others.map { ($0.name, $0.value.compact) }
+        // An export sorts the members. If they are sorted already, its import changes nothing.
+        let place = members.firstIndex { $0.name > "retained" } ?? members.count
+        members.insert(("retained", "\(value)"), at: place)
+        return try SinkDefinition(name: name, json: Array(JSONText.object(members).utf8))
     }
 
     /// Infers the syntax of an HTTP body as 0.6.0 did.
