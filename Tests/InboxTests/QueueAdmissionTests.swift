@@ -23,14 +23,13 @@ struct QueueAdmissionTests {
         let size: UInt32
         let conditions: Set<Condition>
         let expected: Expected
-        let grows: Bool
 
         init(
             _ policy: QueuePolicy, _ messages: UInt64, _ bytes: UInt64, _ size: UInt32,
-            _ conditions: Set<Condition>, _ expected: Expected, grows: Bool = false
+            _ conditions: Set<Condition>, _ expected: Expected
         ) {
             (self.policy, self.messages, self.bytes, self.size) = (policy, messages, bytes, size)
-            (self.conditions, self.expected, self.grows) = (conditions, expected, grows)
+            (self.conditions, self.expected) = (conditions, expected)
         }
 
         var testDescription: String {
@@ -82,11 +81,11 @@ struct QueueAdmissionTests {
         Row(.backpressure, 10, 0, 1, [.connected], long),
         Row(.backpressure, 10, 0, 1, [.awaited, .connected, .qos0], long),
         Row(.dropNewest, 10, 0, 1, [.awaited, .connected], long),
-        // Growth beyond default limits.
+        // Growth beyond default limits before version 9.
         Row(.backpressure, 9, 0, 1, [.connected, .defaultLength], .store),
-        Row(.backpressure, 10, 0, 1, [.connected, .defaultLength], .store, grows: true),
-        Row(.backpressure, 1, 1_000, 1, [.connected, .defaultSize], .store, grows: true),
-        Row(.backpressure, 10, 1_000, 1, [.connected, .defaultLength], large, grows: true),
+        Row(.backpressure, 10, 0, 1, [.connected, .defaultLength], .store),
+        Row(.backpressure, 1, 1_000, 1, [.connected, .defaultSize], .store),
+        Row(.backpressure, 10, 1_000, 1, [.connected, .defaultLength], large),
         Row(.backpressure, 10, 0, 1, [.connected, .defaultSize], long),
         Row(.backpressure, 10, 0, 1, [.defaultLength], long),
         Row(.backpressure, 10, 0, 1, [.connected, .defaultLength, .ownLimits], long),
@@ -125,13 +124,12 @@ struct QueueAdmissionTests {
             backlog: has(.neverUsed) ? nil : backlog, isConnected: has(.connected),
             mayGrow: !has(.ownLimits))
         let actual: Expected =
-            switch verdict.action {
+            switch verdict {
             case .store: .store
             case .displace(let room): .displace(messages: room.messages, bytes: room.bytes)
             case .refuse(let outcome): .refuse(outcome)
             }
         #expect(actual == row.expected)
-        #expect(verdict.grows == row.grows)
     }
 
     @Test("a queue is full at its limits under every policy", arguments: QueuePolicy.allCases)

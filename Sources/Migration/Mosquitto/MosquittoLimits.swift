@@ -49,9 +49,9 @@ struct MosquittoLimits {
         if dropsWhenFull { output.set("tenantDefaults.RefuseWhenQueuesFull", false) }
         if queuedMessages == nil {
             output.note(
-                "max_queued_messages is not set, so a session now queues up to "
-                    + "\(standard.sessionQueueMessagesMax) messages, and not 1000 (100 in "
-                    + "mosquitto 1); for fewer, set SessionInboxSize")
+                "max_queued_messages is not set, so a session now queues up to its share of the "
+                    + "disk, and not 1000 messages (100 in mosquitto 1); for a limit, set "
+                    + "SessionInboxSize")
         }
         for (option, name, range) in Self.numbers {
             guard let number = try broker[option]?.number() else { continue }

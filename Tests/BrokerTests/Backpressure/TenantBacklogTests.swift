@@ -93,6 +93,28 @@ struct TenantBacklogTests {
         #expect(BacklogAllowance(used: used << 20, quota: quota << 20, space).level == level)
     }
 
+    @Test("sessions that are abandoned one after another leave room to small queues and to others")
+    func abandonedQueues() {
+        let budget = 100 << 30
+        var used = 0
+        func queueBytesMax(ofTenantWith own: Int) -> UInt64 {
+            let space = NodeLoad.QueueSpace(budget: budget, left: budget - used)
+            return BacklogAllowance(used: own, quota: 0, space).queueBytesMax
+        }
+        var sizes: [Int] = []
+        for _ in 0..<50 {
+            var size = 0
+            while size <= queueBytesMax(ofTenantWith: used) {
+                size += 8 << 20
+                used += 8 << 20
+            }
+            sizes.append(size)
+        }
+        #expect(sizes[0] >> 30 == 64)
+        #expect(queueBytesMax(ofTenantWith: used) == 64 << 20)
+        #expect(queueBytesMax(ofTenantWith: 0) > 16 << 30)
+    }
+
     @Test("an unlimited budget does not overflow")
     func unlimited() {
         let space = NodeLoad.QueueSpace(budget: .max, left: .max)

@@ -19,14 +19,14 @@ struct FullQueueForecastTests {
             .finding(messages: messages, bytes: messages, isStored: isStored)?.effect
     }
 
-    @Test("the stored queue of an isolated subscriber grows, unless its limit was set")
+    @Test("a stored queue has room, also offline, unless its limit was set")
     func growth() {
         var settings = TenantSettings()
         settings.slowConsumerPolicy = .isolate
         let limit = settings.sessionQueueMessagesMax
         #expect(effect(settings, .isolated, messages: limit - 1) == nil)
-        #expect(effect(settings, .isolated, messages: limit) == .delays)
-        #expect(effect(settings, .isolated, messages: limit, isOnline: false) == .prevents)
+        #expect(effect(settings, .isolated, messages: limit) == nil)
+        #expect(effect(settings, .isolated, messages: limit, isOnline: false) == nil)
         #expect(effect(settings, .isolated, messages: limit, isStored: false) == .prevents)
         settings.sessionQueueMessagesMax = limit
         #expect(effect(settings, .isolated, messages: limit) == .prevents)

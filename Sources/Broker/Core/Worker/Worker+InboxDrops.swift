@@ -43,10 +43,12 @@ extension Worker {
             report(event, dropped, tenant, dropping: reason)
         case .queueNearlyFull:
             let event = SessionEvent.queueNearlyFull(queuedMessages: Int(dropped.count))
-            let limits = services.tenants.queuePolicy(tenant).storedLimits
+            let terms = services.tenants.queuePolicy(tenant).storedTerms
+            let limits = terms.limits
             let allowance = services.backlogAllowance(tenant)
             let isBudget =
                 dropped.count <= limits.messagesMax / 2 && allowance.queueBytesMax < limits.bytesMax
+                || terms.mayOutgrowMessages && terms.mayOutgrowBytes && !allowance.hasHalfLeft
             report(event, dropped, tenant, dropping: nil, because: isBudget ? allowance.cause : nil)
         case .nodeLost where isSink: break
         case .sessionEnded where isSink, .sessionExpired where isSink:

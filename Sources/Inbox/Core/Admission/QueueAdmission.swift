@@ -6,7 +6,7 @@
 ///   limits, the tenant's budget      0 is no limit
 ///     -> doubled                     while expired messages may be among those counted
 ///     -> plus the headroom           if the publisher can be made to wait
-///     -> lifted                      if they are only defaults, and a subscriber is connected
+///     -> lifted                      before version 9: defaults, for a connected subscriber
 ///   the message fits: store          otherwise the policy decides: displace or refuse
 /// ```
 package enum QueueAdmission {
@@ -34,37 +34,33 @@ package enum QueueAdmission {
         case refuse(InsertOutcome)
     }
 
-    /// `grows` is true if a default limit was lifted, even if the message is then refused.
-    package typealias Verdict = (action: Action, grows: Bool)
-
     /// `backlog` is nil if the queue was never used. `terms` is nil in a format 1 log. `mayGrow`
     /// is evaluated only for a full queue, because the message path should not pay for it.
     @inline(__always)
     package static func verdict(
         size: UInt32, _ options: DeliveryOptions, _ terms: InsertTerms?, limits: QueueLimits,
         backlog: Backlog?, isConnected: Bool, mayGrow: @autoclosure () -> Bool
-    ) -> Verdict {
+    ) -> Action {
         let size = UInt64(size)
         var capacity = QueueCapacity(
             limits, isConnected: isConnected, terms?.backlogBytesMax, terms?.tenantLevel)
         if backlog?.mayHideExpired == true { capacity.allowForExpired() }
         if canDelay(options, terms, isConnected: isConnected) { capacity.addHeadroom() }
-        var grows = false
         if let terms, let backlog, options.qos > 0, isConnected {
             let isLong = terms.mayOutgrowMessages && backlog.reliableMessages >= capacity.messages
             let isLarge = terms.mayOutgrowBytes && backlog.bytes + size > capacity.bytes
-            grows = (isLong || isLarge) && mayGrow()
+            let grows = (isLong || isLarge) && mayGrow()
             if grows, isLong { capacity.messages = QueueCapacity.unlimitedMessages }
             if grows, isLarge { capacity.bytes = QueueCapacity.unlimitedBytes }
         }
         // A group's message that moves into a member's queue frees its space in the group's.
         if capacity.isClosed || terms?.tenantLevel == .beyondLimit && !options.sparesOthers {
-            return (.refuse(.droppedOverBudget), grows)
+            return .refuse(.droppedOverBudget)
         }
         guard let backlog else {
-            return (size > capacity.bytes ? .refuse(.droppedFullBytes) : .store, grows)
+            return size > capacity.bytes ? .refuse(.droppedFullBytes) : .store
         }
-        return (action(size, options, limits, backlog, capacity), grows)
+        return action(size, options, limits, backlog, capacity)
     }
 
     /// Whether the publisher can be made to wait for this receiver.
@@ -113,6 +109,6 @@ package enum QueueAdmission {
         return verdict(
             size: UInt32(clamping: size), DeliveryOptions(qos: 1), nil, limits: limits,
             backlog: backlog, isConnected: false, mayGrow: false
-        ).action != .store
+        ) != .store
     }
 }

@@ -160,8 +160,7 @@ package enum InboxLimits {
     package static let sharedEntryBytes = 64
     /// An unlogged message of at least this size is pushed once to each worker.
     package static let sharedPushBytesMin = 8 << 10
-    /// A subscriber whose queue has outgrown its limits must acknowledge a message this often.
-    package static let growthStallSeconds: UInt32 = 60
+
     // MARK: Long queues
 
     /// The number of index entries that a queue keeps in memory before it pages out further ones,

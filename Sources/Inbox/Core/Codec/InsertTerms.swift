@@ -18,8 +18,8 @@ package struct InsertTerms: Equatable, Sendable {
     /// The publisher's node has no route lease, so a receiver may have unsubscribed long ago. Only
     /// QoS 0 is routed like that. Set from `ClusterVersion.isolation`.
     package var hasStaleRoutes = false
-    /// The limits that are only defaults. The queue of a connected subscriber outgrows them rather
-    /// than lose a message. Set from `ClusterVersion.budgets`.
+    /// The limits that are only defaults. A queue outgrows them rather than lose a message. Before
+    /// `ClusterVersion.growsOfflineQueues`, only that of a connected subscriber does.
     package var mayOutgrowMessages = false
     package var mayOutgrowBytes = false
 
@@ -33,6 +33,14 @@ package struct InsertTerms: Equatable, Sendable {
         self.tenantLevel = tenantLevel
         self.isAwaited = isAwaited
         self.holdsWhenFull = holdsWhenFull
+    }
+
+    /// `limits` without those that are only defaults.
+    package var explicitLimits: QueueLimits {
+        QueueLimits(
+            messagesMax: mayOutgrowMessages ? 0 : limits.messagesMax,
+            bytesMax: mayOutgrowBytes ? 0 : limits.bytesMax, policy: limits.policy,
+            dropsOldestQoS0: limits.dropsOldestQoS0)
     }
 
     /// limits 9 bytes | backlog bytes max u64 | flags u8 (1 awaited, 2 holds when full, bits 2 and

@@ -29,7 +29,6 @@ extension InboxMachine {
         }
         if isGroup { endLeases(item, index) }
         guard let queue = session.pointee.queue else { return .ok }
-        queue.stalledSince = 0
         for entry in item.entries[removeOldest(item.entries, index, queue, output)...] {
             guard let at = queue.index(of: entry.sequence) else { continue }
             switch entry.kind {

@@ -40,9 +40,35 @@ extension InboxMachine {
             && queue.denied.canCount(size)
     }
 
-    /// Updates a queue's limits to those carried by a message.
-    func adoptLimits(_ limits: QueueLimits, _ index: Int32, _ output: MachineOutput) {
-        var limits = limits
+    /// Whether a queue is too long for the limits that are only defaults, which then do not apply.
+    ///
+    /// Those limits never drop a message, and only slow the publishers of a connected subscriber.
+    /// An offline queue leaves them at half their size, before it would count as nearly full. A
+    /// queue that has left them returns below that half.
+    @inline(__always)
+    private func outgrowsDefaults(_ terms: InsertTerms, adding size: UInt32, _ index: Int32) -> Bool
+    {
+        let session = sessions[index]
+        guard terms.mayOutgrowMessages || terms.mayOutgrowBytes, let queue = session.pointee.queue
+        else { return false }
+        func reaches(part divisor: UInt64) -> Bool {
+            terms.mayOutgrowMessages && queue.messages >= UInt64(terms.limits.messagesMax) / divisor
+                || terms.mayOutgrowBytes
+                    && queue.bytes + UInt64(size) > terms.limits.bytesMax / divisor
+        }
+        guard reaches(part: 2), version.growsOfflineQueues else { return false }
+        let hasLeft =
+            terms.mayOutgrowMessages && session.pointee.limits.messagesMax == 0
+            || terms.mayOutgrowBytes && session.pointee.limits.bytesMax == 0
+        return hasLeft || !session.pointee.hasConnectedSubscriber || reaches(part: 1)
+    }
+
+    /// Updates a queue's limits to those carried by a message. The queue must be unpacked.
+    func adoptLimits(
+        _ terms: InsertTerms, adding size: UInt32, _ index: Int32, _ output: MachineOutput
+    ) {
+        var limits =
+            outgrowsDefaults(terms, adding: size, index) ? terms.explicitLimits : terms.limits
         if sessions[index].pointee.kind == .group {
             limits =
                 sessions[index].pointee.declaration?.applied(to: limits.forGroup) ?? limits.forGroup
@@ -71,8 +97,7 @@ extension InboxMachine {
         let verdict = QueueAdmission.verdict(
             size: size, options, terms, limits: sessions[index].pointee.limits, backlog: backlog,
             isConnected: sessions[index].pointee.hasConnectedSubscriber, mayGrow: mayGrow(index))
-        if verdict.grows { watchGrowth(index, output) }
-        switch verdict.action {
+        switch verdict {
         case .store: return nil
         case .refuse(let outcome): return outcome
         case .displace(let capacity):
@@ -189,18 +214,6 @@ extension InboxMachine {
             && !sessions[index].pointee.role.hasOwnLimits
     }
 
-    /// Only its tenant's share of the disk bounds a growing queue, so a subscriber that makes no
-    /// progress is disconnected.
-    @inline(never)
-    private func watchGrowth(_ index: Int32, _ output: MachineOutput) {
-        guard let queue = sessions[index].pointee.queue else { return }
-        let second = UInt32(truncatingIfNeeded: time.milliseconds / 1_000)
-        if queue.stalledSince == 0 { queue.stalledSince = second }
-        guard second &- queue.stalledSince > InboxLimits.growthStallSeconds else { return }
-        queue.stalledSince = 0
-        disconnectSubscribers(index, .queueFull, output)
-    }
-
     /// Estimates by how many messages a drop-oldest queue exceeds its limits.
     func excess(_ index: Int32, _ queue: SessionQueue) -> Int {
         guard sessions[index].pointee.limits.policy == .dropOldest, queue.messages > 0 else {
@@ -261,6 +274,10 @@ extension InboxMachine {
         // Members that return to a full queue could otherwise never work it off.
         guard !hasKeptBacklog(index) else { return }
         let isBudget = refusal == .droppedOverBudget
+        // Nor could a subscriber whose long backlog exceeds a share that has shrunk meanwhile.
+        if isBudget, terms?.mayOutgrowBytes == true, sessions[index].pointee.queue?.paged != nil {
+            return
+        }
         disconnectSubscribers(index, isBudget ? .overBudget : .queueFull, output)
     }
 

@@ -186,8 +186,8 @@ extension InboxMachine {
         }
         unpackQueue(index)
         let terms = insertion.head.terms
-        if let terms { adoptLimits(terms.limits, index, output) }
         let size = UInt32(insertion.head.record.count)
+        if let terms { adoptLimits(terms, adding: size, index, output) }
         if let full = makeRoom(index, receiver.options, size, terms, &droppedOldest, output),
             let refusal = sessions[index].pointee.refusal(whenFull: full, insertion.head)
         {

@@ -72,8 +72,9 @@ extension InboxMachine {
         guard let terms = head.terms, options.qos > 0 || options.queuesQoS0, head.expirySeconds != 0
         else { return false }
         unpackQueue(index)
-        adoptLimits(terms.limits, index, output)
-        return hasSpareRoom(index, UInt32(head.record.count), isQoS0: options.qos == 0, terms)
+        let size = UInt32(head.record.count)
+        adoptLimits(terms, adding: size, index, output)
+        return hasSpareRoom(index, size, isQoS0: options.qos == 0, terms)
     }
 
     private func reader(

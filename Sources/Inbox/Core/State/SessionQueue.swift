@@ -81,9 +81,6 @@ final class SessionQueue {
     /// Messages that were queued when publishers were first slowed; 0 while they are not slowed.
     /// Only the leader reads it, and it is not stored.
     var congestionLevel: UInt32 = 0
-    /// The second of range time since which the queue has grown beyond its limits without an
-    /// acknowledgement, or 0. Only the leader reads it, and it is not stored.
-    var stalledSince: UInt32 = 0
     /// A part of `messages` and `bytes`.
     private(set) var denied = DeniedEntries()
     /// Whether the leader has reported the queue as nearly full. It is not part of the state.

@@ -162,7 +162,8 @@ let bifroMQSettingRows: [SettingRow] = [
         .number(\.sessionQueueMessagesMax, 1...1_000_000_000, unlimited: nil),
         .messages, .nextPacket,
         "Maximum messages queued for one session or shared group. The QoS 0 messages of an "
-            + "offline session have a separate limit of the same size."),
+            + "offline session have a separate limit of the same size. With the policy `isolate`, "
+            + "a queue on disk outgrows the default."),
     SettingRow(
         37, "QoS0DropOldest", .flag(\.qos0DropOldest),
         .none, .nextPacket,

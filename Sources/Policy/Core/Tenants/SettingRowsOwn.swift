@@ -39,7 +39,8 @@ let apusSettingRows: [SettingRow] = [
     SettingRow(
         102, "SessionQueueBytes", .number(\.sessionQueueBytesMax, 1_024...Int.max, unlimited: nil),
         .bytes, .nextPacket,
-        "Maximum bytes queued for one session or shared group."),
+        "Maximum bytes queued for one session or shared group. With the policy `isolate`, a queue "
+            + "on disk outgrows the default."),
     SettingRow(
         103, "QueueQoS0Offline", .flag(\.queueQoS0Offline),
         .none, .nextPacket,

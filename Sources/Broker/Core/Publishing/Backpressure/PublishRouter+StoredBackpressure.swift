@@ -19,10 +19,10 @@ extension PublishRouter {
     /// message.
     func insertTerms(_ tenant: TenantSlot) -> InsertTerms {
         let allowance = services.backlogAllowance(tenant)
-        return InsertTerms(
-            limits: services.tenants.queuePolicy(tenant).storedLimits,
-            backlogBytesMax: allowance.queueBytesMax,
-            tenantLevel: allowance.level)
+        var terms = services.tenants.queuePolicy(tenant).storedTerms
+        terms.backlogBytesMax = allowance.queueBytesMax
+        terms.tenantLevel = allowance.level
+        return terms
     }
 
     /// The insert terms for a published message.
@@ -31,7 +31,6 @@ extension PublishRouter {
         // A message that is returned to its shared group is retried until there is room.
         if case .group = progress.origin { return terms }
         terms.isAwaited = progress.waits
-        services.tenants.queuePolicy(tenant).allowGrowth(&terms)
         if progress.hasSpace == false, terms.tenantLevel == .withinLimit {
             terms.tenantLevel = .atLimit
         }

@@ -69,17 +69,8 @@ struct SessionQueuePolicy {
     // MARK: Persistent sessions
 
     /// The limits that an inbox range applies to a stored queue.
-    var storedLimits: QueueLimits {
-        QueueLimits(
-            messagesMax: UInt32(clamping: messagesMax), bytesMax: UInt64(bytesMax),
-            policy: whenFull.storedPolicy,
-            dropsOldestQoS0: tenant.pointee.settings.qos0DropOldest)
-    }
-
-    func allowGrowth(_ terms: inout InsertTerms) {
-        terms.mayOutgrowMessages = isolates && !tenant.pointee.settings.isQueueLengthSet
-        terms.mayOutgrowBytes = isolates && !tenant.pointee.settings.isQueueSizeSet
-    }
+    var storedLimits: QueueLimits { storedTerms.limits }
+    var storedTerms: InsertTerms { InsertTerms(of: tenant.pointee.settings) }
 
     // MARK: Isolation
 
@@ -128,6 +119,22 @@ struct SessionQueuePolicy {
         return session.pointee.windows.queue.count - 1
             == InboxLimits.nearlyFull(UInt64(messagesMax))
             || bytes > bytesMark && bytes - size <= bytesMark
+    }
+}
+
+extension InsertTerms {
+    /// The part of the terms that a tenant's settings decide.
+    @inline(__always)
+    init(of settings: borrowing TenantSettings) {
+        let policy = settings.slowConsumerPolicy
+        self.init(
+            limits: QueueLimits(
+                messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
+                bytesMax: UInt64(settings.sessionQueueBytesMax), policy: policy.storedPolicy,
+                dropsOldestQoS0: settings.qos0DropOldest))
+        let (isLengthSet, isSizeSet) = (settings.isQueueLengthSet, settings.isQueueSizeSet)
+        mayOutgrowMessages = policy == .isolate && !isLengthSet
+        mayOutgrowBytes = policy == .isolate && !isSizeSet
     }
 }
 

@@ -18,6 +18,10 @@ package struct BacklogAllowance: Equatable {
     /// A tenant may always use this fraction of the budget, up to this many bytes.
     private static let guaranteedDivisor = 32
     private static let guaranteedBytesMax = 16 << 20
+    /// The last part of a tenant's share is only for queues up to this size. Otherwise each of a
+    /// few abandoned queues would take most of what is left, until no other queue had room.
+    private static let reserveDivisor = 16
+    private static let reserveQueueBytesMax = 64 << 20
     /// This many pages of replays fit into the room, because pages in flight are not yet counted.
     private static let replayPages = 16
     /// A reader that acknowledges in batches may hold this fraction of the room.
@@ -49,7 +53,9 @@ package struct BacklogAllowance: Equatable {
         isLimitedByQuota = quota > 0 && quota - used <= room
         if isLimitedByQuota { room = quota - used }
         self.room = room
-        queueBytesMax = UInt64(max(room, 0) * Self.factor)
+        let isInReserve = room < used / (Self.reserveDivisor - 1)
+        queueBytesMax = UInt64(
+            min(max(room, 0) * Self.factor, isInReserve ? Self.reserveQueueBytesMax : .max))
         guard room <= 0 else {
             level = .withinLimit
             return

@@ -20,15 +20,10 @@ package struct FullQueueForecast {
     private var isOnline: Bool { check.token != nil }
     private var size: Int { check.packetBytes(.v5) }
 
-    private var limits: QueueLimits {
-        QueueLimits(
-            messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
-            bytesMax: UInt64(settings.sessionQueueBytesMax),
-            policy: settings.slowConsumerPolicy.storedPolicy)
-    }
-
     /// Nil if the queue has room. `isStored` is false for the queue of a clean session.
     package func finding(messages: Int, bytes: Int, isStored: Bool) -> Finding? {
+        let terms = InsertTerms(of: settings)
+        let limits = isStored ? terms.explicitLimits : terms.limits
         guard QueueAdmission.isFull(limits, messages: messages, bytes: bytes, adding: size) else {
             return nil
         }
@@ -36,16 +31,10 @@ package struct FullQueueForecast {
         if check.qos == .atMostOnce {
             effect = .mayPrevent
             outcome = "QoS 0 messages are counted apart and may be dropped."
-        } else if isStored {
-            let verdict = verdict(messages: messages, bytes: bytes)
-            if case .refuse = verdict.action {
-                if effect != .prevents {
-                    (effect, outcome) = (.prevents, "The queue does not take this message.")
-                }
-            } else if verdict.grows, effect == .prevents {
-                effect = .delays
-                outcome = "The queue grows beyond that while the client acknowledges messages."
-            }
+        } else if isStored, effect != .prevents,
+            case .refuse = verdict(limits, messages: messages, bytes: bytes)
+        {
+            (effect, outcome) = (.prevents, "The queue does not take this message.")
         }
         let cause = DropReason.overflow.cause.explained(settings)
         return Finding(
@@ -69,18 +58,17 @@ package struct FullQueueForecast {
     }
 
     /// The verdict of the queue's range, for a publisher that can be made to wait.
-    private func verdict(messages: Int, bytes: Int) -> QueueAdmission.Verdict {
+    private func verdict(_ limits: QueueLimits, messages: Int, bytes: Int) -> QueueAdmission.Action
+    {
         let isolates = settings.slowConsumerPolicy == .isolate
-        var terms = InsertTerms(
+        let terms = InsertTerms(
             limits: limits, isAwaited: !isolates || receiver != .isolated,
             holdsWhenFull: FullQueueRule.holds(settings.slowConsumerPolicy, receiver))
-        terms.mayOutgrowMessages = isolates && !settings.isQueueLengthSet
-        terms.mayOutgrowBytes = isolates && !settings.isQueueSizeSet
         let backlog = QueueAdmission.Backlog(
             reliableMessages: UInt64(clamping: messages), qos0Messages: 0,
             bytes: UInt64(clamping: bytes))
         return QueueAdmission.verdict(
             size: UInt32(clamping: size), DeliveryOptions(qos: check.qos.rawValue), terms,
-            limits: limits, backlog: backlog, isConnected: isOnline, mayGrow: true)
+            limits: limits, backlog: backlog, isConnected: isOnline, mayGrow: false)
     }
 }
