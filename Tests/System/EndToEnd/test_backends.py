@@ -58,6 +58,19 @@ class BackendTests(harness.ClusterTest):
         self.ctl("groups", "delete", "one")
         wait_until(lambda: self.connect(self.node).publish("jobs/0") == 16, "the group has no route")
 
+    def test_a_declared_group_keeps_its_backlog_when_its_clean_member_crashes(self):
+        self.ctl("groups", "set", "crash", "--filter", "crash")
+        member, sender = self.connect(self.nodes[1]), self.connect(self.node)
+        self.assertEqual(member.subscribe("$share/crash/crash"), 1)
+        jobs = [str(number).encode() for number in range(20)]
+        self.assertEqual({sender.publish("crash", job) for job in jobs}, {0})
+        member.close()
+        wait_until(lambda: any(one["name"] == "$share/crash/crash" and one["onlineMembers"] == 0
+                               for one in self.node.api("GET", "/groups").json["items"]), "the member is gone")
+        member = Paho(self, self.nodes[2])
+        member.subscribe("$share/crash/crash")
+        self.assertEqual([member.receive().payload for _ in jobs], jobs)
+
     def test_a_declared_group_has_limits_of_age_and_size(self):
         sender = self.connect(self.node)
         self.ctl("groups", "set", "tight", "--filter", "tight", "--keep-without-members", "--queue-bytes", "4KiB")

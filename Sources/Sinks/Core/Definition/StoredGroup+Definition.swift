@@ -20,7 +20,7 @@ extension StoredGroup {
             name, in: tenant,
             filter: try reader.required("filter", example: "jobs/#", TopicText.filter))
         strategy = try reader.value("strategy", Self.strategy) ?? .balanced
-        keepsWithoutMembers = try reader.flag("keepWithoutMembers") ?? false
+        keepsWithoutMembers = try reader.flag("keepWithoutMembers") ?? true
         age = try reader.duration("maxAge", in: DefinitionReader.messageAges) ?? .zero
         queueBytes = try reader.size("queueBytes", in: Self.queueSizes) ?? 0
         deliveriesMax = try reader.number("maxDeliveries", in: Self.deliveryCounts) ?? 0
