@@ -141,6 +141,14 @@ groups:
           summary: "A stream has trimmed messages before a client of {{ $labels.instance }} read them."
           action: Find the client by STREAM_GAP in the log. Raise the stream's keep.
           console: "/#/consumers?kind=reader"
+      - alert: ApusQueueUnread
+        expr: apus_unread_queue_share_percent > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nobody reads the {{ $labels.kind }} {{ $labels.name }} of {{ $labels.tenant }}, and its queue has used {{ $value }}% of its share of the disk."
+          action: Start its client, or delete it if it is abandoned.
+          console: "/#/consumers?tenant={{ $labels.tenant }}"
       - alert: ApusQueueNearlyFull
         expr: |
           increase(apus_events_total{event="QUEUE_NEARLY_FULL"}[15m]) > 0

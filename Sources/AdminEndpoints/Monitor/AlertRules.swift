@@ -252,7 +252,7 @@ struct AlertRules {
         }
     }
 
-    /// The labels of `ConsumerMetrics` are the tenant, and the name of the group or the stream.
+    /// The labels of `ConsumerMetrics` are the tenant, and the name of the queue or the stream.
     private mutating func checkConsumer(_ metric: String, _ labels: [String], _ value: UInt64) {
         let tenant = labels.first ?? ""
         let name = labels.last ?? ""
@@ -275,6 +275,14 @@ struct AlertRules {
         case "group_dead_letters":
             let action = "Read their reasons, then replay or purge them."
             tracker.raise(group("GroupDeadLetters", "has dead letters", action))
+        case "unread_queue_share_percent":
+            let kind = labels.dropFirst().first ?? ""
+            let alert = Alert(
+                "QueueUnread",
+                "Nobody reads the \(kind) '\(name)' of tenant '\(tenant)', and its queue has used "
+                    + "more than a tenth of its share of the disk.",
+                "Start its client, or delete the \(kind) if it is abandoned.", tenant: tenant)
+            tracker.raise(alert)
         case "stream_reader_retention_percent" where value >= Self.retentionPercentMax:
             let alert = Alert(
                 "StreamReaderBehind",

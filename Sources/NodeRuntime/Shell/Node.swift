@@ -235,7 +235,7 @@ package final class Node {
         if options.store != nil { for handle in group.handles { _ = handle.post([]) } }
         adminGateway.connect(
             group.handles, node: options.node, workers: options.loops.workers,
-            options.configurationStore)
+            options.configurationStore, queuedBytes: { [load = options.load] in load.queuedBytes })
         self.adminGateway = adminGateway
         let names = options.listeners.map(\.name) + (options.cluster.map { [$0.name] } ?? [])
         listeners = Array(zip(names, group.addresses)).map { ($0, $1) }

@@ -46,6 +46,7 @@ package final class AdminGateway: Sendable {
         var node = NodeID(0)
         /// The number of loops that have a worker.
         var workers = 0
+        var queuedBytes: @Sendable () -> Int = { 0 }
         var isClosed = false
         var isListening = false
         var obstacle = ""
@@ -102,10 +103,13 @@ package final class AdminGateway: Sendable {
     package var node: NodeID { table.withLock { $0.node } }
     package var workers: Int { table.withLock { $0.workers } }
 
+    /// The size of all stored queues of the cluster.
+    package var queuedBytes: Int { table.withLock { $0.queuedBytes }() }
+
     /// Sets the loops' handles, once the loops are running.
     package func connect(
         _ loops: [any RequestMailbox], node: NodeID, workers: Int,
-        _ configuration: ConfigurationStore
+        _ configuration: ConfigurationStore, queuedBytes: @escaping @Sendable () -> Int = { 0 }
     ) {
         refuseInit()
         connectors.connect(loops.filter { Int($0.worker.rawValue) < workers }, node: node)
@@ -114,6 +118,7 @@ package final class AdminGateway: Sendable {
             table.configuration = configuration
             table.node = node
             table.workers = workers
+            table.queuedBytes = queuedBytes
         }
     }
 

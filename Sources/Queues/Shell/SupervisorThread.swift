@@ -1,4 +1,5 @@
 import Base
+import NodeAPI
 import NodeServices
 import Policy
 
@@ -6,7 +7,7 @@ import Policy
 /// may wait for its repair.
 ///
 /// The supervising node also reports the metrics of streams and of consumers. That blocks, so each
-/// has a thread, which starts with the first definition that it measures. A further thread
+/// has a thread, which starts when there is something to measure. A further thread
 /// completes the purges that requests have left unfinished.
 package final class SupervisorThread: Sendable {
     private static let metricsInterval = Duration.seconds(2)
@@ -48,6 +49,8 @@ package final class SupervisorThread: Sendable {
         stopped.isCancelled || !gateway.connectors.isConnected || gateway.connectors.isDraining
     }
 
+    private var hasNotableQueues: Bool { gateway.queuedBytes >= QueueShare.notableBytes }
+
     private func supervise(_ channel: NodeChannel, _ onRepair: () -> Void) {
         var supervisor = DefinitionSupervisor()
         var measures = false
@@ -63,7 +66,9 @@ package final class SupervisorThread: Sendable {
             if !measures, channel.configuration.snapshot.count(of: .stream) > 0 {
                 measures = gateway.runtime.start(name: "apus-streams") { self.measure() }
             }
-            if !watchesConsumers, measures || channel.configuration.snapshot.count(of: .group) > 0 {
+            if !watchesConsumers,
+                measures || hasNotableQueues || channel.configuration.snapshot.count(of: .group) > 0
+            {
                 watchesConsumers = gateway.runtime.start(name: "apus-consumers") {
                     self.measureConsumers()
                 }
@@ -118,6 +123,7 @@ package final class SupervisorThread: Sendable {
             metrics.report(
                 groups: reports ? survey.declaredGroups() : [],
                 readers: reports ? survey.readersOfEveryTenant() : [],
+                unread: reports && hasNotableQueues ? survey.unreadQueuesOfEveryTenant() : [],
                 to: gateway.serviceMetrics)
             let pause = (gateway.runtime.now - start) * ConsumerLimits.pauseFactor
             let end = start + min(max(pause, ConsumerLimits.pauseMin), ConsumerLimits.pauseMax)

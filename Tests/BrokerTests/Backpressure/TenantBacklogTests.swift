@@ -2,6 +2,7 @@ import Base
 import Broker
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 import Simulation
 import Testing
@@ -113,6 +114,16 @@ struct TenantBacklogTests {
         #expect(sizes[0] >> 30 == 64)
         #expect(queueBytesMax(ofTenantWith: used) == 64 << 20)
         #expect(queueBytesMax(ofTenantWith: 0) > 16 << 30)
+    }
+
+    @Test("a queue has used all of its share at the size at which it stops growing")
+    func sharePercent() {
+        let percents = [0, 64, 320, 640].map { (used: Int) in
+            let space = NodeLoad.QueueSpace(budget: 1_000 << 20, left: (1_000 - used) << 20)
+            return BacklogAllowance(used: used << 20, quota: 0, space).share
+                .percent(ofQueueWith: used << 20)
+        }
+        #expect(percents == [0, 10, 50, 100])
     }
 
     @Test("an unlimited budget does not overflow")

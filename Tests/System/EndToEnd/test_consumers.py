@@ -137,6 +137,30 @@ class ListTests(ConsumerTest):
         self.find(lambda one: code(one) == "gap", stream="short")
 
 
+class UnreadQueueTests(ConsumerTest):
+    node_count = 3
+
+    @classmethod
+    def options(cls):
+        return {"limits.queuedBytes": "16MiB"}
+
+    def test_an_alert_names_an_abandoned_session_and_group_before_they_drop(self):
+        for name, topic_filter in [("gone", "large"), ("member", "$share/g/large"), ("asleep", "small")]:
+            client = self.connect(self.nodes[1], name, clean=False)
+            self.assertEqual(client.subscribe(topic_filter), 1)
+            client.disconnect()
+        sender = self.connect(self.node)
+        self.assertEqual({sender.publish(topic, bytes(100_000)) for topic in ["small"] + ["large"] * 20}, {0})
+
+        def named():
+            alerts = self.nodes[-1].api("GET", "/cluster/alerts").json["items"]
+            return sorted(one["summary"].split("'")[1] for one in alerts if one["name"] == "ApusQueueUnread")
+        wait_until(lambda: named() == ["$share/g/large", "gone"], "both queues are named", 180)
+        self.assertEqual(self.listed(kind="session", name="gone")["items"][0]["backlog"], 20)
+        self.assertEqual(self.node.api("DELETE", "/sessions/gone").status, 204)
+        wait_until(lambda: named() == ["$share/g/large"], "the alert about the session ends", 180)
+
+
 class AccessTests(ConsumerTest):
     @classmethod
     def options(cls):

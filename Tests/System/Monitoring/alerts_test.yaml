@@ -343,6 +343,14 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_unread_queue_share_percent{job="bad", instance="bad"}', values: 10+1x20}
+      - {series: 'apus_unread_queue_share_percent{job="good", instance="good"}', values: 10 11 stale}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusQueueUnread", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_group_dead_letters{job="bad", instance="bad"}', values: 1x20}
       - {series: 'apus_group_dead_letters{job="good", instance="good"}', values: 0x20}
     promql_expr_test:

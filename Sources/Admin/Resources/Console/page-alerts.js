@@ -13,6 +13,7 @@ import { annotated, badge, card, link, withCode } from "./widgets.js";
  */
 const pagesOfAlerts = {
   ApusMessagesDropped: "drops", ApusClientsShed: "refusals", ApusQueueNearlyFull: "consumers",
+  ApusQueueUnread: "consumers",
 };
 
 /**

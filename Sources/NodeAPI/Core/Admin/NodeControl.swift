@@ -62,6 +62,8 @@ package protocol NodeControl {
     func queue(
         _ list: AdminList, isGroup: Bool,
         _ respond: @escaping Responder<AdminPage<AdminQueuedMessage>>)
+    /// The space of each tenant that has queued at least `QueueShare.notableBytes`.
+    func queueShares(_ respond: Responder<[TenantName: QueueShare]>)
     /// The state of the fan-out that `DataRequest.publishOnce` has started.
     func publishState(
         _ tenant: TenantName, key: [UInt8], _ respond: @escaping Responder<AdminKeyedOutcome>)

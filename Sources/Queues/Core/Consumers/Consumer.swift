@@ -53,6 +53,8 @@ package struct Consumer: Sendable {
     var hasLetterQueue = false
     /// How much of what its stream keeps a reader has not read. At 100, it loses messages.
     package var retentionPercent: Int?
+    /// How much of its share of the disk a queue has used. At 100, it drops messages.
+    package var sharePercent: Int?
     package var blocker: ConsumerBlocker?
     /// Nil if no rate is to be measured.
     package var progress: Progress?

@@ -11,10 +11,16 @@ package enum ConsumerLimits {
     static let scanTime = Duration.seconds(4)
     /// The oldest messages that are read from storage at once.
     static let peeksMax = 16
-    /// The groups and the streams that have gauges. They take less than half of
+    /// The groups, streams and unread queues that have gauges. They take less than half of
     /// `ServiceMetricRegistry.seriesMax`, which they share with sinks.
     static let measuredGroupsMax = 500
     static let measuredStreamsMax = 250
+    static let measuredUnreadMax = 250
+    /// A queue that nobody reads is reported from this part of its share. That leaves the operator
+    /// nine times as long as it has grown.
+    static let unreadPercentMin = 10
+    /// They are sought among this many of a tenant's longest sessions, and as many groups.
+    static let unreadCandidatesMax = 256
     /// The pause between two updates of the gauges is ten times their duration, within these
     /// bounds, so that a cluster with many sessions spends little on them.
     static let pauseFactor = 10

@@ -3,8 +3,8 @@ import Policy
 
 /// The gauges of declared groups, and of the readers of each stream. Confined to one thread.
 ///
-/// The labels name definitions, never clients, and `ConsumerLimits` bounds their number. A value
-/// that is not known has no series, so that it cannot be taken for 0.
+/// Only the gauge of unread queues names clients. `ConsumerLimits` bounds the number of series. A
+/// value that is not known has no series, so that it cannot be taken for 0.
 package struct ConsumerMetrics {
     private struct Key: Hashable {
         let metric: Int
@@ -12,7 +12,8 @@ package struct ConsumerMetrics {
     }
 
     /// The rows of Docs/Reference/METRICS.md.
-    package static let metrics = [
+    package static let metrics = definitionMetrics + [unreadMetric]
+    private static let definitionMetrics: [ServiceMetric] = [
         (
             "group_backlog_messages",
             "Messages that a declared group has not acknowledged. One node of the cluster reports "
@@ -35,6 +36,12 @@ package struct ConsumerMetrics {
         ),
     ].map { ServiceMetric($0, .gauge, labels: ["tenant", "name"], help: $1) }
     private static let firstReaderMetric = 6
+    private static let unreadMetric = ServiceMetric(
+        "unread_queue_share_percent", .gauge, labels: ["tenant", "kind", "name"],
+        help: "How much of its share of the disk an offline session, or a group without an online "
+            + "member, has used. Listed from 10 on. At 100, it drops messages.")
+    /// Leaves room for the replacement of a character that is cut.
+    private static let nameBytesMax = ServiceMetricRegistry.labelValueBytesMax - 3
 
     private var series: [Key: MetricSeries] = [:]
 
@@ -42,7 +49,8 @@ package struct ConsumerMetrics {
 
     /// Replaces the gauges of the last call.
     package mutating func report(
-        groups: [Consumer], readers: [Consumer], to registry: ServiceMetricRegistry
+        groups: [Consumer], readers: [Consumer], unread: [Consumer] = [],
+        to registry: ServiceMetricRegistry
     ) {
         var values: [Key: Int] = [:]
         for group in Self.select(groups, limit: ConsumerLimits.measuredGroupsMax) {
@@ -63,6 +71,11 @@ package struct ConsumerMetrics {
             for case (let offset, let value?) in row.enumerated() {
                 values[Key(metric: Self.firstReaderMetric + offset, labels: labels)] = value
             }
+        }
+        for queue in Self.select(unread, limit: ConsumerLimits.measuredUnreadMax) {
+            let name = String(decoding: queue.id.name.utf8.prefix(Self.nameBytesMax), as: UTF8.self)
+            let labels = [queue.id.tenant.text, queue.id.kind.rawValue, name]
+            values[Key(metric: Self.definitionMetrics.count, labels: labels)] = queue.sharePercent
         }
         set(values, in: registry)
     }

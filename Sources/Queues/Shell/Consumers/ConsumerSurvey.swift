@@ -36,10 +36,7 @@ package struct ConsumerSurvey {
         if selection.name == nil {
             let scan = BacklogScan(ofGroups: true, selection, channel)
             list = scan.gaps
-            ids = scan.names.map {
-                let name = String(decoding: QueueRole.displayName(of: $0.clientID), as: UTF8.self)
-                return Consumer.ID(.group, name, in: $0.tenant)
-            }
+            ids = scan.names.map(Self.groupID)
         }
         list.consumers = declaredGroups()
         if let name = selection.name, let tenant = selection.tenant, list.consumers.isEmpty,
@@ -68,6 +65,11 @@ package struct ConsumerSurvey {
             group.declaredName = record.name
             return group
         }
+    }
+
+    private static func groupID(_ queue: AdminSessionName) -> Consumer.ID {
+        let name = String(decoding: QueueRole.displayName(of: queue.clientID), as: UTF8.self)
+        return Consumer.ID(.group, name, in: queue.tenant)
     }
 
     private func groups(_ ids: [Consumer.ID]) -> [Consumer] {
@@ -161,6 +163,37 @@ package struct ConsumerSurvey {
             }
             return session
         }
+    }
+
+    // MARK: Queues that nobody reads
+
+    /// The offline sessions, and the groups without an online member, that have used
+    /// `ConsumerLimits.unreadPercentMin` of their share. The fullest tenants are searched first.
+    func unreadQueuesOfEveryTenant() -> [Consumer] {
+        guard let shares = try? channel.call({ $0.queueShares($1) }) else { return [] }
+        let deadline = channel.now + ConsumerLimits.scanTime
+        func percent(_ share: QueueShare) -> Int { share.percent(ofQueueWith: share.used) }
+        var found: [Consumer] = []
+        for (tenant, share) in shares.sorted(by: { percent($0.value) > percent($1.value) })
+        where percent(share) >= ConsumerLimits.unreadPercentMin && channel.now < deadline {
+            found += unreadQueues(of: tenant, share)
+        }
+        return found
+    }
+
+    private func unreadQueues(of tenant: TenantName, _ share: QueueShare) -> [Consumer] {
+        let longest = ConsumerSelection(tenant: tenant, limit: ConsumerLimits.unreadCandidatesMax)
+        let queues =
+            summaries(BacklogScan(ofGroups: false, longest, channel).names)
+            + groups(BacklogScan(ofGroups: true, longest, channel).names.map(Self.groupID))
+        var unread: [Consumer] = []
+        for var queue in queues
+        where queue.blocker?.code == .offline || queue.blocker?.code == .noMembers {
+            let percent = share.percent(ofQueueWith: queue.backlogBytes ?? 0)
+            queue.sharePercent = percent
+            if percent >= ConsumerLimits.unreadPercentMin { unread.append(queue) }
+        }
+        return unread
     }
 
     // MARK: Readers

@@ -240,7 +240,7 @@ package final class NodeLoad: Sendable {
         }
     }
 
-    var queuedBytes: Int { signed(.queuedBytes) }
+    package var queuedBytes: Int { signed(.queuedBytes) }
 
     /// By default queues get this fraction of the disk.
     private static var queueDiskDivisor: Int { 2 }

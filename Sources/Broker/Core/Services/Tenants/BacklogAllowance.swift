@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import NodeAPI
 import Policy
 
 /// How far a tenant's queues may still grow. Space is divided in two steps by the same rule: a
@@ -64,6 +65,14 @@ package struct BacklogAllowance: Equatable {
         let exceedsShare = used >= max(Self.refusalFactor * left, guaranteed + guaranteed / 4)
         level = exceedsQuota || exceedsShare ? .beyondLimit : .atLimit
     }
+
+    init(_ account: TenantAccount, quota: Int, _ space: NodeLoad.QueueSpace) {
+        self.init(
+            used: account.used(.totalPersistentSessionSpaceBytes), quota: quota, space,
+            onDisk: account.diskBytesWithoutStreams)
+    }
+
+    package var share: QueueShare { QueueShare(used: used, room: room, factor: Self.factor) }
 
     /// Whether a message of `size` bytes fits for all its receivers. Each command stores one copy.
     func fits(size: Int, receivers: Int, commands: Int) -> Bool {

@@ -175,9 +175,8 @@ struct TenantRegistry: ~Copyable {
         guard let slot else { return BacklogAllowance(used: 0, quota: 0, space) }
         let record = cache[slot]
         return BacklogAllowance(
-            used: record.pointee.account.used(.totalPersistentSessionSpaceBytes),
-            quota: record.pointee.settings.totalPersistentSessionSpaceBytes, space,
-            onDisk: record.pointee.account.diskBytesWithoutStreams)
+            record.pointee.account, quota: record.pointee.settings.totalPersistentSessionSpaceBytes,
+            space)
     }
 
     /// Whether an embedding program has installed a throttler.

@@ -2,8 +2,9 @@ import Base
 import Inbox
 import MQTT
 import NodeAPI
+import Policy
 
-/// Lists shared groups, and reads the messages in a queue without changing it.
+/// Lists shared groups and the space of queues, and reads a queue without changing it.
 extension AdminHandler {
     func groups(_ list: AdminList, _ respond: @escaping Responder<AdminPage<GroupSummary>>) {
         guard let cursor = AdminCursor(list.cursor) else { return respond(.failure(.malformed)) }
@@ -15,6 +16,17 @@ extension AdminHandler {
             }
             respond(.success((response.groups, AdminCursor.next(at: response.cursor))))
         }
+    }
+
+    func queueShares(_ respond: Responder<[TenantName: QueueShare]>) {
+        let space = services.nodeLoad.queueSpace(services.limits)
+        var shares: [TenantName: QueueShare] = [:]
+        for (name, account) in services.options.accounts.all
+        where account.used(.totalPersistentSessionSpaceBytes) >= QueueShare.notableBytes {
+            let quota = services.tenants.settings(for: name).totalPersistentSessionSpaceBytes
+            shares[name] = BacklogAllowance(account, quota: quota, space).share
+        }
+        respond(.success(shares))
     }
 
     func queue(
