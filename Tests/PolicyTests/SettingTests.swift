@@ -23,7 +23,7 @@ struct SettingTests {
         ("MaxLastWillBytes", "262144000", "262144001"),
         ("MaxUserPayloadBytes", "8388608", "268435457"), ("MinSendPerSec", "8", "0"),
         ("MaxResendTimes", "3", "-1"), ("ResendTimeoutSeconds", "10", "0"),
-        ("MaxTopicFiltersPerSub", "65535", "0"), ("MaxGroupFanout", "100", "0"),
+        ("MaxTopicFiltersPerSub", "65535", "0"), ("MaxGroupFanout", "unlimited", "0"),
         ("MaxPersistentFanout", "2147483647", "0"), ("MaxPersistentFanoutBytes", "unlimited", "0"),
         ("MaxSessionExpirySeconds", "auto", "4294967296"), ("MinSessionExpirySeconds", "1", "0"),
         ("MinKeepAliveSeconds", "1", "65535"), ("SessionInboxSize", "1000000", "1000000001"),

@@ -8,8 +8,7 @@ enum MosquittoDefaults {
 
     private static let settings: KeyValuePairs<String, String> = [
         "NoLWTWhenServerShuttingDown": "false", "PayloadFormatValidationEnabled": "false",
-        "MaxUserProperties": "\(UInt16.max)", "MaxGroupFanout": "\(Int32.max)",
-        "MaxSharedGroupMembers": "\(Int32.max)",
+        "MaxUserProperties": "\(UInt16.max)", "MaxSharedGroupMembers": "\(Int32.max)",
     ]
 
     static func write(

@@ -128,7 +128,7 @@ let bifroMQSettingRows: [SettingRow] = [
         "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE. The default rises with "
             + "MaxTopicFiltersPerInbox."),
     SettingRow(
-        30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: nil),
+        30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: Int.max),
         .none, .nextPacket,
         "Maximum shared groups that receive one message."),
     SettingRow(

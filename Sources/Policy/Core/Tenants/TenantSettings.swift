@@ -95,7 +95,7 @@ package struct TenantSettings: Equatable, Sendable {
 
     // Fan-out.
     package var sharedGroupMembersMax = 10_000
-    package var groupFanoutMax = 100
+    package var groupFanoutMax = Int.max
     package var persistentFanoutMax = Int(Int32.max)
     package var persistentFanoutBytesMax = Int.max
     package var retainedMatchesMax = Int(Int32.max)

@@ -11,8 +11,8 @@ package struct FanOutLimits: Sendable {
     /// milliseconds of work. After a turn that exceeds it, each connection gets a smaller input
     /// quota.
     package var turnDeliveries = 32_768
-    /// A message for more persistent sessions than this is inserted in slices of this size. One
-    /// turn starts slices until it has reached this many sessions.
+    /// A message for more persistent sessions or shared groups than this goes to them in slices of
+    /// this size. One turn starts slices until it has reached this many of them.
     package var storedSlice = 256
     /// The queue entries that one tenant's inserts may have in progress on a worker. Each
     /// `WorkerLimits.storedBytesPerEntry` of their commands count as one more entry.

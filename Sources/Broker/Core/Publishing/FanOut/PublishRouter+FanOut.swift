@@ -57,26 +57,47 @@ extension PublishRouter {
             endNewestFanOut(.publish(track(&progress)))
         }
         if !plan.groups.isEmpty {
-            let most = services.tenants[message.tenant].pointee.settings.groupFanoutMax
-            for index in 0..<min(plan.groups.count, most) {
-                share(&message, plan, index, origin, &progress)
-            }
-            if plan.groups.count > most { shareBeyondLimit(most, &message, plan, &progress) }
-        }
-        if let delayed = services.cleanBackpressure.takeCurrent() {
-            if origin.isWill {
-                services.cleanBackpressure.seal(delayed, .nobody)
+            if plan.groups.count > fanOuts.stored.groupsAbove,
+                queuesGroups(&message, plan, &progress)
+            {
+                isQueued = true
             } else {
-                let tracker = track(&progress)
-                services.isolation.recordDelay(
-                    of: trackers[tracker], services.tenants, &services.timers, now: services.now)
-                services.cleanBackpressure.seal(delayed, .publish(tracker))
+                shareNext(.max, from: 0, &message, plan, &progress)
             }
         }
+        awaitCleanSessions(&progress)
         if progress.tracker == nil { finish(origin, .success) }
         if case .outbox(let task) = origin {
             releaseOrHoldLane(task, plan, isQueued: isQueued, isTracked: progress.tracker != nil)
         }
+    }
+
+    /// Hands the message to the plan's groups from `first` on, at most `most` of them. Returns the
+    /// index of the next group, or nil if none is left.
+    @inline(__always)
+    @discardableResult
+    func shareNext(
+        _ most: Int, from first: Int, _ message: inout Message, _ plan: RoutePlan,
+        _ progress: inout FanOutProgress
+    ) -> Int? {
+        let limit = max(services.tenants[message.tenant].pointee.settings.groupFanoutMax, first)
+        let last = min(plan.groups.count, limit)
+        let end = first + min(most, last - first)
+        for index in first..<end { share(&message, plan, index, progress.origin, &progress) }
+        if end < last { return end }
+        if plan.groups.count > limit { shareBeyondLimit(limit, &message, plan, &progress) }
+        return nil
+    }
+
+    /// Makes the publish wait for the clean sessions that have just delayed it.
+    @inline(__always)
+    func awaitCleanSessions(_ progress: inout FanOutProgress) {
+        guard let delayed = services.cleanBackpressure.takeCurrent() else { return }
+        if progress.origin.isWill { return services.cleanBackpressure.seal(delayed, .nobody) }
+        let tracker = track(&progress)
+        services.isolation.recordDelay(
+            of: trackers[tracker], services.tenants, &services.timers, now: services.now)
+        services.cleanBackpressure.seal(delayed, .publish(tracker))
     }
 
     /// The groups' inboxes may be in different ranges, and one client may be a member of several

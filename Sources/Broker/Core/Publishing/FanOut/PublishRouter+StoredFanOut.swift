@@ -5,8 +5,8 @@ import KV
 import MQTT
 import Policy
 
-/// Hands a message to the persistent sessions of its plan, at once or in slices. See
-/// `StoredFanOuts`.
+/// Hands a message to the persistent sessions of its plan, at once or in slices, and to its shared
+/// groups in slices. See `StoredFanOuts`.
 extension PublishRouter {
     var largeStoredBytes: Int { fanOuts.stored.largeBytes }
 
@@ -112,9 +112,42 @@ extension PublishRouter {
         else {
             return false
         }
-        plan.retain()
         if progress.waits { _ = track(&progress) }
         let task = StoredFanOut(&message, plan, receivers, progress, isLarge: isLarge)
+        enqueue(task, key, retainedTopic: retainedTopic)
+        return true
+    }
+
+    /// Like `queuesStored`, for the plan's shared groups.
+    @inline(never)
+    func queuesGroups(
+        _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
+    ) -> Bool {
+        if progress.origin.isWill { return false }
+        let key = fanOuts.stored.key(for: message, services.hash)
+        let groups = plan.groups.count
+        let isLarge = groups > fanOuts.stored.groupSlice(size: message.recordSize)
+        let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
+        guard
+            fanOuts.stored.mustQueue(key, routes: groups, payloadBytes: 0, isLarge: isLarge)
+                || fanOuts.stored.retained.contains(retainedTopic)
+        else {
+            return false
+        }
+        // The slices that `enqueue` may run must not take this delay for their own.
+        awaitCleanSessions(&progress)
+        if progress.waits { _ = track(&progress) }
+        let receivers = StoredReceivers(
+            plan, publisherHash: message.publisherHash,
+            tenant: services.tenants.nameBytes(of: message.tenant))
+        let task = StoredFanOut(&message, plan, receivers, progress, isLarge: false)
+        task.nextGroup = 0
+        enqueue(task, key, retainedTopic: retainedTopic)
+        return true
+    }
+
+    private func enqueue(_ task: StoredFanOut, _ key: StoredFanOuts.Key, retainedTopic: UInt64?) {
+        task.plan.retain()
         if let reading = services.input.reading,
             services.beginYield(services.sessions[reading], for: .storedFanOut)
         {
@@ -126,7 +159,6 @@ extension PublishRouter {
         while fanOuts.stored.isOverLimit, queue.first !== task {
             storeSlice(of: fanOuts.stored.unblocked(queue))
         }
-        return true
     }
 
     /// Resumes publishers and proposes slices, for the tenants whose windows have room. Returns
@@ -170,7 +202,9 @@ extension PublishRouter {
         let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
         var slice: (count: Int, ranges: [RangeID]) = (0, [])
         if !cancel(message, task.progress.origin) {
-            if task.isLarge {
+            if let first = task.nextGroup {
+                slice.count = shareSlice(of: task, from: first, &message)
+            } else if task.isLarge {
                 slice = storeStep(of: task, sliceSize: most, &message)
             } else {
                 slice.count = storeNext(most, of: &task.receivers, &message, &task.progress)
@@ -184,6 +218,17 @@ extension PublishRouter {
         publishesRouted(of: task.orderKey)
         if let tracker = task.progress.tracker { fanOutLegDone(tracker) }
         return slice
+    }
+
+    /// Hands a message to its next few groups, and returns their number.
+    private func shareSlice(of task: StoredFanOut, from first: Int, _ message: inout Message) -> Int
+    {
+        let most = fanOuts.stored.groupSlice(size: task.record.count)
+        let next = shareNext(most, from: first, &message, task.plan, &task.progress)
+        awaitCleanSessions(&task.progress)
+        task.isLastSlice = next == nil
+        task.nextGroup = next ?? task.plan.groups.count
+        return min(most, task.plan.groups.count - first)
     }
 
     /// Proposes a large message to its next few ranges.

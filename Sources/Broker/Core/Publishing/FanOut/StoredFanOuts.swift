@@ -4,7 +4,7 @@ import Inbox
 import KV
 import Policy
 
-/// A message that is being inserted into the queues of persistent sessions in slices.
+/// A message that is being handed to its persistent sessions, or to its shared groups, in slices.
 final class StoredFanOut {
     /// Retained until the last slice.
     let record: SharedBlock
@@ -12,6 +12,8 @@ final class StoredFanOut {
     /// Retained until the last slice. `receivers` points into it.
     let plan: RoutePlan
     var receivers: StoredReceivers
+    /// Set if this is the fan-out to the plan's groups, which does not use `receivers`.
+    var nextGroup: Int?
     /// Whether its copies are too large to be proposed together. `steps` then has the rest of the
     /// current slice.
     let isLarge: Bool
@@ -19,7 +21,7 @@ final class StoredFanOut {
     /// What a queue could hold before the first of these steps. The message's own copies lower the
     /// tenant's allowance, and must not keep it from its later receivers.
     var queueBytesMax: UInt64 = 0
-    /// Whether `receivers` has yielded its last slice.
+    /// Whether no receiver or group is left for another slice.
     var isLastSlice = false
     /// If it has a tracker, one leg stays open until the last slice is proposed.
     var progress: FanOutProgress
@@ -45,8 +47,8 @@ final class StoredFanOut {
     }
 }
 
-/// Paces the messages for persistent sessions, so that no tenant fills the lanes to the inbox
-/// ranges, and no message takes a whole turn.
+/// Paces the messages for persistent sessions and shared groups, so that no tenant fills the lanes
+/// to the inbox ranges, and no message takes a whole turn.
 ///
 /// ```
 ///   few receivers ───────────────────────────────> proposed; a full window pauses the publisher
@@ -100,6 +102,8 @@ struct StoredFanOuts {
     private(set) var largeBytes = 0
     /// A message with more stored routes may have to be queued. It is 0 while any message is.
     private(set) var queueAbove: Int
+    /// The number of queued fan-outs to groups.
+    private var groupFanOuts = 0
 
     init(_ limits: FanOutLimits) {
         self.limits = limits
@@ -108,6 +112,11 @@ struct StoredFanOuts {
     }
 
     var isEmpty: Bool { queues.isEmpty }
+    var hasGroupFanOuts: Bool { groupFanOuts > 0 }
+    /// Like `queueAbove`, for groups. A few groups do not wait for a fan-out to sessions.
+    var groupsAbove: Int {
+        hasGroupFanOuts ? 0 : min(limits.storedSlice, WorkerLimits.storedAtOnceMax)
+    }
     var isOverLimit: Bool { byteCount > limits.storedBytesMax }
 
     /// The number of receivers in one slice of a message with this payload size.
@@ -122,6 +131,9 @@ struct StoredFanOuts {
     }
 
     func commandsPerStep(size: Int) -> Int { max(limits.storedCopyBytesMax / 2 / size, 1) }
+
+    /// The number of groups in one slice. Each may need a command with a copy of the message.
+    func groupSlice(size: Int) -> Int { min(limits.storedSlice, commandsPerStep(size: size)) }
 
     var hasCommitting: Bool { !committing.isEmpty }
 
@@ -213,6 +225,7 @@ struct StoredFanOuts {
         publishers.add(message.orderKey, to: key.topicHash)
         byteCount += message.byteCount
         if message.isLarge { largeBytes += message.record.count }
+        if message.nextGroup != nil { groupFanOuts += 1 }
         queueAbove = 0
         return queue
     }
@@ -222,6 +235,7 @@ struct StoredFanOuts {
         let message = queue.messages.removeFirst()
         byteCount -= message.byteCount
         if message.isLarge { largeBytes -= message.record.count }
+        if message.nextGroup != nil { groupFanOuts -= 1 }
         publishers.remove(message.orderKey)
         if let place = message.place {
             retained.remove(place)
@@ -249,6 +263,7 @@ struct StoredFanOuts {
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(queues.count, "queues of stored fan-outs")
         findings.expectNone(retained.topicCount, "retained topics of stored fan-outs")
+        findings.expectNone(groupFanOuts, "fan-outs to groups")
         findings.expectNone(largeBytes, "bytes of large stored fan-outs")
         windows.findLeftovers(of: "inserts", &findings)
     }

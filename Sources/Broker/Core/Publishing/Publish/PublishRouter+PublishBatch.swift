@@ -39,7 +39,7 @@ extension PublishRouter {
             return copyBatch(start, bytes, plan, session)
         }
         if plan.stored.count == 1 { return storeBatch(start, bytes, plan, session) }
-        guard plan.isSingleLocalGroup else { return nil }
+        guard plan.isSingleLocalGroup, !fanOuts.stored.hasGroupFanOuts else { return nil }
         let turn = plan.groups[0].turn
         if let end = shareBatch(start, bytes, plan, session) { return end }
         // Restore the group's rotation: packets that are processed one by one advance it
