@@ -247,6 +247,21 @@ struct SubscriptionTests {
         #expect(intents.allSatisfy { $0.incarnation == old.incarnation })
     }
 
+    @Test("an ending session leaves the shared groups that it has unsubscribed from")
+    func formerGroups() throws {
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        _ = subscribe(anna, ["a", "$share/g/a"])
+        _ = complete(anna, [(1, "a"), (2, "$share/g/a")])
+        _ = unsubscribe(anna, ["a", "$share/g/a"])
+        _ = complete(anna, [(3, "a"), (4, "$share/g/a")])
+        anna.disconnect(host)
+        try anna.connect(host, cleanStart: true)
+        let intents = host.takeIntents().flatMap(\.intents)
+        #expect(intents.map(\.subscription.filter) == [Array("$share/g/a".utf8)])
+        #expect(intents.map(\.isAddition) == [false])
+    }
+
     @Test("subscriptions that do not fit in one result are queried in pages")
     func pages() throws {
         var anna = TestClient("anna")

@@ -69,15 +69,6 @@ struct GroupAcknowledgements {
         if let flight = session.pointee.cold?.share?.takeWaiting(number) { finish(flight) }
     }
 
-    /// Ends the lease of a message that a member keeps although it leaves the group.
-    mutating func endLease(_ flight: inout SharedInFlightMessage?, of membership: GroupMembership) {
-        guard let known = flight, known.membership === membership, known.sequence != 0 else {
-            return
-        }
-        add(membership, known.sequence, .acknowledged)
-        flight = known.withoutLease
-    }
-
     /// Acknowledges all leases that were transferred to the member's own inbox, so that the groups
     /// can lease as many again.
     mutating func addTransferred(_ stored: StoredState) {

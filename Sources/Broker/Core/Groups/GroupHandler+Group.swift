@@ -17,6 +17,9 @@ import Policy
 /// A lease ends with the client's acknowledgement. When a connection ends, its QoS 1 leases and the
 /// leases that it has not taken go to other members. Messages that it received directly go into the
 /// group's inbox, except QoS 2 messages that were already sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
+///
+/// A session that unsubscribes stays a member until its leases have ended. It reports itself as
+/// revoked meanwhile, so that new messages go to the other members.
 extension GroupHandler {
     // MARK: Joining and leaving
 
@@ -25,6 +28,7 @@ extension GroupHandler {
     func join(_ task: SubscribeTask, _ position: Int, slot: UInt32?, _ session: SessionHandle) {
         let entry = task.entries[position]
         let options = entry.grantedOptions
+        session.pointee.cold?.share?.cancelLeaving(filter: entry.filter, slot: slot)
         if let known = session.pointee.cold?.share?.membership(filter: entry.filter) {
             known.options = options
             known.subscriptionID = task.subscriptionID
@@ -85,55 +89,45 @@ extension GroupHandler {
         guard let share = session.pointee.cold?.share else { return }
         for entry in task.entries where !entry.code.isFailure {
             guard let membership = share.membership(filter: entry.filter) else { continue }
-            // An earlier membership of this connection has ignored its leases while it was leaving.
-            if !membership.isGranted, membership.hasKeys(services.options) {
-                sendGroupCredit(membership, session, 0)
-            }
+            if !membership.isGranted { membership.restriction.forgetReported() }
             membership.isGranted = true
             grantGroupCredit(membership, session)
         }
     }
 
-    /// Removes the session from one group while its connection stays open.
+    /// Ends the session's subscription to one group while its connection stays open.
     func leaveGroup(_ filter: [UInt8], _ session: SessionHandle) {
         guard let share = session.pointee.cold?.share,
             let membership = share.membership(filter: filter)
         else { return }
-        share.remove(membership)
+        share.beginLeaving(membership)
         router.announceRoom(share)
         router.announce(.backlogEnded, to: share.backlog.takeNotified())
-        // Its keys must not move while the client works on their messages.
-        if membership.hasKeys(services.options) {
-            share.keepLeases(of: membership)
-            return leaveWhenSettled(membership)
-        }
-        // The member keeps the messages that it holds, whether sent or queued. This connection will
-        // acknowledge them.
-        for sequence in share.flights.keys.sorted() {
-            services.groupAcknowledgements.endLease(&share.flights[sequence], of: membership)
-        }
-        for packetID in share.leased.keys.sorted() {
-            services.groupAcknowledgements.endLease(&share.leased[packetID], of: membership)
-        }
-        for number in share.waiting.keys.sorted() {
-            services.groupAcknowledgements.endLease(&share.waiting[number], of: membership)
-        }
+        if !membership.held.isEmpty { grantGroupCredit(membership, session) }
         leaveWhenSettled(membership)
     }
 
-    /// Proposes the leave command after all of the member's takes and acknowledgements. The command
-    /// is skipped if the session has subscribed again, because the new membership has the same
-    /// name.
+    /// Proposes the leave command after all of the member's takes and acknowledgements. While the
+    /// connection is open, it also waits until the client has finished its leases.
     func leaveWhenSettled(_ membership: GroupMembership) {
         membership.isLeaving = true
-        let share = services.find(membership.session).flatMap { $0.pointee.cold?.share }
-        guard membership.openTakes == 0, share?.membership(group: membership.group) == nil else {
-            return
-        }
+        guard membership.openTakes == 0, !membership.hasLeft else { return }
         flushAcknowledgements(of: membership)
-        if share?.oldestLease(of: membership) != nil, membership.hasKeys(services.options) {
-            return leaveLater(membership)
+        if let share = shareState(of: membership),
+            share.membership(group: membership.group) === membership
+        {
+            guard membership.held.isEmpty else { return }
+            share.finishLeaving(membership)
         }
+        membership.hasLeft = true
+        proposeLeave(membership)
+    }
+
+    /// The command is skipped if the session has subscribed again, because the new membership has
+    /// the same name.
+    private func proposeLeave(_ membership: GroupMembership) {
+        guard shareState(of: membership)?.membership(group: membership.group) == nil else { return }
+        flushAcknowledgements(of: membership)
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
             isForced: membership.isForcedOut)
@@ -144,14 +138,25 @@ extension GroupHandler {
     }
 
     private func leaveLater(_ membership: GroupMembership) {
-        services.retryLater { [self] in leaveWhenSettled(membership) }
+        services.retryLater { [self] in proposeLeave(membership) }
+    }
+
+    private func shareState(of membership: GroupMembership) -> ShareState? {
+        services.find(membership.session).flatMap { $0.pointee.cold?.share }
     }
 
     /// Leaves all groups when the connection ends. The member's unfinished messages go to other
     /// members.
     func leaveGroups(_ session: SessionHandle, isForced: Bool) {
         guard let share = session.pointee.cold?.share else { return }
-        for membership in share.memberships { membership.isForcedOut = isForced }
+        for membership in share.all { membership.isForcedOut = isForced }
+        // A persistent session with unfinished leases stays a member. If it is the last one, its
+        // leave would end the group and drop them.
+        if session.pointee.windows.isStored, sendBuffer.versions.active.keepsLeasesOfLeavers {
+            for membership in share.leaving where share.oldestLease(of: membership) != nil {
+                membership.isLeaving = false
+            }
+        }
         groupMembers.remove(session.ref)
         reportIsolatedLeases(share, session)
         router.announceRoom(share)
@@ -172,7 +177,7 @@ extension GroupHandler {
         for number in share.waiting.keys.sorted() { returnQueuedToGroup(number, session) }
         session.pointee.stored.map { services.groupAcknowledgements.addTransferred($0) }
         for membership in services.groupAcknowledgements.close(share) {
-            if session.pointee.windows.isStored {
+            if session.pointee.windows.isStored, !membership.isLeaving {
                 sendGroupCredit(membership, session, 0)
             } else {
                 leaveWhenSettled(membership)
@@ -235,8 +240,8 @@ extension GroupHandler {
                     services.groupAcknowledgements.addTransferred(stored)
                 }
                 if isTimer { reviewIsolation(session, elapsedTicks: 1) }
-                for membership in session.pointee.cold?.share?.memberships ?? []
-                where membership.isGranted {
+                for membership in session.pointee.cold?.share?.all ?? []
+                where membership.isGranted || !membership.held.isEmpty {
                     if isTimer { membership.adjustCreditToRate() }
                     membership.restriction.parsedFilter = nil
                     if membership.restriction.isOutdated(session.pointee.access) {
@@ -255,22 +260,19 @@ extension GroupHandler {
     /// predecessors.
     func claimLeases(_ wanted: OwnerResyncRequest) {
         for session in groupMembers.all(in: services.sessions) {
-            for membership in session.pointee.cold?.share?.memberships ?? []
+            for membership in session.pointee.cold?.share?.all ?? []
             where wanted.bounds.contains(membership.routingKey) {
                 membership.leader.recordClaim(in: wanted.term)
-                guard membership.isGranted, !membership.claims(services.options).isEmpty else {
-                    continue
-                }
+                guard !membership.claims(services.options).isEmpty else { continue }
                 grantGroupCredit(membership, session, claimingIn: wanted)
             }
         }
     }
 
     /// Sends a member's credit without waiting for the next credit timer, if the member finishes
-    /// its leases quickly enough for more credit or has been denied a message.
+    /// its leases quickly enough for more credit or has refused a message.
     func updateCredit(_ membership: GroupMembership) {
-        guard membership.isGranted, !membership.isLeaving,
-            let session = services.find(membership.session),
+        guard !membership.hasLeft, let session = services.find(membership.session),
             session.pointee.phase == .live,
             membership.raiseCredit() || membership.restriction.hasNews
         else { return }
@@ -282,8 +284,11 @@ extension GroupHandler {
         claimingIn resync: OwnerResyncRequest? = nil
     ) {
         guard session.pointee.stored?.awaitsReview != true else { return }
-        let credit = min(Int(sendWindow(of: session)), membership.creditMax)
-        let access = membership.restriction.takeReport(repeatsRefusals: repeatsRefusals)
+        // A credit of 0 would end the leases that the member holds.
+        let credit =
+            membership.isGranted ? min(Int(sendWindow(of: session)), membership.creditMax) : 1
+        let access = membership.restriction.takeReport(
+            isSubscribed: membership.isGranted, repeatsRefusals: repeatsRefusals)
         sendGroupCredit(membership, session, UInt32(credit), access, claimingIn: resync)
         watchDeadline(of: membership, session)
     }

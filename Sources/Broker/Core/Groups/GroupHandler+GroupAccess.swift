@@ -58,8 +58,8 @@ extension GroupHandler {
         services.groupAcknowledgements.mark(membership)
     }
 
-    /// Gives a message from the group's inbox back, or drops it, if the member may not read it.
-    /// Returns whether it did.
+    /// Gives a message from the group's inbox back, or drops it, if the member may not read it or
+    /// is not subscribed. Returns whether it did.
     func refusesLease(
         _ entry: PushMessage.Entry, _ qos: QoS, _ membership: GroupMembership,
         _ session: SessionHandle
@@ -69,8 +69,10 @@ extension GroupHandler {
         else { return false }
         return entry.record.withUnsafeBytes { record in
             let message = Message(record: record, tenant: session.pointee.tenant)
-            if mayRead(message, qos, membership, session) { return false }
-            if isUnlogged, entry.flags.isRedelivery {
+            if membership.isGranted, mayRead(message, qos, membership, session) { return false }
+            if isUnlogged, entry.flags.isRedelivery, !membership.isGranted {
+                services.drop(.groupUnavailable, message, session)
+            } else if isUnlogged, entry.flags.isRedelivery {
                 // No member has more access. `deliver` would miss a rule that denies the group.
                 services.isolation.recordDenial(of: message, to: session, now: services.now)
                 services.drop(.noSubPermission, message, session)

@@ -40,7 +40,7 @@ extension GroupHandler {
                 &- UInt64(session.pointee.windows.outbound.inFlight)
         )
         var next: Duration?
-        for membership in share.memberships + share.leavingMemberships {
+        for membership in share.all {
             guard let group = membership.declaration(services.options),
                 group.acknowledgementTimeout > .zero
             else { continue }
@@ -75,7 +75,7 @@ extension GroupHandler {
 
     func reviewIsolation(_ session: SessionHandle, elapsedTicks: Int = 0) {
         guard let share = session.pointee.cold?.share, share.isolationTicks > 0 else { return }
-        let isNeeded = share.memberships.contains { $0.leader.isolated != nil }
+        let isNeeded = share.all.contains { $0.leader.isolated != nil }
         share.isolationTicks = isNeeded ? share.isolationTicks - elapsedTicks : 0
         guard share.isolationTicks == 0, session.pointee.phase != .closing else { return }
         session.pointee.windows.receiveMaximum = sendWindow(of: session)
@@ -95,7 +95,7 @@ extension GroupHandler {
     func reportIsolatedLeases(_ share: ShareState, _ session: SessionHandle) {
         guard session.pointee.windows.openCount == 1 else { return }
         let isOrderly = session.pointee.flags.contains(.willDiscarded)
-        for membership in share.memberships
+        for membership in share.all
         where !isOrderly || membership.leader.newestAcknowledged == nil {
             reportIsolatedLease(of: membership, share)
         }

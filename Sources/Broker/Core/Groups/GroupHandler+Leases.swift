@@ -81,12 +81,9 @@ extension GroupHandler {
         _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
         _ share: ShareState, _ session: SessionHandle
     ) {
-        if share.hasFormerMemberships, share.isHeld(entry.sequence, byPredecessorOf: membership) {
-            return
-        }
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
-        if session.pointee.flags.contains(.checksDelivery),
+        if !membership.isGranted || session.pointee.flags.contains(.checksDelivery),
             refusesLease(entry, delivery.qos, membership, session)
         {
             return
@@ -111,7 +108,7 @@ extension GroupHandler {
             record: entry.record.withUnsafeBytes {
                 self.services.share($0, session.pointee.tenant).block
             })
-        if published == .exactlyOnce, share.memberships.count > 1 {
+        if published == .exactlyOnce, share.memberships.count + share.leaving.count > 1 {
             share.orderedLeases.append(lease)
         }
         if mustTake {
@@ -311,15 +308,10 @@ extension GroupHandler {
         }
     }
 
-    /// Retries the first transfer that the member's full inbox rejected. Leases from groups that
-    /// the member has left are discarded, because such a group has dropped the messages that the
-    /// member had taken.
+    /// Retries the first transfer that the member's full inbox rejected.
     func transferRefused(_ member: SessionRef) {
-        guard let session = services.find(member), let stored = session.pointee.stored
+        guard let stored = services.find(member)?.pointee.stored, let lease = stored.refused.first
         else { return }
-        let share = session.pointee.cold?.share
-        stored.refused.removeAll { share?.membership(group: $0.membership.group) == nil }
-        guard let lease = stored.refused.first else { return }
         transfer(lease, stored.incarnation)
     }
 
@@ -379,6 +371,7 @@ extension GroupHandler {
         membership.openAcknowledgements -= 1
         guard !isDone else {
             for entry in entries { membership.held.remove(entry.sequence) }
+            if membership.isLeaving { leaveWhenSettled(membership) }
             return sendFinalCredit(of: membership)
         }
         membership.acknowledgements = entries + membership.acknowledgements

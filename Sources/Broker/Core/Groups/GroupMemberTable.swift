@@ -13,7 +13,7 @@ struct GroupMemberTable {
     /// silence that leads to a fence may begin before the last lease request.
     private(set) var unfencedUntil = Instant.distantFuture
     /// The pushes that wait for a lease, and their size for each membership.
-    private var held: [(membership: GroupMembership, push: [UInt8])] = []
+    private var held: [[UInt8]] = []
     private var heldBytes: [ObjectIdentifier: Int] = [:]
     /// Credit bounds the stored messages among them, and this bounds QoS 0.
     private static let heldBytesMax = 16 << 20
@@ -29,7 +29,7 @@ struct GroupMemberTable {
         let bytes = heldBytes[ObjectIdentifier(membership)] ?? 0
         guard bytes < Self.heldBytesMax else { return false }
         heldBytes[ObjectIdentifier(membership)] = bytes + push.count
-        held.append((membership, push))
+        held.append(push)
         return true
     }
 
@@ -37,7 +37,7 @@ struct GroupMemberTable {
     mutating func record(_ lease: LeaseUpdate) -> [[UInt8]] {
         unfencedUntil = lease.until
         heldBytes = [:]
-        return exchange(&held, with: []).compactMap { $0.membership.isLeaving ? nil : $0.push }
+        return exchange(&held, with: [])
     }
 
     func all(in sessions: borrowing LocalSessionTable) -> [SessionHandle] {

@@ -36,9 +36,15 @@ struct MemberRestriction {
         hasNews = true
     }
 
-    /// The report for a credit message, or nil if the member has never been denied a message.
-    mutating func takeReport(repeatsRefusals: Bool) -> GroupMemberAccess? {
-        guard level != .full || revision != 0 else { return nil }
+    /// Call it when a subscription begins. The group may lease the refused messages to the member
+    /// again, and a repeated refusal would cancel those leases.
+    mutating func forgetReported() { reported = [] }
+
+    /// The report for a credit message, or nil if there is nothing to report. A member without a
+    /// subscription is revoked.
+    mutating func takeReport(isSubscribed: Bool, repeatsRefusals: Bool) -> GroupMemberAccess? {
+        let level = isSubscribed ? self.level : .revoked
+        guard level != .full || revision != 0 || hasNews else { return nil }
         let refused = repeatsRefusals ? reported + unreported : unreported
         let repeatable = repeatsRefusals ? unreported : reported + unreported
         reported = Array(repeatable.suffix(InboxLimits.groupLeasesPerMember))

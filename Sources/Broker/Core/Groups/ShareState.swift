@@ -20,7 +20,7 @@ final class GroupMembership {
     /// The filter as subscribed, including the group prefix.
     let filter: [UInt8]
     /// The slot in the worker's filter table; nil for a persistent session.
-    let slot: UInt32?
+    fileprivate(set) var slot: UInt32?
     /// The incarnation of a persistent session; nil for a transient one.
     let incarnation: UInt64?
     let clientID: [UInt8]
@@ -36,8 +36,10 @@ final class GroupMembership {
     var finishedCount = 0
     /// The number of take commands whose outcome is not known yet.
     var openTakes = 0
-    /// Whether the session has left the group. The group is notified once no take is pending.
+    /// Whether the session's subscription has ended. It keeps its leases until they are finished.
     var isLeaving = false
+    /// Whether the leave command has been proposed.
+    var hasLeft = false
     /// Whether Apus has closed the connection while the session was a member.
     var isForcedOut = false
     /// Acknowledgements for the group's inbox that have not been proposed.
@@ -50,7 +52,7 @@ final class GroupMembership {
     var marks: AcknowledgingSessions.Marks = []
     /// The PUBACKs among `acknowledgements` that may wait for another write.
     var finished = FinishedEntries()
-    /// Whether the session's SUBACK has been sent. The member is granted messages only after that.
+    /// True from the session's SUBACK to its UNSUBSCRIBE. The member refuses leases at other times.
     var isGranted = false
     var restriction = MemberRestriction()
     var leader = GroupLeaderView()
@@ -150,11 +152,6 @@ struct SharedInFlightMessage {
     let qos: QoS
     /// The holder of this value owns one reference.
     let record: SharedBlock
-
-    /// A copy of this value for use after the message has left the group's inbox.
-    var withoutLease: SharedInFlightMessage {
-        SharedInFlightMessage(membership: membership, sequence: 0, qos: qos, record: record)
-    }
 }
 
 /// QoS 1 messages that were delivered directly to a transient session and are consecutive in its
@@ -323,9 +320,9 @@ final class GroupLease {
 /// Bounded by the session's subscriptions, its outbound window and its queue. `runs` is also
 /// bounded by the queue's byte limit plus one run.
 final class ShareState {
-    /// Ended memberships in keyed groups. Each held a lease at the last join, which bounds them.
-    private var former: [GroupMembership] = []
-    /// In join order. Also indexed by filter, by slot, and by the ID of the group's inbox.
+    /// The memberships whose subscription has ended, but which have unfinished leases.
+    private(set) var leaving: [GroupMembership] = []
+    /// The memberships that have a subscription. Also indexed by filter and by slot.
     private(set) var memberships: [GroupMembership] = []
     /// Created when a client in several groups gets its first QoS 2 lease.
     lazy var orderedLeases = OrderedLeaseQueue()
@@ -333,6 +330,7 @@ final class ShareState {
     private var bySlot: [UInt32: GroupMembership] = [:]
     /// Caches the last lookup by slot, because members of a busy group are looked up repeatedly.
     private var latest: GroupMembership?
+    /// Indexes `all` by the ID of the group's inbox.
     private var byGroup: [[UInt8]: GroupMembership] = [:]
     /// A transient session's leased messages that are sent but not complete, keyed by outbound
     /// window sequence.
@@ -387,6 +385,9 @@ final class ShareState {
 
     func membership(filter: [UInt8]) -> GroupMembership? { byFilter[filter] }
 
+    var all: [GroupMembership] { memberships + leaving }
+
+    /// The result may be leaving.
     func membership(group: SessionName) -> GroupMembership? { byGroup[group.clientID] }
 
     /// The membership in the group that has this `OrderedGroupMark`.
@@ -396,37 +397,37 @@ final class ShareState {
 
     func add(_ membership: GroupMembership) {
         membership.position = memberships.count
-        former.removeAll { $0.held.isEmpty }
         memberships.append(membership)
         byFilter[membership.filter] = membership
         byGroup[membership.group.clientID] = membership
         if let slot = membership.slot { bySlot[slot] = membership }
     }
 
-    /// The session must have the membership.
-    func remove(_ membership: GroupMembership) {
+    /// Moves one of `memberships` to `leaving`.
+    func beginLeaving(_ membership: GroupMembership) {
         memberships.last?.position = membership.position
         memberships.swapAt(membership.position, memberships.count - 1)
         memberships.removeLast()
         byFilter[membership.filter] = nil
-        byGroup[membership.group.clientID] = nil
         if let slot = membership.slot { bySlot[slot] = nil }
         latest = nil
+        membership.isGranted = false
+        leaving.append(membership)
     }
 
-    /// Remembers a removed membership whose leases last until the client acknowledges them.
-    func keepLeases(of membership: GroupMembership) {
-        if !membership.held.isEmpty { former.append(membership) }
+    /// Removes one of `leaving`.
+    func finishLeaving(_ membership: GroupMembership) {
+        leaving.removeAll { $0 === membership }
+        byGroup[membership.group.clientID] = nil
     }
 
-    var hasFormerMemberships: Bool { !former.isEmpty }
-
-    /// Whether the client already has this message through an earlier membership in the group.
-    @inline(never)
-    func isHeld(_ sequence: UInt64, byPredecessorOf membership: GroupMembership) -> Bool {
-        former.contains {
-            $0.held.contains(sequence) && $0.group.clientID == membership.group.clientID
-        }
+    /// Lets a leaving membership continue with its leases, because the client subscribes again.
+    func cancelLeaving(filter: [UInt8], slot: UInt32?) {
+        guard let membership = leaving.first(where: { $0.filter == filter }) else { return }
+        finishLeaving(membership)
+        membership.isLeaving = false
+        membership.slot = slot
+        add(membership)
     }
 
     /// Removes and returns all memberships.
@@ -435,26 +436,14 @@ final class ShareState {
         bySlot = [:]
         latest = nil
         byGroup = [:]
-        defer { memberships = [] }
-        return memberships
+        defer { (memberships, leaving) = ([], []) }
+        return all
     }
 
     /// The oldest message from the queue of this group that the client has yet to acknowledge.
     func oldestLease(of membership: GroupMembership) -> UInt64? {
         (Array(flights.values) + leased.values + waiting.values)
             .filter { $0.membership === membership && $0.sequence != 0 }.map(\.sequence).min()
-    }
-
-    /// The memberships that the client has ended, but whose leases it has yet to acknowledge.
-    var leavingMemberships: [GroupMembership] {
-        var found: [GroupMembership] = []
-        for flight in Array(flights.values) + leased.values + waiting.values
-        where flight.membership.isLeaving && flight.sequence != 0 {
-            if !found.contains(where: { $0 === flight.membership }) {
-                found.append(flight.membership)
-            }
-        }
-        return found.sorted { $0.filter.lexicographicallyPrecedes($1.filter) }
     }
 
     /// Whether a sent message is still held for its group.

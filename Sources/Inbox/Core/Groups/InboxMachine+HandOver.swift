@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import RangeAPI
 
 /// Returns the messages of an ended session to its ordered groups; see `HandOver`.
@@ -12,9 +13,10 @@ import RangeAPI
 extension InboxMachine {
     /// Call it when a session unsubscribes. Messages of that group may be queued or in flight.
     func rememberGroup(of filter: [UInt8], _ index: Int32, _ output: MachineOutput) {
-        guard version.handsOverToGroups, let id = InboxKeys.orderedGroupID(of: filter) else {
-            return
-        }
+        let isOrdered = version.handsOverToGroups && InboxKeys.orderedGroupID(of: filter) != nil
+        guard isOrdered || version.keepsLeasesOfLeavers && filter.starts(with: "$share/".utf8)
+        else { return }
+        let id = QueueRole.group.clientID(filter)
         let others = extras(index).formerGroups.filter { $0 != id }
         setFormerGroups(others.suffix(InboxLimits.formerGroupsMax - 1) + [id], of: index, output)
     }
@@ -32,8 +34,9 @@ extension InboxMachine {
     /// Call it while the session has its subscriptions. The caller stores the counters.
     func beginHandOver(_ index: Int32, _ output: MachineOutput) -> Bool {
         let session = sessions[index]
-        let former = session.pointee.extras?.formerGroups ?? []
-        if !former.isEmpty { setFormerGroups([], of: index, output) }
+        let remembered = session.pointee.extras?.formerGroups ?? []
+        if !remembered.isEmpty { setFormerGroups([], of: index, output) }
+        let former = remembered.filter { InboxKeys.isOrderedGroup($0) }
         guard version.handsOverToGroups, backlog(index).messages > 0 else { return false }
         let earlier = session.pointee.extras?.handOver
         let known = former + (earlier?.groups ?? []).filter { !former.contains($0) }

@@ -226,6 +226,7 @@ extension InboxMachine {
         if sessions[index].pointee.bytes.will?.isPostponed == false {
             publishWill(index, position, output)
         }
+        leaveFormerGroups(index, output)
         let handsOver = beginHandOver(index, output)
         removeAllSubscriptions(index, output)
         removeReplays(index, output)

@@ -343,6 +343,21 @@ extension InboxMachine {
         emitIntents(index, from: firstNumber, output)
     }
 
+    /// Removes an ending session from the groups that it has unsubscribed from. It is still a
+    /// member if its connection ended before it had finished its leases.
+    func leaveFormerGroups(_ index: Int32, _ output: MachineOutput) {
+        guard version.keepsLeasesOfLeavers,
+            let groups = sessions[index].pointee.extras?.formerGroups, !groups.isEmpty
+        else { return }
+        let first = sessions[index].pointee.nextNumber
+        for filter in groups.map({ Array($0.dropFirst()) })
+        where sessions[index].pointee.bytes.subscription(filter) == nil {
+            let subscription = StoredSubscription(filter: filter, options: 0)
+            _ = addIntent(index, isAddition: false, subscription, output)
+        }
+        emitIntents(index, from: first, output)
+    }
+
     /// Sends the home worker its pending intents, starting at `number`.
     func emitIntents(_ index: Int32, from number: UInt64, _ output: MachineOutput) {
         let pending = sessions[index].pointee.extras?.intents.all(from: number) ?? []

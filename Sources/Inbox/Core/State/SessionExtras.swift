@@ -71,7 +71,7 @@ final class SessionExtras {
     var discarded: DiscardedRows?
     /// Its entries are among the `discarded`.
     var handOver: HandOver?
-    /// The inbox IDs of the ordered groups from which the session has unsubscribed, oldest first.
+    /// The inbox IDs of the shared groups from which the session has unsubscribed, oldest first.
     var formerGroups: [[UInt8]] = []
     /// Identifies the incarnation of the outbox. It is set with the first entry and sent to
     /// receivers with every entry.

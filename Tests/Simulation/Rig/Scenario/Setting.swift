@@ -54,6 +54,7 @@ enum Setting: Int, CaseIterable {
     case forbidsSinkRepeats
     /// For `groups`.
     case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
+    case balancedGroup, membersUnsubscribe
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,

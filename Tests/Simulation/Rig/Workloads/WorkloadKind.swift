@@ -76,6 +76,7 @@ enum WorkloadKind: String, CaseIterable {
                 (.ackTimeoutSeconds, [1, 2], 35), (.maxDeliveries, [2, 1_000], 50),
                 (.poisonPercent, [3], 30), (.groupEndsWithMembers, [1], 30),
                 (.batchMilliseconds, [300], 40), (.memberWindow, [1, 4], 40),
+                (.balancedGroup, [1], 25), (.membersUnsubscribe, [1], 50),
             ]
         default: []
         }

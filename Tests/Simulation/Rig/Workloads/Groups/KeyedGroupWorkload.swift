@@ -5,11 +5,14 @@ import Queues
 
 private let tenant = WorkloadKind.groups.tenant
 
-/// A declared group whose members are slow, batch, stall, and come and go. Checks that:
+/// A declared group whose members are slow, batch, stall, unsubscribe, and come and go. Checks
+/// that:
 /// - No key is at two connected members at once, unless the node of the first has lost its epoch.
 /// - The first copies of a key are in order.
 /// - Every acknowledged message is processed or is a dead letter.
 /// - A message becomes a dead letter only after `maxDeliveries` failures, two of them alone.
+///
+/// With `balancedGroup`, the group has no keys and no dead letters.
 final class KeyedGroupWorkload: Workload {
     private final class Member {
         let client: RigClient
@@ -22,6 +25,8 @@ final class KeyedGroupWorkload: Workload {
         var isOpen = false
         var connectsAt = 0
         var acknowledgesAt = 0
+        /// Set while it has unsubscribed: when it subscribes again, or loses its connection.
+        var returnsAt: Int?
 
         init(_ client: RigClient, isStored: Bool) {
             self.client = client
@@ -58,9 +63,11 @@ final class KeyedGroupWorkload: Workload {
         self.world = world
         sender = SteadyClient(world.rig, in: tenant, "gateway", .publisher, isStored: true)
         record.keepsWithoutMembers = !world.scenario.has(.groupEndsWithMembers)
-        record.deliveriesMax = world.scenario[.maxDeliveries]
+        record.deliveriesMax = hasKeys ? world.scenario[.maxDeliveries] : 0
         record.acknowledgementTimeout = .seconds(world.scenario[.ackTimeoutSeconds])
     }
+
+    private var hasKeys: Bool { !world.scenario.has(.balancedGroup) }
 
     func prepare() {
         declare(world.random.below(2))
@@ -72,7 +79,7 @@ final class KeyedGroupWorkload: Workload {
     }
 
     private func declare(_ choice: Int) {
-        record.strategy = Self.strategies[abs(choice) % Self.strategies.count]
+        record.strategy = hasKeys ? Self.strategies[abs(choice) % Self.strategies.count] : .balanced
         world.insist(on: "the declaration of a group") { [record] in
             try GroupAdministration.put(record, if: .always, purges: false, $0)
         }
@@ -97,7 +104,9 @@ final class KeyedGroupWorkload: Workload {
 
     var isSettled: Bool {
         sender.actor.isSettled
-            && members.allSatisfy { $0.client.isConnected && $0.subackCode?.isFailure == false }
+            && members.allSatisfy {
+                $0.client.isConnected && $0.subackCode?.isFailure == false && $0.returnsAt == nil
+            }
     }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
@@ -136,6 +145,7 @@ final class KeyedGroupWorkload: Workload {
         member.isOpen = true
         member.held = []
         member.request = nil
+        member.returnsAt = nil
         member.connectsAt = world.now + 250
         member.client.connect(
             to: world.rig.anyWorker(of: nil, &random), cleanStart: !member.isStored,
@@ -153,6 +163,12 @@ final class KeyedGroupWorkload: Workload {
         } else if world.isLoaded, record.keepsWithoutMembers, random.below(400) == 0 {
             member.client.cut()
             member.connectsAt = world.now + random.below(3_000)
+        } else if let time = member.returnsAt, world.now >= time {
+            (member.returnsAt, member.request) = (nil, nil)
+            if random.chance(percent: 50) { member.client.cut() }
+        } else if mayUnsubscribe(member), random.below(100) == 0 {
+            _ = member.client.unsubscribe([record.subscription])
+            member.returnsAt = world.now + random.below(3_000)
         } else if world.now >= max(member.acknowledgesAt, stallsUntil) {
             let batches = world.scenario.has(.batchMilliseconds) || !world.isLoaded
             member.acknowledgesAt =
@@ -166,6 +182,11 @@ final class KeyedGroupWorkload: Workload {
         }
     }
 
+    private func mayUnsubscribe(_ member: Member) -> Bool {
+        world.scenario.has(.membersUnsubscribe) && world.isLoaded && record.keepsWithoutMembers
+            && member.subackCode != nil && member.returnsAt == nil
+    }
+
     private func read(_ member: Member, _ journal: inout Journal) {
         member.client.receive()
         for message in member.client.received[member.readCount...] {
@@ -177,6 +198,7 @@ final class KeyedGroupWorkload: Workload {
     private func check(_ message: RigMessage, at member: Member, _ journal: inout Journal) {
         member.readCount += 1
         member.held.append(message)
+        guard hasKeys else { return }
         for other in members
         where other !== member && other.client.isConnected
             && other.held.contains(where: { $0.topic == message.topic })
