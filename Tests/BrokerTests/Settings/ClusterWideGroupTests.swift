@@ -30,11 +30,12 @@ struct ClusterWideGroupTests {
         }
         var sent = 0
         for (names, parts) in [
-            ("", [6, 0, 0]), ("mail, jobs", [2, 2, 2]), ("job,jobs2,*s", [6, 0, 0]),
+            (String?.none, [2, 2, 2]), ("", [6, 0, 0]), ("mail, jobs", [2, 2, 2]),
+            ("job,jobs2,*s", [6, 0, 0]),
             ("*", [2, 2, 2]),
         ] {
             var overrides = TenantOverrides()
-            try overrides.set("ClusterWideSharedGroups", to: names)
+            if let names { try overrides.set("ClusterWideSharedGroups", to: names) }
             try options.tenants.update { [overrides] table throws(SettingError) in
                 try table.store(overrides, for: .standard)
             }
@@ -44,7 +45,7 @@ struct ClusterWideGroupTests {
             for number in sent..<sent + 6 { publisher.publish("a", "\(number)", qos: qos) }
             sent += 6
             #expect(rig.settle(all) { members.flatMap(\.received).count == sent })
-            #expect(zip(members, before).map { $0.received.count - $1 } == parts, "\(names)")
+            #expect(zip(members, before).map { $0.received.count - $1 } == parts, "\(names as Any)")
         }
         #expect(all.flatMap(\.complaints) == [])
     }
@@ -52,11 +53,16 @@ struct ClusterWideGroupTests {
     @Test(
         "members on other nodes get work while the member on the publisher's node has a backlog",
         arguments: [0, 1])
-    func backlog(worker: Int) {
+    func backlog(worker: Int) throws {
         var options = RigOptions()
         options.nodes = 3
         options.workers = 2
         options.versions = [.supported, .supported, .supported]
+        var overrides = TenantOverrides()
+        try overrides.set("ClusterWideSharedGroups", to: "")
+        try options.tenants.update { [overrides] table throws(SettingError) in
+            try table.store(overrides, for: .standard)
+        }
         let rig = Rig(seed: 8, options)
         let publisher = RigClient(rig, "publisher")
         let members = (0..<3).map { RigClient(rig, "member-\($0)") }

@@ -11,6 +11,12 @@ package struct GroupNames: Equatable, Sendable {
 
     package init() {}
 
+    static var all: GroupNames {
+        var names = GroupNames()
+        names.text = "*"
+        return names
+    }
+
     /// Returns nil if the list is too long or contains an invalid group name. Names are separated
     /// by commas or spaces.
     package init?(_ text: String) {

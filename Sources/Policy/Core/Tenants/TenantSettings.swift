@@ -153,7 +153,7 @@ package struct TenantSettings: Equatable, Sendable {
 
     // Declared last because they are large and rarely read.
     package var essentialSubscribers = EssentialSubscribers()
-    package var clusterWideGroups = GroupNames()
+    package var clusterWideGroups = GroupNames.all
 
     package init() {}
 

@@ -9,14 +9,14 @@ import Policy
 ///
 /// | group | a message goes to |
 /// |---|---|
-/// | `$share` | the next member with room on this node, round-robin; else the group's inbox |
-/// | `$share`, in `ClusterWideSharedGroups` | the same, on any node |
+/// | `$share` | the next member with room, round-robin; else the group's inbox |
+/// | `$share`, not in `ClusterWideSharedGroups` | the same, but on this node if it has members |
 /// | `$share`, declared | the group's inbox, which applies the strategy |
 /// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
-/// If every member with room on this node has a backlog (`MemberBacklog`), a member on another node
-/// that has none gets the message directly. The group's inbox would serve as well, but a busy
-/// publisher never returns from that slower path.
+/// If a group stays on this node, and every member with room here has a backlog (`MemberBacklog`),
+/// a member on another node that has none gets the message directly. The group's inbox would serve
+/// as well, but it is slower.
 ///
 /// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
 /// leader knows which persistent members are online. If a member on another worker has gone, that
