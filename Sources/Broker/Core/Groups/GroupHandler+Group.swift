@@ -74,7 +74,7 @@ extension GroupHandler {
     private func shareState(_ session: SessionHandle) -> ShareState {
         let cold = services.coldState(session)
         if let share = cold.share { return share }
-        let share = ShareState()
+        let share = ShareState(session)
         cold.share = share
         session.pointee.setPacing(
             windowMin: services.tenants[session.pointee.tenant].pointee.settings.sendWindowMin)
@@ -239,10 +239,14 @@ extension GroupHandler {
                 if isTimer, let stored = session.pointee.stored, stored.isIdle {
                     services.groupAcknowledgements.addTransferred(stored)
                 }
-                if isTimer { reviewIsolation(session, elapsedTicks: 1) }
+                if isTimer {
+                    reviewIsolation(session, elapsedTicks: 1)
+                    session.pointee.cold?.share?.window.timerFired(session)
+                }
                 for membership in session.pointee.cold?.share?.all ?? []
                 where membership.isGranted || !membership.held.isEmpty {
                     if isTimer { membership.adjustCreditToRate() }
+                    _ = raiseCreditToWindow(membership, session)
                     membership.restriction.parsedFilter = nil
                     if membership.restriction.isOutdated(session.pointee.access) {
                         reviewAccess(membership, ifSubscribable: .full, session)
@@ -274,9 +278,17 @@ extension GroupHandler {
     func updateCredit(_ membership: GroupMembership) {
         guard !membership.hasLeft, let session = services.find(membership.session),
             session.pointee.phase == .live,
-            membership.raiseCredit() || membership.restriction.hasNews
+            raiseCreditToWindow(membership, session) || membership.raiseCredit()
+                || membership.restriction.hasNews
         else { return }
         grantGroupCredit(membership, session)
+    }
+
+    private func raiseCreditToWindow(_ membership: GroupMembership, _ session: SessionHandle)
+        -> Bool
+    {
+        let window = session.pointee.cold?.share?.window.size(session)
+        return membership.raiseCredit(toWindow: window, services.options)
     }
 
     func grantGroupCredit(

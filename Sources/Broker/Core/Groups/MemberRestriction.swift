@@ -5,7 +5,7 @@ import Policy
 ///
 /// Part of a `GroupMembership`. Credit messages carry the report and can be lost. Each therefore
 /// has the whole state, and the credit timer repeats the refusals once. Both lists are bounded by
-/// `InboxLimits.groupLeasesPerMember`.
+/// `GroupCreditMessage.creditMax`.
 struct MemberRestriction {
     /// The member's filter as the rules see it. The credit timer clears this cache, because the
     /// group may have been declared since.
@@ -32,7 +32,7 @@ struct MemberRestriction {
 
     /// Gives a leased message back to the group, which then leases it to another member.
     mutating func refuse(_ sequence: UInt64) {
-        if unreported.count < InboxLimits.groupLeasesPerMember { unreported.append(sequence) }
+        if unreported.count < GroupCreditMessage.creditMax { unreported.append(sequence) }
         hasNews = true
     }
 
@@ -47,8 +47,10 @@ struct MemberRestriction {
         guard level != .full || revision != 0 || hasNews else { return nil }
         let refused = repeatsRefusals ? reported + unreported : unreported
         let repeatable = repeatsRefusals ? unreported : reported + unreported
-        reported = Array(repeatable.suffix(InboxLimits.groupLeasesPerMember))
+        reported = Array(repeatable.suffix(GroupCreditMessage.creditMax))
         (unreported, hasNews) = ([], false)
-        return GroupMemberAccess(level: level, revision: revision, refused: refused)
+        return GroupMemberAccess(
+            level: level, revision: revision,
+            refused: Array(refused.suffix(GroupCreditMessage.creditMax)))
     }
 }

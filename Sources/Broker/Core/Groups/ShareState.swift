@@ -134,6 +134,18 @@ final class GroupMembership {
         return true
     }
 
+    /// Lets the credit follow the `MemberWindow`, so that the member keeps its rate while its
+    /// messages pass through the group's queue. Returns whether the credit has grown. It at least
+    /// doubles, so that few credit messages are needed.
+    func raiseCredit(toWindow window: Int?, _ options: WorkerOptions) -> Bool {
+        let raised = min(window ?? 0, GroupCreditMessage.creditMax)
+        guard raised > creditMax, raised >= min(creditMax * 2, GroupCreditMessage.creditMax),
+            !InboxKeys.isOrderedGroup(group.clientID), declaration(options) == nil
+        else { return false }
+        creditMax = raised
+        return true
+    }
+
     /// The delivery options with which this member receives a message.
     func delivery(_ qos: QoS, retain: Bool) -> Delivery {
         Delivery(
@@ -357,6 +369,7 @@ final class ShareState {
     /// the member.
     var workersNotifiedBusy: [RemoteMember] = []
     var backlog = MemberBacklog()
+    var window: MemberWindow
     /// Whether a timer of the kind `groupDeadline` is set for the session.
     var hasDeadlineTimer = false
     /// For how many more credit timers the connection has one message in flight at a time; see
@@ -364,6 +377,8 @@ final class ShareState {
     var isolationTicks = 0
     /// The number of entries that have left `leased`.
     var finishedLeaseCount: UInt64 = 0
+
+    init(_ session: SessionHandle) { window = MemberWindow(session) }
 
     deinit {
         for run in takeRuns() { run.block.release() }

@@ -380,6 +380,9 @@ package struct InboxDroppedMessage: Equatable, Sendable {
 /// Reports that a member of a shared group is online and how many messages it accepts
 /// (`MessageKind.groupCredit`).
 package struct GroupCreditMessage: Equatable, Sendable {
+    /// The largest credit. One message can refuse that many leases.
+    package static let creditMax = InboxLimits.itemsPerCommandMax
+
     package var group: SessionName
     /// The name under which the member joined. Ignored if `credit` is 0.
     package var member: [UInt8]

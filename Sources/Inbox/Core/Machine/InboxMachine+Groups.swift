@@ -223,7 +223,7 @@ extension InboxMachine {
             let queue = sessions[index].pointee.queue
             leases.setDeliveriesMax(Int(sessions[index].pointee.declaration?.deliveriesMax ?? 0))
             leases.grant(
-                min(Int(credit.credit), InboxLimits.groupLeasesPerMember), to: credit.member,
+                min(Int(credit.credit), GroupCreditMessage.creditMax), to: credit.member,
                 address,
                 token: credit.connectionToken, ownerEpoch: credit.ownerEpoch,
                 fenced: fences.first { $0.node == address.node }?.epoch ?? LivenessEpoch(0)

@@ -50,8 +50,12 @@ final class GroupLeases {
         var ended: UInt32 = 0
         var endedBefore: UInt32 = 0
 
+        /// A large credit is of use only if the limit on bytes grows with it.
+        private static var bytesPerCredit: Int { 4 << 10 }
+
         var room: Int {
-            heldBytes < InboxLimits.groupLeaseBytesPerMember && !isIsolating
+            heldBytes < max(InboxLimits.groupLeaseBytesPerMember, credit * Self.bytesPerCredit)
+                && !isIsolating
                 && refused.count < InboxLimits.groupRefusalsPerMember ? credit - held.count : 0
         }
     }

@@ -119,7 +119,7 @@ extension ConnectionHandler {
             services.recordCaughtUp(session)
         }
         if let share = session.pointee.cold?.share, !share.workersNotifiedBusy.isEmpty,
-            router.canSendNow(session)
+            router.acceptsDirectMessages(session)
         {
             router.announceRoom(share)
         }

@@ -29,6 +29,8 @@ struct PausedPublishers {
     private var subscribers: [SessionRef] = []
     private var subscriberSet: Set<SessionRef> = []
     private var congestedRanges: [CongestedRange] = []
+    /// The publishers in a `DiversionPause`, by the key of the diversion.
+    private var diverted: [UInt64: [SessionRef]] = [:]
 
     // MARK: Subscribers at their window
 
@@ -102,8 +104,24 @@ struct PausedPublishers {
         congestedRanges.removeAll { $0.publishers.isEmpty }
     }
 
+    // MARK: Diversions
+
+    func wait(for diversion: GroupDiversion) -> Bool { diverted[diversion.key] != nil }
+
+    mutating func add(_ publisher: SessionRef, waitingFor diversion: GroupDiversion) {
+        diverted[diversion.key, default: []].append(publisher)
+    }
+
+    mutating func remove(waitingFor diversion: GroupDiversion) -> [SessionRef] {
+        diverted.removeValue(forKey: diversion.key) ?? []
+    }
+
+    // MARK: Checks
+
     /// For `Worker.checkInvariants`. It may include connections that have closed.
-    var pausedForRanges: [SessionRef] { congestedRanges.flatMap(\.publishers) }
+    var pausedForRanges: [SessionRef] {
+        congestedRanges.flatMap(\.publishers) + diverted.values.joined()
+    }
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(subscribers.count, "subscribers that are paused at their window")

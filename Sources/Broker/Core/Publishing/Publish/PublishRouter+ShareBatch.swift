@@ -30,10 +30,12 @@ extension PublishRouter {
         var subscriber = Subscriber(
             session: index, options: membership.options.rawValue,
             subscriptionID: membership.subscriptionID)
+        let wanted = portion(start, bytes, plan)
+        let most = qos == .atMostOnce ? wanted : limitToWindow(wanted, services.sessions[index])
         return withUnsafePointer(to: &subscriber) {
             let receiver = UnsafeBufferPointer(start: $0, count: 1)
             let batch = batch(
-                from: start, bytes, countMax: portion(start, bytes, plan), to: receiver,
+                from: start, bytes, countMax: most, to: receiver,
                 waits: false, session)
             guard let batch else { return nil }
             plan.groups[0].turn.giveMore(batch.count - 1)

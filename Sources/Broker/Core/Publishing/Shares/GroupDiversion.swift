@@ -31,20 +31,23 @@ final class GroupDiversion {
     let key: UInt64
     let name: SessionName
     var timer = TimerID.none
+    var pause: DiversionPause
     private(set) var isQueryInFlight = false
     /// The time between a response and the next query. It doubles after each query that ends no
-    /// round.
+    /// round, unless publishers are paused.
     private(set) var interval: Duration
     /// Whether the group had a member that could receive messages directly when the diversion
     /// began.
     private let isUrgent: Bool
     private var current: Round?
     private var closed: Round?
+    private var closedAt = Instant.zero
     /// Whether `closed` had no pending insert when the current query was sent.
     private var isSettled = false
 
-    init(key: UInt64, name: SessionName, hasDirectMember: Bool) {
+    init(key: UInt64, name: SessionName, hasDirectMember: Bool, now: Instant) {
         self.key = key
+        pause = DiversionPause(now: now)
         self.name = name
         isUrgent = hasDirectMember
         interval = isUrgent ? WorkerLimits.progressInterval : WorkerLimits.diversionIntervalIdle
@@ -75,19 +78,20 @@ final class GroupDiversion {
         return round
     }
 
-    func beginQuery() {
-        if closed == nil { (closed, current) = (current, nil) }
+    func beginQuery(now: Instant) {
+        if closed == nil { (closed, current, closedAt) = (current, nil, now) }
         isSettled = closed?.openInserts == 0
         isQueryInFlight = true
     }
 
     /// Handles the query's response (nil if it failed).
-    func endQuery(_ progress: QueueProgress?) {
+    func endQuery(_ progress: QueueProgress?, now: Instant) {
         isQueryInFlight = false
-        if !endRound(progress) {
+        if endRound(progress) {
+            pause.recordRound(since: closedAt, now: now)
+            if isUrgent { interval = WorkerLimits.progressInterval }
+        } else if !pause.isActive(at: now) {
             interval = min(interval * 2, WorkerLimits.diversionIntervalMax)
-        } else if isUrgent {
-            interval = WorkerLimits.progressInterval
         }
     }
 

@@ -37,6 +37,10 @@ struct GroupOrder {
         !diversions.isEmpty && diversions[key(tenant, plan, group)]?.contains(publisher) == true
     }
 
+    func diversion(_ tenant: TenantSlot, _ plan: RoutePlan, _ group: PlanGroup) -> GroupDiversion? {
+        diversions[key(tenant, plan, group)]
+    }
+
     /// Records that a message goes into the group's queue, which is called `name`. Returns the
     /// round that its insert belongs to.
     mutating func divert(
@@ -51,7 +55,8 @@ struct GroupOrder {
             }
             return known.add(message.publisherHash)
         }
-        let diversion = GroupDiversion(key: key, name: name(), hasDirectMember: hasDirectMember)
+        let diversion = GroupDiversion(
+            key: key, name: name(), hasDirectMember: hasDirectMember, now: now)
         diversions[key] = diversion
         scheduleQuery(diversion, &timers, now: now)
         return diversion.add(message.publisherHash)
@@ -76,7 +81,7 @@ struct GroupOrder {
         of diversion: GroupDiversion, _ progress: QueueProgress?, _ timers: inout TimerWheel,
         now: Instant
     ) {
-        diversion.endQuery(progress)
+        diversion.endQuery(progress, now: now)
         if diversion.isEmpty {
             diversions[diversion.key] = nil
         } else {

@@ -23,11 +23,47 @@ extension PublishRouter {
         guard !services.isDraining, let diversion = groupOrder.timerFired(key) else { return }
         let isSent = queryProgress(diversion.name) { [self] in
             groupOrder.endQuery(of: diversion, $0, &services.timers, now: services.now)
+            resumePublishers(of: diversion)
         }
         if isSent {
-            diversion.beginQuery()
+            diversion.beginQuery(now: services.now)
         } else {
             groupOrder.scheduleQuery(diversion, &services.timers, now: services.now)
+        }
+    }
+
+    /// Pauses a diverted publisher if the group's queue keeps up and a member could take its
+    /// messages directly; see `DiversionPause`.
+    @inline(never)
+    func pauseToEndDiversion(_ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int) {
+        let group = plan.groups[index]
+        guard group.transientCount == group.memberCount, let reading = services.input.reading,
+            let diversion = groupOrder.diversion(tenant, plan, group),
+            diversion.pause.isActive(at: services.now),
+            let member = peekNextMember(qos, tenant, plan, index).member,
+            !FilterToken(member.token).hasSmallWindow
+        else { return }
+        let publisher = services.sessions[reading]
+        // The queue may be waiting for the acknowledgements of a publisher that is a member.
+        guard publisher.pointee.cold?.share == nil,
+            services.beginYield(publisher, for: .congestedRange)
+        else { return }
+        if !pausedPublishers.wait(for: diversion) { resumePublishersLater(of: diversion) }
+        pausedPublishers.add(publisher.ref, waitingFor: diversion)
+    }
+
+    private func resumePublishers(of diversion: GroupDiversion) {
+        guard diversion.isEmpty || !diversion.pause.isActive(at: services.now) else { return }
+        for publisher in pausedPublishers.remove(waitingFor: diversion) {
+            services.input.waitForTurn(publisher)
+        }
+    }
+
+    /// The pause must also end if the queue does not respond.
+    private func resumePublishersLater(of diversion: GroupDiversion) {
+        services.retryLater { [self] in
+            resumePublishers(of: diversion)
+            if pausedPublishers.wait(for: diversion) { resumePublishersLater(of: diversion) }
         }
     }
 
@@ -46,7 +82,7 @@ extension PublishRouter {
         {
             announce(.backlogBegan, to: [notified])
         }
-        guard isDelivered ? !canSendNow(session) : share.isRevoked(slot: token.slot),
+        guard isDelivered ? !acceptsDirectMessages(session) : share.isRevoked(slot: token.slot),
             !share.workersNotifiedBusy.contains(notified)
         else { return }
         share.workersNotifiedBusy.append(notified)

@@ -69,9 +69,9 @@ extension PublishRouter {
             return nextMember(.atMostOnce, message.tenant, plan, index)
                 ?? plan.fallbackMember(of: group, &services.random)
         }
-        if progress.origin.mayRepeat(message.qos)
-            || groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group)
-        {
+        if progress.origin.mayRepeat(message.qos) { return nil }
+        if groupOrder.isDiverted(message.publisherHash, message.tenant, plan, group) {
+            pauseToEndDiversion(message.qos, message.tenant, plan, index)
             return nil
         }
         return nextMember(message.qos, message.tenant, plan, index)
@@ -152,7 +152,7 @@ extension PublishRouter {
     /// Like `nextMember`, but does not advance the rotation. Also returns the member's position and
     /// the number of candidates.
     @inline(__always)
-    private func peekNextMember(
+    func peekNextMember(
         _ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int
     ) -> (position: Int, count: Int, member: PlanMember?) {
         let group = plan.groups[index]
@@ -210,7 +210,28 @@ extension PublishRouter {
         }
         if qos == .atMostOnce { return true }
         return session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull)
+            && !session.pointee.flags.contains(.sharesFull) && hasRoomInWindow(session)
+    }
+
+    @inline(__always)
+    private func hasRoomInWindow(_ session: SessionHandle) -> Bool {
+        limitToWindow(1, session) > 0
+    }
+
+    /// How many of `count` further messages fit into a member's `MemberWindow`.
+    @inline(__always)
+    func limitToWindow(_ count: Int, _ session: SessionHandle) -> Int {
+        let open = session.pointee.windows.outbound.inFlight
+        // On a full disk, the group's queue would refuse the others.
+        guard open &+ count > WorkerLimits.groupCreditMessages, !nodeLoad.isDiskFull,
+            let size = session.pointee.cold?.share?.window.size(session)
+        else { return count }
+        return min(count, size - open)
+    }
+
+    /// Whether other workers may send further messages to a member.
+    func acceptsDirectMessages(_ session: SessionHandle) -> Bool {
+        canSendNow(session) && hasRoomInWindow(session)
     }
 
     /// Stores a message in the group's inbox, whose leader finds a member that has room.

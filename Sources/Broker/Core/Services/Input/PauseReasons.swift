@@ -28,7 +28,8 @@ struct PauseReasons: OptionSet {
     static let turnShare = PauseReasons(rawValue: 1 << 9)
     /// Too many publishes wait for route lookups. Owned by `InputScheduler`.
     static let routeLookups = PauseReasons(rawValue: 1 << 10)
-    /// An inbox range has too many pending commands. Owned by `PausedPublishers`.
+    /// An inbox range has too many pending commands, or a group's queue is being emptied. Owned by
+    /// `PausedPublishers`.
     static let congestedRange = PauseReasons(rawValue: 1 << 11)
     /// Another loop or node is behind with this worker's mail. Owned by `MailBackpressure`.
     static let mailBacklog = PauseReasons(rawValue: 1 << 12)
