@@ -16,7 +16,7 @@ struct FieldPrinter {
         "Item.fingerprint": "0", "AttachResult.fingerprints": "[]",
         "PageInCommand.gaps": "(count=0 sequences=0)", "AttachResult.isLeavingGroups": "false",
         "SessionSummary.handOver": "(messages=0 bytes=0)",
-        "SessionSummary.isLeavingGroups": "false",
+        "SessionSummary.isLeavingGroups": "false", "RetainResult.previousWriter": "0",
         "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
         "HandOverCommand.member": "''", "StoredBan.discardsWills": "false",
         "StoredConnector.isPausedByRestore": "false",

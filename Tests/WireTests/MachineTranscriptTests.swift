@@ -92,6 +92,16 @@ struct MachineTranscriptTests {
         apply("clear with a condition") { $0.clear(tenant: tenant, topic: topic, will: will) }
         apply("clear") { $0.clear(tenant: tenant, topic: topic) }
         apply("expire tenant") { $0.expireTenant(tenant) }
+        let author = RetainWriter(WorkerAddress(node: NodeID(21), worker: WorkerIndex(22)))
+        apply("clear with a writer") {
+            $0 = RetainCommandEncoder(author: author)
+            $0.clear(tenant: tenant, topic: topic)
+        }
+        apply("set with a writer") {
+            $0 = RetainCommandEncoder(author: author)
+            $0.set(tenant: tenant, topic: topic, record: record.span.bytes)
+        }
+        transcript.noteRows()
         try RecordFile("retain-machine").expect(transcript.lines)
     }
 

@@ -49,10 +49,10 @@ struct OutboxMarks {
         return false
     }
 
-    /// The encoded marks, sorted so that all replicas produce the same bytes.
-    var encoded: [UInt8] {
-        if recent.isEmpty, older.isEmpty { return [] }
-        var writer = ByteWriter()
+    var isEmpty: Bool { recent.isEmpty && older.isEmpty }
+
+    /// Sorts the marks, so that all replicas produce the same bytes.
+    func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: since)
         for marks in [recent, older] {
             writer.append(bigEndian: UInt16(truncatingIfNeeded: marks.count))
@@ -61,7 +61,6 @@ struct OutboxMarks {
                     .encode(into: &writer)
             }
         }
-        return writer.array
     }
 
     init() {}

@@ -9,6 +9,11 @@ package enum RetainLimits {
     package static let statusWindowSeconds: UInt64 = 10
     /// For this long after a will was retained, its delivery is assumed to be possibly unfinished.
     package static let willDeliverySeconds: UInt64 = 300
+    /// For this long after a commit, the topic's next writer waits for its fan-out.
+    package static let fanOutSeconds: UInt64 = 60
+    /// The number of cleared topics whose writer a range remembers. It keeps at most twice this
+    /// many, which fit into its summary together with the marks of outboxes.
+    package static let clearedTopicsMax = 960
     /// The maximum number of items in one command. Their results must fit in a range's result.
     package static let itemsPerCommand = 4_096
     /// The maximum memory for one range's topics, in bytes. This is half of what handles can
@@ -83,9 +88,14 @@ package struct RetainResult: Equatable, Sendable {
     /// Set if the message has replaced another client's will, which may still be on its way to the
     /// subscribers: the inbox bucket of that client.
     package var willBucket: UInt16?
+    /// The writer of the topic's previous message, if its fan-out may be unfinished. Only an item
+    /// that names its own writer gets it.
+    package var previousWriter = RetainWriter.unknown
 
     /// A flag in the code, from `ClusterVersion.isolation` on: `willBucket` follows the version.
     fileprivate static let hasWillBucket: UInt8 = 0x80
+    /// A flag in the code: `previousWriter` comes last.
+    fileprivate static let hasWriter: UInt8 = 0x40
 
     package init(code: RetainCode, version: UInt64, willBucket: UInt16? = nil) {
         self.code = code
@@ -94,9 +104,11 @@ package struct RetainResult: Equatable, Sendable {
     }
 
     func encode(into writer: inout ByteWriter) {
-        writer.append(code.rawValue | (willBucket == nil ? 0 : Self.hasWillBucket))
+        let flags = previousWriter == .unknown ? 0 : Self.hasWriter
+        writer.append(code.rawValue | flags | (willBucket == nil ? 0 : Self.hasWillBucket))
         writer.append(bigEndian: version)
         if let willBucket { writer.append(bigEndian: willBucket) }
+        if previousWriter != .unknown { previousWriter.encode(into: &writer) }
     }
 }
 
@@ -113,6 +125,8 @@ enum RetainAction: UInt8 {
     static let hasSource: UInt8 = 0x80
     /// From `ClusterVersion.isolation` on: a `WillCondition` follows.
     static let hasCondition: UInt8 = 0x40
+    /// From `ClusterVersion.ordersRetainedFanOut` on: a `RetainWriter` precedes the tenant.
+    static let hasWriter: UInt8 = 0x20
 }
 
 /// Encodes a batch of retained messages for one range.
@@ -127,8 +141,9 @@ enum RetainAction: UInt8 {
 ///   purge:    5 u8, tenant s16, newest version to remove u64
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
 ///             0xC1 and 0xC2 have a `WillCondition` after the source, 0x41 and 0x42 in its place
+///             with the flag 0x20, a `RetainWriter` u32 precedes the tenant
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64,
-///             and a bucket u16 if the code has the flag 0x80
+///             a bucket u16 if the code has the flag 0x80, and a writer u32 if it has 0x40
 /// ```
 /// All topics of a command must be in the same range, as determined by `RetainKeys.routingKey`.
 package struct RetainCommandEncoder: ~Copyable {
@@ -139,7 +154,11 @@ package struct RetainCommandEncoder: ~Copyable {
     /// Items so far; at most `RetainLimits.itemsPerCommand`.
     package private(set) var count = 0
 
-    package init() {
+    private let author: RetainWriter
+
+    /// `author` is the worker that will fan the messages out.
+    package init(author: RetainWriter = .unknown) {
+        self.author = author
         writer = ByteWriter(capacity: 256)
         writer.append(Self.formatVersion)
         writer.append(bigEndian: UInt32(0))
@@ -201,10 +220,12 @@ package struct RetainCommandEncoder: ~Copyable {
     ) {
         count += 1
         writer.patch(bigEndian: UInt32(count), at: 1)
-        let flags = source == nil ? 0 : RetainAction.hasSource
+        var flags = source == nil ? 0 : RetainAction.hasSource
+        if author != .unknown { flags |= RetainAction.hasWriter }
         writer.append(action.rawValue | flags | (will == nil ? 0 : RetainAction.hasCondition))
         source?.encode(into: &writer)
         will?.encode(into: &writer)
+        if author != .unknown { author.encode(into: &writer) }
         writer.append(lengthPrefixed16: tenant)
     }
 }
@@ -222,11 +243,15 @@ package enum RetainResultDecoder {
             var results: [RetainResult] = []
             for _ in 0..<count {
                 let first = try reader.readUInt8(result)
+                let flags = RetainResult.hasWillBucket | RetainResult.hasWriter
                 var one = RetainResult(
-                    code: RetainCode(rawValue: first & ~RetainResult.hasWillBucket) ?? .malformed,
+                    code: RetainCode(rawValue: first & ~flags) ?? .malformed,
                     version: try reader.readUInt64(result))
                 if first & RetainResult.hasWillBucket != 0 {
                     one.willBucket = try reader.readUInt16(result)
+                }
+                if first & RetainResult.hasWriter != 0 {
+                    one.previousWriter = try RetainWriter(result, &reader)
                 }
                 results.append(one)
             }
@@ -242,7 +267,7 @@ package enum RetainResultDecoder {
 /// ```
 ///  key:    bucket u16 of (tenant, topic), tenant string, topic string
 ///  value:  version u8 (1), topic version u64, expiry u64 (milliseconds since 1970; all ones:
-///          never), record
+///          never), record with its `RetainWriter`
 /// ```
 package enum RetainKeys {
     static let valueVersion: UInt8 = 1

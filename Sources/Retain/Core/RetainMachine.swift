@@ -19,6 +19,7 @@ package final class RetainMachine: RangeMachine {
     var index: TopicIndex
     private let cacheBytes: Int
     private var marks = OutboxMarks()
+    private var cleared = ClearedTopics()
     /// The version of the last change in the range.
     package private(set) var lastVersion: UInt64 = 0
     /// Range time of the last command.
@@ -91,6 +92,7 @@ package final class RetainMachine: RangeMachine {
     private struct Origin {
         var source: OutboxSource?
         var will: WillCondition?
+        var writer = RetainWriter.unknown
         let position: ApplyPosition
     }
 
@@ -101,26 +103,28 @@ package final class RetainMachine: RangeMachine {
         do throws(ByteShortage) {
             let first = try reader.readUInt8(command)
             let newFlags = position.version.ordersRetainedWills ? RetainAction.hasCondition : 0
-            guard let action = RetainAction(rawValue: first & ~(RetainAction.hasSource | newFlags))
-            else { throw ByteShortage() }
+            let writerFlag = position.version.ordersRetainedFanOut ? RetainAction.hasWriter : 0
+            let flags = RetainAction.hasSource | newFlags | writerFlag
+            guard let action = RetainAction(rawValue: first & ~flags) else { throw ByteShortage() }
             var origin = Origin(position: position)
             if first & RetainAction.hasSource != 0 {
                 origin.source = try OutboxSource(command, &reader)
             }
             if first & newFlags != 0 { origin.will = try WillCondition(command, &reader) }
+            if first & writerFlag != 0 { origin.writer = try RetainWriter(command, &reader) }
             let tenant = command.array(try reader.takeLengthPrefixed16(command))
             switch action {
             case .set: return try set(tenant, command, &reader, origin, output)
             case .clear:
                 let topic = command.extracting(try reader.takeLengthPrefixed16(command).range)
                 if let late = lateResult(origin, nil, find(tenant, topic)) { return late }
-                return clear(tenant, topic, output)
+                return clear(tenant, topic, by: origin.writer, output)
             case .clearIfOld:
                 let topic = command.extracting(try reader.takeLengthPrefixed16(command).range)
                 if isYounger(tenant, topic, than: try reader.readUInt32(command)) {
                     return RetainResult(code: .kept, version: 0)
                 }
-                return clear(tenant, topic, output)
+                return clear(tenant, topic, by: .unknown, output)
             case .expireTenant: return expire(tenant, output)
             case .purge:
                 guard position.version.recordsPurges else { throw ByteShortage() }
@@ -177,6 +181,15 @@ package final class RetainMachine: RangeMachine {
         return position.version.ordersRetainedWills && position.time < end ? bucket : nil
     }
 
+    /// See `RetainResult.previousWriter`. `known` is the topic's entry.
+    private func recentWriter(_ tenant: [UInt8], _ topic: RawSpan, _ known: UInt32?) -> RetainWriter
+    {
+        guard let known else { return cleared.writer(tenant, topic, at: time) }
+        let end = Self.moment(of: index.version(known))
+            .advanced(bySeconds: RetainLimits.fanOutSeconds)
+        return time < end ? index.writer(known) : .unknown
+    }
+
     private func set(
         _ tenant: [UInt8], _ command: RawSpan, _ reader: inout ByteReader,
         _ origin: Origin, _ output: MachineOutput
@@ -188,6 +201,7 @@ package final class RetainMachine: RangeMachine {
         let record = try reader.takeLengthPrefixed32(command)
         guard !topicRange.isEmpty else { return RetainResult(code: .malformed, version: 0) }
         let stamp = MessageStamp(record: command.extracting(record.range))
+        let writer = RetainWriter.fits(recordBytes: Int(record.count)) ? origin.writer : .unknown
         let isFull = origin.position.isLeaderFull ?? isFull
         return command.extracting(topicRange.range).withUnsafeBytes { topic in
             let known = index.tenant(tenant).flatMap { index.find($0, topic) }
@@ -205,20 +219,25 @@ package final class RetainMachine: RangeMachine {
                 tenant, topic, topics: known == nil ? 1 : 0,
                 bytes: Int(record.count) - (known.map { Int(index.recordBytes($0)) } ?? 0))
             let willBucket = known.flatMap { recentWill($0, before: stamp, origin.position) }
+            var result = RetainResult(
+                code: known == nil ? .stored : .replaced, version: version, willBucket: willBucket)
+            if writer != .unknown {
+                result.previousWriter = recentWriter(tenant, RawSpan(_unsafeBytes: topic), known)
+            }
             let entry = index.set(
                 tenant, topic, version: version, expiry: expiry, recordBytes: record.count,
-                stamp: stamp)
+                stamp: stamp, writer: writer)
             command.extracting(record.range).withUnsafeBytes { index.cacheWritten($0, of: entry) }
             var value = ByteWriter(capacity: RetainKeys.valueHead + Int(record.count))
             value.append(RetainKeys.valueVersion)
             value.append(bigEndian: version)
             value.append(bigEndian: expiry.milliseconds)
             value.append(command.extracting(record.range))
+            writer.store(in: &value, recordAt: RetainKeys.valueHead)
             let key = tenant.withUnsafeBytes { RetainKeys.key(tenant: $0, topic: topic) }
             output.writes.put(
                 key: key.span.bytes, value: RawSpan(_unsafeBytes: value.bytes))
-            return RetainResult(
-                code: known == nil ? .stored : .replaced, version: version, willBucket: willBucket)
+            return result
         }
     }
 
@@ -235,14 +254,15 @@ package final class RetainMachine: RangeMachine {
     }
 
     private func clear(
-        _ tenant: [UInt8], _ topic: RawSpan, _ output: MachineOutput
+        _ tenant: [UInt8], _ topic: RawSpan, by writer: RetainWriter, _ output: MachineOutput
     ) -> RetainResult {
-        let version = nextVersion()
-        guard let known = find(tenant, topic) else {
-            return RetainResult(code: .absent, version: version)
-        }
+        let known = find(tenant, topic)
+        var result = RetainResult(code: known == nil ? .absent : .cleared, version: nextVersion())
+        if writer != .unknown { result.previousWriter = recentWriter(tenant, topic, known) }
+        cleared.add(tenant, topic, by: writer, at: time)
+        guard let known else { return result }
         remove(known, output)
-        return RetainResult(code: .cleared, version: version)
+        return result
     }
 
     private func isYounger(_ tenant: [UInt8], _ topic: RawSpan, than seconds: UInt32) -> Bool {
@@ -544,12 +564,13 @@ package final class RetainMachine: RangeMachine {
 
     package func rangeChanged(_ descriptor: RangeDescriptor) { rangeEnd = descriptor.bounds.end }
 
-    /// The state that no row holds: the last version, whose topic may have been cleared, and the
-    /// outbox marks.
+    /// The state that no row holds: the last version, whose topic may have been cleared, the
+    /// outbox marks and the cleared topics. Empty parts at the end are left out.
     package var summary: [UInt8] {
         var writer = ByteWriter(capacity: 8)
         writer.append(bigEndian: lastVersion)
-        writer.append(marks.encoded)
+        if !marks.isEmpty || !cleared.isEmpty { marks.encode(into: &writer) }
+        if !cleared.isEmpty { cleared.encode(into: &writer) }
         return writer.array
     }
 
@@ -569,6 +590,7 @@ package final class RetainMachine: RangeMachine {
         var reader = ByteReader(summary)
         lastVersion = max(lastVersion, (try? reader.readUInt64(summary)) ?? 0)
         marks = (try? OutboxMarks(summary, &reader)) ?? OutboxMarks()
+        cleared = (try? ClearedTopics(summary, &reader)) ?? ClearedTopics()
     }
 
     package func load(key: RawSpan, value: RawSpan) {
@@ -584,13 +606,15 @@ package final class RetainMachine: RangeMachine {
         let expiry = UInt64(
             bigEndian: value.unsafeLoadUnaligned(fromByteOffset: 9, as: UInt64.self))
         lastVersion = max(lastVersion, version)
-        let stamp = MessageStamp(record: value.extracting(RetainKeys.valueHead..<value.byteCount))
+        let record = value.extracting(RetainKeys.valueHead..<value.byteCount)
+        let stamp = MessageStamp(record: record)
+        let writer = RetainWriter(storedIn: record)
         topic.withUnsafeBytes {
             count(tenant, $0, topics: 1, bytes: value.byteCount - RetainKeys.valueHead)
             _ = index.set(
                 tenant, $0, version: version, expiry: WallTime(milliseconds: expiry),
                 recordBytes: UInt32(value.byteCount - RetainKeys.valueHead),
-                stamp: stamp)
+                stamp: stamp, writer: writer)
         }
     }
 
@@ -622,6 +646,7 @@ package final class RetainMachine: RangeMachine {
         other.time = time
         other.lastVersion = lastVersion
         other.marks = marks
+        other.cleared = cleared
         split = (TopicMove(from: key, of: index), other)
         (isBeingSplit, other.isBeingSplit) = (true, true)
         return other

@@ -6,7 +6,7 @@ import MQTT
 ///
 /// ```
 ///   entry:   version u64 | expiry u64 | cache location u64 | stamp u64 | record bytes u32 |
-///            heap position u32 | tenant u32 | topic length u16 | topic
+///            heap position u32 | tenant u32 | writer u32 | topic length u16 | topic
 ///            (stored in an arena and referred to by handle)
 ///   tenant:  sorted blocks of at most 512 handles each; a wildcard query skips through
 ///            them with `FilterSeeker`
@@ -50,8 +50,9 @@ struct TopicIndex: ~Copyable {
         static let recordBytes = 32
         static let heapIndex = 36
         static let tenant = 40
-        static let count = 44
-        static let topic = 46
+        static let writer = 44
+        static let count = 48
+        static let topic = 50
     }
 
     var arena = BlockArena()
@@ -95,6 +96,10 @@ struct TopicIndex: ~Copyable {
 
     func stamp(_ entry: UInt32) -> MessageStamp {
         arena[entry].load(fromByteOffset: Entry.stamp, as: MessageStamp.self)
+    }
+
+    func writer(_ entry: UInt32) -> RetainWriter {
+        arena[entry].load(fromByteOffset: Entry.writer, as: RetainWriter.self)
     }
 
     func recordBytes(_ entry: UInt32) -> UInt32 {
@@ -168,7 +173,7 @@ struct TopicIndex: ~Copyable {
     @discardableResult
     mutating func set(
         _ tenant: [UInt8], _ topic: UnsafeRawBufferPointer, version: UInt64, expiry: WallTime,
-        recordBytes: UInt32, stamp: MessageStamp
+        recordBytes: UInt32, stamp: MessageStamp, writer: RetainWriter
     ) -> UInt32 {
         let number = makeTenant(tenant)
         let known = find(number, topic)
@@ -191,6 +196,7 @@ struct TopicIndex: ~Copyable {
             of: expiry.milliseconds, toByteOffset: Entry.expiry, as: UInt64.self)
         base.storeBytes(of: recordBytes, toByteOffset: Entry.recordBytes, as: UInt32.self)
         base.storeBytes(of: stamp, toByteOffset: Entry.stamp, as: MessageStamp.self)
+        base.storeBytes(of: writer, toByteOffset: Entry.writer, as: RetainWriter.self)
         if expiry != .distantFuture { enterHeap(entry) }
         return entry
     }

@@ -34,7 +34,7 @@ struct TopicMove {
             target.set(
                 name, source.topic(entry), version: source.version(entry),
                 expiry: source.expiry(entry), recordBytes: source.recordBytes(entry),
-                stamp: source.stamp(entry))
+                stamp: source.stamp(entry), writer: source.writer(entry))
             source.remove(entry)
         }
         return false

@@ -20,6 +20,9 @@ extension PublishRouter {
     /// Inlined into the worker, it would retain `client`.
     @inline(never)
     func endTurn() {
+        let ordersRetained = confirmations.count > 0 || retainedOrder.hasWork
+        if ordersRetained { advanceRetainedOrder() }
+        if willSearches.count + willScan.count > 0 { advanceWillSearches() }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
         if seenSources.wantsSurvey { survey.add(&seenSources) }
@@ -27,7 +30,8 @@ extension PublishRouter {
         if routing.hasNewTopics { queryNewTopics() }
         if client.unlogged.nextDeadline <= services.now { reviewUnlogged() }
         // A closed connection waits for its publishes, which each step above may have finished.
-        if !departures.isEmpty { advanceDepartures() }
+        if !departures.isEmpty || ordersRetained { advanceDepartures() }
+        if ordersRetained { sendConfirmations() }
     }
 
     /// Whether work has become ready after its step in this turn.
@@ -36,12 +40,14 @@ extension PublishRouter {
         !services.operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges
                 && pausedPublishers.hasRangeWithRoom(in: client)
-            || groupOrder.hasFreedOutboxes
+            || groupOrder.hasFreedOutboxes || retainedOrder.hasResults
     }
 
     @inline(__always)
     var nextDeadline: Instant {
-        min(fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline)
+        min(
+            min(fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline),
+            min(retainedOrder.nextDeadline, min(willSearches.nextDeadline, willScan.nextDeadline)))
     }
 
     func surveyTimerFired() { survey.timerFired(&seenSources) }

@@ -37,6 +37,9 @@ final class PublishRouter {
     var routeLease: RouteLease
     var lines = PublishLines()
     var departures = Departures()
+    var retainedOrder = RetainedOrder()
+    var retainedWriters: RetainedWriters
+    var confirmations = PendingConfirmations()
 
     // Fan-out.
     var trackers = PublishTrackerTable()
@@ -62,6 +65,8 @@ final class PublishRouter {
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
+    var willSearches: WillSearches
+    var willScan = WillScan()
     var groupOrder: GroupOrder
     var groupReturns = GroupReturnTable()
 
@@ -78,10 +83,12 @@ final class PublishRouter {
         routing = RouteResolver(
             address: options.address, patches: options.routePatches, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
+        retainedWriters = RetainedWriters(options.address)
         fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: services.hash)
         wills = WillDispatch(startedAt: services.messageTime)
+        willSearches = WillSearches(seed: options.seed)
         seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
         survey = SourceSurvey(services)
         outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)

@@ -90,6 +90,8 @@ extension Worker {
         case .deliveryReturned: router.receiveDeliveryReturned(body, from: sender)
         case .deliveryDeferred: router.receiveDeliveryDeferred(body, from: sender)
         case .deliveryFinished: router.receiveDeliveryFinished(body, from: sender)
+        case .retainedOrder: router.receiveRetainedOrder(body)
+        case .willSearch: router.receiveWillSearch(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
         case .flapping: connectionHandler.flapping.receiveFlapReport(body)

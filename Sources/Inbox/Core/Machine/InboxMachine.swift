@@ -284,7 +284,8 @@ package final class InboxMachine: RangeMachine {
                 .inboxDropped, .gossipAddress, .adminRequest, .adminResponse, .inboxPushShared,
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
-                .isolation, .rebalance, .flapping, .gathering, .largeProposal:
+                .isolation, .rebalance, .flapping, .gathering, .largeProposal, .retainedOrder,
+                .willSearch:
                 break
             }
         }

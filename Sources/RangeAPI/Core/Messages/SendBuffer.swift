@@ -185,6 +185,11 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     /// Worker to worker: a `GatheringNotice`.
     case gathering = 163
 
+    /// Worker to worker: a `RetainedOrderMessage`.
+    case retainedOrder = 170
+    /// Worker to worker: a `WillSearch`.
+    case willSearch = 171
+
     /// Whether only the leader handles this kind. Any other replica forwards it.
     @inlinable
     package var isForLeader: Bool {

@@ -159,7 +159,10 @@ final class ReasonChecker {
         case .slowConsumer: return workload == .sessions
         case .groupUnavailable:
             return workload.endsSessions
-        case .willSuppressed: return isDisturbed && world.rig.tenantsWithWills.contains(tenant)
+        case .willSuppressed:
+            // In these workloads, another client ID can write a will's topic as its connection ends.
+            return workload == .retained || workload == .presence
+                || isDisturbed && world.rig.tenantsWithWills.contains(tenant)
         case .storeError: return isDisturbed
         case .diskFull: return follows(.fullDisk)
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)

@@ -4,7 +4,7 @@ import Policy
 /// Names a `Workload` in a scenario. The name is also that of its tenant.
 enum WorkloadKind: String, CaseIterable {
     case quiet, sessions, wills, resubscribers, expiry, fresh, users, order, presence, delayed
-    case flood, fleet, sinks, sources, streams, groups, definitions
+    case flood, fleet, sinks, sources, streams, groups, definitions, retained
     /// These need scenarios of their own.
     case meters, handovers
     /// These check the deadlines of a single fault.
@@ -101,6 +101,7 @@ enum WorkloadKind: String, CaseIterable {
         case .streams: StreamWorkload(world, &random)
         case .groups: KeyedGroupWorkload(world)
         case .definitions: DefinitionWorkload(world)
+        case .retained: RetainedWorkload(world)
         case .meters: MeterWorkload(world)
         case .handovers: HandOverWorkload(world)
         case .outages: ServiceChecker(world)

@@ -246,8 +246,10 @@ extension ConnectionHandler {
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
+        let isSearched =
+            command.postponeWillSeconds != 0 && sendBuffer.versions.active.cancelsWillsByUser
         if command.reason == .connectionLost,
-            let will = services.sessions.wills[session]?.pointee, will.retain
+            let will = services.sessions.wills[session]?.pointee, will.retain || isSearched
         {
             // A delay that the client has asked for does not hold its will back.
             let isDelayed = command.postponeWillSeconds == 0 && session.pointee.windows.isStored

@@ -7,7 +7,8 @@ import Policy
 ///
 /// QoS 0 is not tracked by message. Instead, the worker asks every worker and range that it has
 /// sent messages to for a confirmation, which cannot overtake them. One such *round* is in flight
-/// at a time, and serves all connections that closed before it began.
+/// at a time, and serves all connections that closed before it began. `PendingConfirmations` uses
+/// the rounds too.
 ///
 /// Owned by one worker. It has at most one task for each client ID, and each task waits in at most
 /// one list.
@@ -31,6 +32,8 @@ struct Departures {
     private var hasFinishedInserts = false
     private var nextRound: [DepartureTask] = []
     private var round: Round?
+    private var isRoundRequested = false
+    private(set) var endedRounds: UInt64 = 0
     /// By tenant index: whether its QoS 0 messages have been stored, for sinks or offline sessions.
     private var storesQoS0: [Bool] = []
 
@@ -119,16 +122,26 @@ struct Departures {
 
     mutating func waitForRound(_ task: DepartureTask) { nextRound.append(task) }
 
-    var needsRound: Bool { round == nil && !nextRound.isEmpty }
+    /// Returns the value that `endedRounds` has once a round has begun and ended after this call.
+    mutating func requestRound() -> UInt64 {
+        isRoundRequested = true
+        return endedRounds + (round == nil ? 1 : 2)
+    }
+
+    var needsRound: Bool { round == nil && (isRoundRequested || !nextRound.isEmpty) }
     var roundTracker: TrackerRef? { round?.tracker }
     var nextDeadline: Instant { round?.deadline ?? .distantFuture }
 
     mutating func beginRound(_ tracker: TrackerRef, until deadline: Instant) {
         round = Round(tasks: nextRound, tracker: tracker, deadline: deadline)
         nextRound = []
+        isRoundRequested = false
     }
 
-    mutating func endRound() -> [DepartureTask] { round.take()?.tasks ?? [] }
+    mutating func endRound() -> [DepartureTask] {
+        endedRounds += 1
+        return round.take()?.tasks ?? []
+    }
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(tasks.count, "closed connections that own their client IDs")

@@ -23,6 +23,10 @@ final class PublishLine {
     var first: WaitingPublish? { publishes.first ?? nil }
     var isEmpty: Bool { publishes.isEmpty }
 
+    func contains(where isMatch: (WaitingPublish) -> Bool) -> Bool {
+        publishes.contains { $0.map(isMatch) == true }
+    }
+
     /// Records the connection for `PublishLines.takeResumable`, and returns the previous one.
     func replacePaused(with session: SessionRef) -> SessionRef? { exchange(&paused, with: session) }
 }
@@ -58,10 +62,6 @@ struct PublishLines: ~Copyable {
     private var recentKey: UInt64?
     /// The retained messages of each tenant, by its index.
     private var tenantLoads: [Load] = []
-    /// The newest retained message of each topic that is in a line. Never iterated.
-    private var newestRetained: [UInt64: WaitingPublish] = [:]
-    /// The lines in which a publish has stopped following another.
-    private var freed: [PublishLine] = []
     private(set) var isEmpty = true
     /// The size of the publishes that are not retained.
     private(set) var byteCount = 0
@@ -106,40 +106,12 @@ struct PublishLines: ~Copyable {
         return line
     }
 
-    /// Makes a retained message wait for the one before it on its topic, and returns that one.
-    /// Subscribers then end up with the same message as the store. A publish waits only for older
-    /// ones, so lines cannot block each other.
-    mutating func follow(with publish: WaitingPublish, topicKey: UInt64) -> WaitingPublish? {
-        publish.topicKey = topicKey
-        let previous = newestRetained.updateValue(publish, forKey: topicKey)
-        // An older message may be waiting for a will; see `queryReplacedWill`.
-        if let previous, previous.line !== publish.line, !publish.origin.isWill {
-            previous.follower = publish
-            publish.isFollowing = true
-        }
-        return previous
-    }
-
-    mutating func takeFreed() -> PublishLine? { freed.popLast() }
-
-    private mutating func removeFromTopic(_ publish: WaitingPublish) {
-        if let follower = publish.follower.take() {
-            follower.isFollowing = false
-            freed.append(follower.line)
-        } else if let index = newestRetained.index(forKey: publish.topicKey),
-            newestRetained.values[index] === publish
-        {
-            newestRetained.remove(at: index)
-        }
-    }
-
     /// A line ends with its last publish.
     mutating func removeFirst(of line: PublishLine) {
         // A slice keeps the elements before its start alive.
         guard let publish = line.publishes[line.publishes.startIndex].take() else { return }
         line.publishes.removeFirst()
         count(publish, in: line, -1)
-        if publish.isRetained { removeFromTopic(publish) }
         guard line.publishes.isEmpty else { return }
         lines[line.key] = nil
         isEmpty = lines.isEmpty
@@ -197,6 +169,5 @@ struct PublishLines: ~Copyable {
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(lines.count, "publish lines")
-        findings.expectNone(newestRetained.count, "topics with a waiting retained message")
     }
 }

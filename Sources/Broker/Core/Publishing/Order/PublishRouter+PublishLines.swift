@@ -50,7 +50,11 @@ extension PublishRouter {
         publish.state = state
         guard publish.line.first === publish else { return }
         advance(publish.line)
-        while let line = lines.takeFreed() { advance(line) }
+        advanceFreedLines()
+    }
+
+    func advanceFreedLines() {
+        while let line = retainedOrder.takeFreed() { advance(line) }
     }
 
     private func advance(_ line: PublishLine) {
@@ -58,7 +62,10 @@ extension PublishRouter {
         // Receivers that are behind pause the connection as if it were being read.
         let reading = services.input.reading
         services.input.setReading(line.connection.flatMap { services.find($0)?.index })
-        while let first = line.first, release(first) { lines.removeFirst(of: line) }
+        while let first = line.first, release(first) {
+            lines.removeFirst(of: line)
+            if first.isRetained { retainedOrder.remove(first) }
+        }
         services.input.setReading(reading)
         if let paused = lines.takeResumable(of: line) {
             services.withSession(paused) { services.resumeInput($0, from: .publishLine) }
@@ -68,7 +75,7 @@ extension PublishRouter {
 
     /// Fans out the first publish of a line. Returns false if it still has to wait.
     private func release(_ publish: WaitingPublish) -> Bool {
-        guard !publish.isFollowing else { return false }
+        guard !publish.isRetained || retainedOrder.admits(publish) else { return false }
         // The fan-out may add to the line, which must not move meanwhile.
         switch exchange(&publish.state, with: .busy) {
         case .busy: return false
@@ -81,6 +88,7 @@ extension PublishRouter {
             var message = publish.message()
             defer { found.release() }
             guard !cancel(message, publish.origin) else { return true }
+            if publish.place.hasYielded, repeatCommit(of: publish, &message) { return false }
             // An earlier message may have found a subscriber that came after this lookup.
             if changes != routing.changes, services.clock.readTime < routeLease.checkAt,
                 case .hit(let current) = routing.lookup(message)

@@ -31,12 +31,8 @@ final class WaitingPublish {
     private let series: UInt16
     let line: PublishLine
     var state = State.busy
-    /// For a retained message: a hash of its tenant and topic.
-    var topicKey: UInt64 = 0
-    /// Another publisher's retained message that was committed next on the topic.
-    var follower: WaitingPublish?
-    /// Whether it is the `follower` of a publish that is still in its line.
-    var isFollowing = false
+    /// For a retained message: its place among those of its topic.
+    var place = RetainedOrder.Place()
     /// While it is being committed: its size, if the quotas on retained messages have room for it.
     var coveredBytes: Int?
 

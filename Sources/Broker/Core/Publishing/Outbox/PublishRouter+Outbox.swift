@@ -58,7 +58,8 @@ extension PublishRouter {
         host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
     }
 
-    private func startOutbox(_ ready: OutboxReadyMessage) {
+    /// `isSearched` is set for a will whose `WillSearch` has found no successor.
+    func startOutbox(_ ready: OutboxReadyMessage, isSearched: Bool = false) {
         let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
         guard let name else {
             services.metrics[.damagedFrames] &+= 1
@@ -94,6 +95,7 @@ extension PublishRouter {
         {
             return putBack(task)
         }
+        if let will, !isSearched, searchesSuccessor(of: will, task, tenant) { return }
         ready.record.withUnsafeBytes { stored in
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)

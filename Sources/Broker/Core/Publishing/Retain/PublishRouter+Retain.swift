@@ -10,14 +10,15 @@ import Retain
 /// subscriptions. Every subscriber therefore sees the latest message, either by replay or live.
 ///
 /// A publisher's retained messages are proposed without waiting for each other, because a lane
-/// applies them in order. Their results may arrive in any order.
+/// applies them in order. Their results may arrive in any order. `RetainedOrder` orders the
+/// fan-outs of different publishers.
 extension PublishRouter {
     /// Commits a retained message that has just joined its line.
     @inline(never)
-    func retain(_ message: inout Message, _ publish: WaitingPublish) {
-        let task = RetainTask(publish)
-        let topicKey = services.hash.hash(message.topicName, salt: UInt64(message.tenant.index))
-        let previous = lines.follow(with: publish, topicKey: topicKey)
+    func retain(_ message: inout Message, _ publish: WaitingPublish, isRepeated: Bool = false) {
+        let task = RetainTask(publish, isRepeated: isRepeated)
+        let topicKey = retainedTopicKey(message.topicName, message.tenant)
+        let previous = retainedOrder.add(publish, topicKey: topicKey)
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
@@ -27,7 +28,9 @@ extension PublishRouter {
         let topic = [UInt8](message.topicName)
         let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
         let expiry = message.remainingSeconds(services.messageTime)
-        var command = RetainCommandEncoder()
+        let isStatistic = ReservedTopics.isBrokerStatistic(topic)
+        let isOrdered = !isStatistic && sendBuffer.versions.active.ordersRetainedFanOut
+        var command = RetainCommandEncoder(author: isOrdered ? retainedWriters.own : .unknown)
         var will: WillCondition?
         if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
             MessageRecord.markAsWill(record.mutableBytes)
@@ -42,14 +45,13 @@ extension PublishRouter {
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
-            let isStatistic = ReservedTopics.isBrokerStatistic(topic)
             if nodeLoad.isDiskFull,
                 !services.mayRetainOnFullDisk(task, message.qos, isStatistic: isStatistic)
             {
                 return retainRefused(task, .diskFull)
             }
             if !isStatistic {
-                if let resource = exceedsRetainRate(record.count, message.tenant) {
+                if !isRepeated, let resource = exceedsRetainRate(record.count, message.tenant) {
                     task.exhausted = resource
                     reportExhausted(resource, task)
                     retainRefused(task, .retainRefused)
@@ -155,7 +157,10 @@ extension PublishRouter {
             if code == .kept, case .outbox(let outbox) = task.origin {
                 willOutdated(task, outbox)
             } else if code.isDone {
-                if code != .overtaken { reportRetained(task, code) }
+                if let first, code != .overtaken {
+                    if !task.isRepeated { reportRetained(task, code) }
+                    orderCommit(task, first)
+                }
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
                 let isRouted = !task.isRetainOnly
                 if !isRouted { finish(task.origin, .noMatchingSubscribers) }
@@ -176,7 +181,10 @@ extension PublishRouter {
     /// Asks whether the will that a message has replaced has reached its subscribers. If the
     /// message overtook it, they would end up with the will, and the store with the message.
     func queryReplacedWill(_ task: RetainTask) {
-        guard let (bucket, deadline) = task.replacedWill, services.now < deadline else {
+        // The query also counts a later will of that client, which waits for this message.
+        guard let (bucket, deadline) = task.replacedWill, services.now < deadline,
+            !retainedOrder.isReplaced(task.publish)
+        else {
             return endCommit(task, isRouted: true)
         }
         let query = InboxQuery.pendingWills(
@@ -191,19 +199,9 @@ extension PublishRouter {
         if !isSent { retry() }
     }
 
-    /// Handles a will whose topic has a newer retained message. A will that was held back is
-    /// dropped, so that subscribers agree with the store. Any other is still delivered.
+    /// Drops a will whose topic has a newer retained message, so that subscribers agree with the
+    /// store.
     private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
-        let endedAt = outbox.connectionEndedAt ?? .zero
-        let isLate =
-            services.messageTime.milliseconds > endedAt.milliseconds
-            + WorkerLimits.promptWillMilliseconds
-        // A partition closes connections whose clients return at once.
-        let node = outbox.ready.flatMap { MessageEnvelope($0.record).node }
-        let isFailover = host.clusterView.outside.contains { $0 == node }
-        guard isLate || isFailover || outbox.ready?.willCause.lostEpoch != nil else {
-            return endCommit(task, isRouted: true)
-        }
         let message = Message(record: task.record.bytes, tenant: task.tenant)
         let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
         let cause = EventCause("the will is late, and its topic has a newer retained message")
@@ -267,7 +265,6 @@ extension PublishRouter {
         let message = Message(record: task.record.bytes, tenant: task.tenant, block: task.record)
         guard !ReservedTopics.isBrokerStatistic(message.topicName) else { return }
         services.metrics[.retainedSet] &+= 1
-        let topic = message.topicText
         let qos = Int(message.qos.rawValue)
         let size = message.payload.count
         let isCleared = code == .cleared || code == .absent
@@ -275,7 +272,8 @@ extension PublishRouter {
         services.events.report(
             kind, task.tenant, debugMode: services.tenants.isDebugged(task.tenant)
         ) {
-            services.record(task.tenant, [UInt8](message.publisher)) {
+            let topic = message.topicText
+            return services.record(task.tenant, [UInt8](message.publisher)) {
                 isCleared
                     ? .retain(.retainMsgCleared(topic: topic, isWill: task.isWill))
                     : .retain(.msgRetained(topic: topic, isWill: task.isWill, qos: qos, size: size))
@@ -285,6 +283,9 @@ extension PublishRouter {
 
     /// Ends a commit. A message that is not routed must have its outcome already.
     private func endCommit(_ task: RetainTask, isRouted: Bool) {
+        if task.publish.place.version == nil {
+            retainedOrder.recordCommit(of: task.publish, version: 0)
+        }
         guard isRouted else { return settle(task.publish, as: .finished) }
         var message = task.publish.message()
         findRoutes(of: task.publish, &message)

@@ -5,6 +5,8 @@ import Policy
 /// A retained message that is being committed, or waits for the will that it has replaced.
 final class RetainTask {
     let publish: WaitingPublish
+    /// Whether the message has been committed before, and has yielded; see `RetainedOrder`.
+    let isRepeated: Bool
     /// Tenant quota reserved for the message until its range has accounted for it.
     var reservedTopics = 0
     var reservedBytes = 0
@@ -17,7 +19,10 @@ final class RetainTask {
     /// See `RetainResult.willBucket`. The message waits for that will until the deadline.
     var replacedWill: (bucket: UInt16, deadline: Instant)?
 
-    init(_ publish: WaitingPublish) { self.publish = publish }
+    init(_ publish: WaitingPublish, isRepeated: Bool) {
+        self.publish = publish
+        self.isRepeated = isRepeated
+    }
 
     var record: SharedBlock { publish.record }
     var origin: PublishOrigin { publish.origin }

@@ -57,6 +57,15 @@ struct WillTable: ~Copyable {
         return Self.contents(block).prefix(Int(block.pointee.topicCount)).elementsEqual(topic)
     }
 
+    /// See `WillIdentity.hash`. Nil if the session has no will.
+    func hash(of session: SessionHandle) -> UInt64? {
+        guard let block = self[session] else { return nil }
+        let contents = UnsafeRawBufferPointer(Self.contents(block))
+        return WillIdentity.hash(
+            topic: .init(rebasing: contents.prefix(Int(block.pointee.topicCount))),
+            payload: .init(rebasing: contents.suffix(Int(block.pointee.payloadCount))))
+    }
+
     /// The session must not have a will yet.
     mutating func add(_ message: WillMessage, to session: SessionHandle) {
         let contents = message.topic + message.forwardedProperties + message.payload

@@ -47,6 +47,7 @@ extension Worker {
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
         guard host.isKnown else { return }
+        router.learnRetainedWriters()
         let view = host.clusterView
         for (node, entry) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
@@ -139,5 +140,6 @@ extension Worker {
     private func forgetRequests(to node: NodeID) {
         admin.peerLost(node)
         router.forgetDeliveries(of: node)
+        router.forgetRetainedWriters(of: node)
     }
 }
