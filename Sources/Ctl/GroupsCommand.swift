@@ -31,7 +31,8 @@ struct GroupsCommand: ParsableCommand {
         @OptionGroup var target: Target
         @Option(help: "The FILTER in $share/NAME/FILTER.") var filter: String?
         @Option(help: "balanced, publisher, topic, topic[N] or single.") var strategy: String?
-        @Flag(inversion: .prefixedNo, help: "Collect messages while the group has no member.")
+        @Flag(
+            inversion: .prefixedNo, help: "Collect messages without members, as a new group does.")
         var keepWithoutMembers: Bool?
         @Option(help: "How long a message may wait, such as 7d, or none.") var maxAge: String?
         @Option(help: "How much may wait, such as 10GiB, or none.") var queueBytes: String?

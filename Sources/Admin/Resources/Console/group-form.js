@@ -17,7 +17,7 @@ const pathOf = (name) => `/groups/${segment(name)}`;
 export async function askForGroup({ tenant, reload }, group) {
   const old = group && await get(pathOf(group.group), { tenant });
   const {
-    strategy = "balanced", keepWithoutMembers, maxAge, queueBytes, maxDeliveries, ackTimeout,
+    strategy = "balanced", keepWithoutMembers = true, maxAge, queueBytes, maxDeliveries, ackTimeout,
   } = old?.definition ?? {};
   const title = group ? `Edit ${group.name}` : `Declare a group in tenant ${tenant}`;
   openDialog({ title, action: "Save" }, [

@@ -188,7 +188,7 @@ schemas:
       strategy:
         description: balanced, publisher, topic, topic[N] or single. The default is balanced.
       keepWithoutMembers:
-        description: The default is false.
+        description: Collect messages while the group has no member. The default is true.
       maxAge:
         description: How long a message may wait, such as 7d.
       queueBytes:
