@@ -16,8 +16,6 @@ extension ClusterVersion {
     @inlinable package var ordersRetainedFanOut: Bool { self >= .purges }
     /// A member that unsubscribes keeps its leases until it acknowledges them or leaves.
     @inlinable package var keepsLeasesOfLeavers: Bool { self >= .purges }
-    /// A group shares its messages between the members of all nodes, each within its window.
-    @inlinable package var sharesGroupsEvenly: Bool { self >= .purges }
     /// A new connection of the same user with the same will cancels a postponed will.
     @inlinable package var cancelsWillsByUser: Bool { self >= .purges }
     /// A restore may leave sinks, sources and webhooks paused.
