@@ -147,8 +147,6 @@ package enum WorkerLimits {
     package static let drainRoundTimeout = Duration.milliseconds(500)
     /// How long a retained message asks for the delivery of another client's will that it replaces.
     package static let replacedWillTimeMax = Duration.seconds(10)
-    /// A will counts as held back this many milliseconds after the end of its connection.
-    package static let promptWillMilliseconds: UInt64 = 500
     /// How much of a persistent session's queue its inbox may push ahead: the minimum, and the
     /// maximum for a client that acknowledges quickly (`SendPacer`).
     package static let pushCreditMessages = 1_024

@@ -1,5 +1,4 @@
 import Base
-import Foundation
 import MQTT
 import NodeAPI
 
@@ -41,7 +40,6 @@ final class RetainedWorkload: Workload {
     private var undisturbed: [Round] = []
     private var roundCount = 0
     private var due = 0
-    private let strict = getenv("STRICT") != nil
 
     init(_ world: World) {
         self.world = world
@@ -68,7 +66,7 @@ final class RetainedWorkload: Workload {
         dying?.receive()
         while let round = running.first, world.now >= round.start + Self.roundTime {
             running.removeFirst()
-            if strict || !world.isDisturbed(since: round.start) { undisturbed.append(round) }
+            if !world.isDisturbed(since: round.start) { undisturbed.append(round) }
         }
         guard world.isLoaded, world.now >= due, isSettled else { return }
         due = world.now + Self.interval
@@ -128,7 +126,7 @@ final class RetainedWorkload: Workload {
             reader = fresh
             world.wait(500)
             reader = nil
-            wrong = (strict ? Array(watchers.prefix(2)) : watchers).flatMap {
+            wrong = watchers.flatMap {
                 findFaults(of: $0.client, stored: fresh.client)
             }
             fresh.client.cut()
@@ -150,7 +148,7 @@ final class RetainedWorkload: Workload {
                     "\(watcher.clientID) ends with '\(last[topic] ?? "")' on \(topic) of "
                         + "\(round.start), and the store with '\(retained[topic] ?? "")'")
             }
-            for sent in round.sent where !strict && payloads.filter(sent.contains) != sent {
+            for sent in round.sent where payloads.filter(sent.contains) != sent {
                 faults.append(
                     "\(watcher.clientID) got \(payloads.filter(sent.contains)) of \(sent)")
             }
