@@ -20,9 +20,13 @@ extension PublishRouter {
     /// Inlined into the worker, it would retain `client`.
     @inline(never)
     func endTurn() {
-        let ordersRetained = confirmations.count > 0 || retainedOrder.hasWork
-        if ordersRetained { advanceRetainedOrder() }
-        if willSearches.count + willScan.count > 0 { advanceWillSearches() }
+        let ordersRetained = retained.hasWork
+        if ordersRetained {
+            retained.order.endOverdueWaits(now: services.now)
+            advanceFreedLines()
+            retained.advance(fanOuts.stored, &departures)
+        }
+        if willSearcher.count > 0 { willSearcher.advance().forEach(conclude) }
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
         if seenSources.wantsSurvey { survey.add(&seenSources) }
@@ -31,7 +35,7 @@ extension PublishRouter {
         if client.unlogged.nextDeadline <= services.now { reviewUnlogged() }
         // A closed connection waits for its publishes, which each step above may have finished.
         if !departures.isEmpty || ordersRetained { advanceDepartures() }
-        if ordersRetained { sendConfirmations() }
+        if ordersRetained { retained.sendConfirmations(endedRounds: departures.endedRounds) }
     }
 
     /// Whether work has become ready after its step in this turn.
@@ -40,14 +44,14 @@ extension PublishRouter {
         !services.operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges
                 && pausedPublishers.hasRangeWithRoom(in: client)
-            || groupOrder.hasFreedOutboxes || retainedOrder.hasResults
+            || groupOrder.hasFreedOutboxes || retained.order.hasResults
     }
 
     @inline(__always)
     var nextDeadline: Instant {
         min(
             min(fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline),
-            min(retainedOrder.nextDeadline, min(willSearches.nextDeadline, willScan.nextDeadline)))
+            min(retained.order.nextDeadline, willSearcher.nextDeadline))
     }
 
     func surveyTimerFired() { survey.timerFired(&seenSources) }

@@ -37,9 +37,7 @@ final class PublishRouter {
     var routeLease: RouteLease
     var lines = PublishLines()
     var departures = Departures()
-    var retainedOrder = RetainedOrder()
-    var retainedWriters: RetainedWriters
-    var confirmations = PendingConfirmations()
+    var retained: RetainedSequencer
 
     // Fan-out.
     var trackers = PublishTrackerTable()
@@ -65,8 +63,7 @@ final class PublishRouter {
     /// One queue for each publisher whose outbox this worker fans out.
     var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
-    var willSearches: WillSearches
-    var willScan = WillScan()
+    var willSearcher: WillSearcher
     var groupOrder: GroupOrder
     var groupReturns = GroupReturnTable()
 
@@ -83,12 +80,12 @@ final class PublishRouter {
         routing = RouteResolver(
             address: options.address, patches: options.routePatches, seed: options.seed)
         routeLease = RouteLease(isClustered: options.isClustered)
-        retainedWriters = RetainedWriters(options.address)
+        retained = RetainedSequencer(services)
         fanOuts = FanOutQueues(options.fanOut)
         sliceAbove = options.fanOut.receiversAtOnce
         groupOrder = GroupOrder(hash: services.hash)
         wills = WillDispatch(startedAt: services.messageTime)
-        willSearches = WillSearches(seed: options.seed)
+        willSearcher = WillSearcher(services)
         seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
         survey = SourceSurvey(services)
         outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)

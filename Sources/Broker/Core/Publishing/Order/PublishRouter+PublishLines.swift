@@ -54,7 +54,7 @@ extension PublishRouter {
     }
 
     func advanceFreedLines() {
-        while let line = retainedOrder.takeFreed() { advance(line) }
+        while let line = retained.order.takeFreed() { advance(line) }
     }
 
     private func advance(_ line: PublishLine) {
@@ -64,7 +64,7 @@ extension PublishRouter {
         services.input.setReading(line.connection.flatMap { services.find($0)?.index })
         while let first = line.first, release(first) {
             lines.removeFirst(of: line)
-            if first.isRetained { retainedOrder.remove(first) }
+            if first.isRetained { retained.order.remove(first) }
         }
         services.input.setReading(reading)
         if let paused = lines.takeResumable(of: line) {
@@ -75,7 +75,7 @@ extension PublishRouter {
 
     /// Fans out the first publish of a line. Returns false if it still has to wait.
     private func release(_ publish: WaitingPublish) -> Bool {
-        guard !publish.isRetained || retainedOrder.admits(publish) else { return false }
+        guard !publish.isRetained || retained.order.admits(publish) else { return false }
         // The fan-out may add to the line, which must not move meanwhile.
         switch exchange(&publish.state, with: .busy) {
         case .busy: return false

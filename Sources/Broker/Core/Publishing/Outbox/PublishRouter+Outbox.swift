@@ -58,8 +58,17 @@ extension PublishRouter {
         host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
     }
 
+    /// Cancels the will if the search has found a successor, and otherwise publishes it.
+    func conclude(_ search: WillSearches.Search) {
+        let task = search.task
+        guard let ready = task.ready, isOutboxHome(task.publisher) else { return putBack(task) }
+        guard search.match == .successor else { return startOutbox(ready, isSearched: true) }
+        finishOutbox(task, .noMatchingSubscribers)
+        outboxFannedOut(task)
+    }
+
     /// `isSearched` is set for a will whose `WillSearch` has found no successor.
-    func startOutbox(_ ready: OutboxReadyMessage, isSearched: Bool = false) {
+    private func startOutbox(_ ready: OutboxReadyMessage, isSearched: Bool = false) {
         let name = ready.publisher.tenant.withRawSpan { TenantName(bytes: $0) }
         guard let name else {
             services.metrics[.damagedFrames] &+= 1
@@ -95,7 +104,7 @@ extension PublishRouter {
         {
             return putBack(task)
         }
-        if let will, !isSearched, searchesSuccessor(of: will, task, tenant) { return }
+        if let will, !isSearched, willSearcher.begin(for: will, task, tenant) { return }
         ready.record.withUnsafeBytes { stored in
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)

@@ -31,7 +31,8 @@ extension PublishRouter {
             session: index, options: membership.options.rawValue,
             subscriptionID: membership.subscriptionID)
         let wanted = portion(start, bytes, plan)
-        let most = qos == .atMostOnce ? wanted : limitToWindow(wanted, services.sessions[index])
+        let most =
+            qos == .atMostOnce ? wanted : services.limitToWindow(wanted, services.sessions[index])
         return withUnsafePointer(to: &subscriber) {
             let receiver = UnsafeBufferPointer(start: $0, count: 1)
             let batch = batch(

@@ -17,8 +17,8 @@ extension PublishRouter {
     @inline(never)
     func retain(_ message: inout Message, _ publish: WaitingPublish, isRepeated: Bool = false) {
         let task = RetainTask(publish, isRepeated: isRepeated)
-        let topicKey = retainedTopicKey(message.topicName, message.tenant)
-        let previous = retainedOrder.add(publish, topicKey: topicKey)
+        let topicKey = retained.topicKey(message.topicName, message.tenant)
+        let previous = retained.order.add(publish, topicKey: topicKey)
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
@@ -30,7 +30,7 @@ extension PublishRouter {
         let expiry = message.remainingSeconds(services.messageTime)
         let isStatistic = ReservedTopics.isBrokerStatistic(topic)
         let isOrdered = !isStatistic && sendBuffer.versions.active.ordersRetainedFanOut
-        var command = RetainCommandEncoder(author: isOrdered ? retainedWriters.own : .unknown)
+        var command = RetainCommandEncoder(author: isOrdered ? retained.author : .unknown)
         var will: WillCondition?
         if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
             MessageRecord.markAsWill(record.mutableBytes)
@@ -159,7 +159,7 @@ extension PublishRouter {
             } else if code.isDone {
                 if let first, code != .overtaken {
                     if !task.isRepeated { reportRetained(task, code) }
-                    orderCommit(task, first)
+                    retained.orderCommit(task, first)
                 }
                 MessageRecord.setRetainVersion(first?.version ?? 0, in: task.record.mutableBytes)
                 let isRouted = !task.isRetainOnly
@@ -178,12 +178,25 @@ extension PublishRouter {
         }
     }
 
+    /// Commits a message again that has yielded, and is now first in its line. Returns false if a
+    /// later message of the line has the same topic, because that one must stay in the store.
+    func repeatCommit(of publish: WaitingPublish, _ message: inout Message) -> Bool {
+        let topicKey = publish.place.topicKey
+        let isReplaced = publish.line.contains {
+            $0 !== publish && $0.place.topicKey == topicKey && $0.place.version != 0
+        }
+        if isReplaced { return false }
+        MessageRecord.setRetainVersion(0, in: publish.record.mutableBytes)
+        retain(&message, publish, isRepeated: true)
+        return true
+    }
+
     /// Asks whether the will that a message has replaced has reached its subscribers. If the
     /// message overtook it, they would end up with the will, and the store with the message.
     func queryReplacedWill(_ task: RetainTask) {
         // The query also counts a later will of that client, which waits for this message.
         guard let (bucket, deadline) = task.replacedWill, services.now < deadline,
-            !retainedOrder.isReplaced(task.publish)
+            !retained.order.isReplaced(task.publish)
         else {
             return endCommit(task, isRouted: true)
         }
@@ -284,7 +297,7 @@ extension PublishRouter {
     /// Ends a commit. A message that is not routed must have its outcome already.
     private func endCommit(_ task: RetainTask, isRouted: Bool) {
         if task.publish.place.version == nil {
-            retainedOrder.recordCommit(of: task.publish, version: 0)
+            retained.order.recordCommit(of: task.publish, version: 0)
         }
         guard isRouted else { return settle(task.publish, as: .finished) }
         var message = task.publish.message()

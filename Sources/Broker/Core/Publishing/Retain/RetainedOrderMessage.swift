@@ -9,46 +9,28 @@ import Base
 /// ```
 /// A request to another node goes through its first worker, because that node may have restarted
 /// with fewer workers.
-enum RetainedOrderMessage {
+enum RetainedOrderMessage: WireMessage {
     case request(ConfirmationRequest, worker: WorkerIndex, tenant: [UInt8], topic: [UInt8])
     case confirmation(wait: UInt64, version: UInt64)
 
-    func encode(into writer: inout ByteWriter) {
+    func write(to wire: inout Wire) {
         switch self {
         case .request(let request, let worker, let tenant, let topic):
-            writer.append(UInt8(1))
-            writer.append(bigEndian: request.wait)
-            writer.append(bigEndian: request.version)
-            writer.append(bigEndian: request.asker.node.rawValue)
-            writer.append(bigEndian: request.asker.worker.rawValue)
-            writer.append(bigEndian: worker.rawValue)
-            writer.append(lengthPrefixed16: tenant)
-            writer.append(lengthPrefixed16: topic)
-        case .confirmation(let wait, let version):
-            writer.append(UInt8(2))
-            writer.append(bigEndian: wait)
-            writer.append(bigEndian: version)
+            wire.put(UInt8(1), request.wait, request.version, request.asker, worker)
+            wire.put(Bytes16(tenant), Bytes16(topic))
+        case .confirmation(let wait, let version): wire.put(UInt8(2), wait, version)
         }
     }
 
-    init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        let kind = try reader.readUInt8(bytes)
-        let wait = try reader.readUInt64(bytes)
-        let version = try reader.readUInt64(bytes)
-        if kind == 2 {
-            self = .confirmation(wait: wait, version: version)
-            return
-        }
-        guard kind == 1 else { throw ByteShortage() }
-        let node = NodeID(try reader.readUInt64(bytes))
-        let asker = WorkerAddress(node: node, worker: WorkerIndex(try reader.readUInt16(bytes)))
-        let worker = WorkerIndex(try reader.readUInt16(bytes))
-        let tenant = bytes.array(try reader.takeLengthPrefixed16(bytes))
-        let topic = bytes.array(try reader.takeLengthPrefixed16(bytes))
-        self = .request(
-            ConfirmationRequest(asker: asker, wait: wait, version: version), worker: worker,
-            tenant: tenant, topic: topic)
+    static func read(from wire: inout Wire) -> Self {
+        let kind: UInt8 = wire.read()
+        let wait: UInt64 = wire.read()
+        let version: UInt64 = wire.read()
+        if kind == 2 { return .confirmation(wait: wait, version: version) }
+        wire.require(kind == 1)
+        return .request(
+            ConfirmationRequest(asker: wire.read(), wait: wait, version: version),
+            worker: wire.read(), tenant: wire.bytes16(), topic: wire.bytes16())
     }
 }
 

@@ -210,28 +210,12 @@ extension PublishRouter {
         }
         if qos == .atMostOnce { return true }
         return session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull) && hasRoomInWindow(session)
-    }
-
-    @inline(__always)
-    private func hasRoomInWindow(_ session: SessionHandle) -> Bool {
-        limitToWindow(1, session) > 0
-    }
-
-    /// How many of `count` further messages fit into a member's `MemberWindow`.
-    @inline(__always)
-    func limitToWindow(_ count: Int, _ session: SessionHandle) -> Int {
-        let open = session.pointee.windows.outbound.inFlight
-        // On a full disk, the group's queue would refuse the others.
-        guard open &+ count > WorkerLimits.groupCreditMessages, !nodeLoad.isDiskFull,
-            let size = session.pointee.cold?.share?.window.size(session)
-        else { return count }
-        return min(count, size - open)
+            && !session.pointee.flags.contains(.sharesFull) && services.hasRoomInWindow(session)
     }
 
     /// Whether other workers may send further messages to a member.
     func acceptsDirectMessages(_ session: SessionHandle) -> Bool {
-        canSendNow(session) && hasRoomInWindow(session)
+        canSendNow(session) && services.hasRoomInWindow(session)
     }
 
     /// Stores a message in the group's inbox, whose leader finds a member that has room.

@@ -8,7 +8,7 @@ import Base
 ///   result:  2 u8 | number u64 | workers of the sender's node u16 | `WillMatch` u8
 /// ```
 /// The first worker of each node passes a query on to the others, and each worker responds.
-enum WillSearch {
+enum WillSearch: WireMessage {
     struct Query {
         let number: UInt64
         let asker: WorkerAddress
@@ -20,51 +20,30 @@ enum WillSearch {
     case query(Query)
     case result(number: UInt64, workers: UInt16, WillMatch)
 
-    func encode(into writer: inout ByteWriter) {
+    func write(to wire: inout Wire) {
         switch self {
         case .query(let query):
-            writer.append(UInt8(1))
-            writer.append(bigEndian: query.number)
-            writer.append(bigEndian: query.asker.node.rawValue)
-            writer.append(bigEndian: query.asker.worker.rawValue)
-            writer.append(bigEndian: query.age)
-            writer.append(bigEndian: query.will.hash)
-            writer.append(lengthPrefixed16: query.will.tenant)
-            query.will.user.withRawSpan { writer.append(lengthPrefixed32: $0) }
-        case .result(let number, let workers, let match):
-            writer.append(UInt8(2))
-            writer.append(bigEndian: number)
-            writer.append(bigEndian: workers)
-            writer.append(match.rawValue)
+            wire.put(UInt8(1), query.number, query.asker, query.age, query.will.hash)
+            wire.put(Bytes16(query.will.tenant), Bytes32(query.will.user))
+        case .result(let number, let workers, let match): wire.put(UInt8(2), number, workers, match)
         }
     }
 
-    init(_ bytes: RawSpan) throws(ByteShortage) {
-        var reader = ByteReader(bytes)
-        let kind = try reader.readUInt8(bytes)
-        let number = try reader.readUInt64(bytes)
-        if kind == 2 {
-            let workers = try reader.readUInt16(bytes)
-            guard let match = WillMatch(rawValue: try reader.readUInt8(bytes)) else {
-                throw ByteShortage()
-            }
-            self = .result(number: number, workers: workers, match)
-            return
-        }
-        guard kind == 1 else { throw ByteShortage() }
-        let node = NodeID(try reader.readUInt64(bytes))
-        let asker = WorkerAddress(node: node, worker: WorkerIndex(try reader.readUInt16(bytes)))
-        let age = try reader.readUInt32(bytes)
-        let hash = try reader.readUInt64(bytes)
-        let tenant = bytes.array(try reader.takeLengthPrefixed16(bytes))
-        let user = bytes.array(try reader.takeLengthPrefixed32(bytes))
-        let will = WillIdentity(tenant: tenant, user: user, hash: hash)
-        self = .query(Query(number: number, asker: asker, age: age, will: will))
+    static func read(from wire: inout Wire) -> Self {
+        let kind: UInt8 = wire.read()
+        let number: UInt64 = wire.read()
+        if kind == 2 { return .result(number: number, workers: wire.read(), wire.read()) }
+        wire.require(kind == 1)
+        let asker: WorkerAddress = wire.read()
+        let age: UInt32 = wire.read()
+        let hash: UInt64 = wire.read()
+        let will = WillIdentity(tenant: wire.bytes16(), user: wire.bytes32(), hash: hash)
+        return .query(Query(number: number, asker: asker, age: age, will: will))
     }
 }
 
 /// The connections that have a certain will. The raw values are part of the wire format.
-enum WillMatch: UInt8 {
+enum WillMatch: UInt8, WireValue {
     case nobody = 0
     /// One connection, which began after the will's own had ended.
     case successor = 1
