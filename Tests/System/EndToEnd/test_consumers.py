@@ -157,7 +157,7 @@ class UnreadQueueTests(ConsumerTest):
             return sorted(one["summary"].split("'")[1] for one in alerts if one["name"] == "ApusQueueUnread")
         wait_until(lambda: named() == ["$share/g/large", "gone"], "both queues are named", 180)
         self.assertEqual(self.listed(kind="session", name="gone")["items"][0]["backlog"], 20)
-        self.assertEqual(self.node.api("DELETE", "/sessions/gone").status, 204)
+        self.assertEqual(self.node.api("DELETE", "/sessions/gone?discard=true").status, 204)
         wait_until(lambda: named() == ["$share/g/large"], "the alert about the session ends", 180)
 
 
