@@ -241,6 +241,7 @@ declare namespace API {
   interface NodeList {
     nodes: Array<Node>; zones: Array<{ name: string; nodes: Array<number>; mayFail: boolean; }>;
     toleratedFailures: number; brokenLinks: Array<{ from: number; to: number; }>;
+    pausedByRestore?: Array<string>;
   }
   interface Option {
     name: string; value: string; description: string; isDefault: boolean;
