@@ -142,7 +142,8 @@ package enum WorkerLimits {
     package static let retainingTenantFactor = 4
     package static let retainingCrowdedDivisor = 128
     /// How long closed connections wait for other workers to confirm their messages. A node that
-    /// does not respond is fenced before that. A node that is stopping does not wait for a fence.
+    /// does not respond is fenced before that. A node that is stopping does not wait for a fence,
+    /// unless a will would then overtake those messages.
     package static let roundTimeout = Duration.seconds(30)
     package static let drainRoundTimeout = Duration.milliseconds(500)
     /// How long a retained message asks for the delivery of another client's will that it replaces.

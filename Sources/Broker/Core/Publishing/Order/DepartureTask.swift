@@ -78,6 +78,8 @@ final class DepartureTask {
 
     func finishStep() { steps &= steps &- 1 }
 
+    /// Whether a remaining step publishes the will at once.
+    var holdsWill: Bool { steps & 1 << Step.detach.rawValue != 0 }
     var mayHaveInserts: Bool { openPublishes > 0 || hasUntrackedInserts }
     var mayHaveDeliveries: Bool { mayHaveInserts || hasPublishedQoS0 }
 

@@ -129,6 +129,7 @@ struct Departures {
     }
 
     var needsRound: Bool { round == nil && (isRoundRequested || !nextRound.isEmpty) }
+    var nextRoundHoldsWill: Bool { nextRound.contains(where: \.holdsWill) }
     var roundTracker: TrackerRef? { round?.tracker }
     var nextDeadline: Instant { round?.deadline ?? .distantFuture }
 

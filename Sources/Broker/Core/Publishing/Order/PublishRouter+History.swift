@@ -79,8 +79,8 @@ extension PublishRouter {
     /// The confirmation from a worker is the acknowledgement of a delivery without receivers.
     private func beginRound() {
         var progress = FanOutProgress(origin: .none, waits: true)
-        let timeout =
-            services.isDraining ? WorkerLimits.drainRoundTimeout : WorkerLimits.roundTimeout
+        let isHurried = services.isDraining && !departures.nextRoundHoldsWill
+        let timeout = isHurried ? WorkerLimits.drainRoundTimeout : WorkerLimits.roundTimeout
         departures.beginRound(track(&progress), until: services.now + timeout)
         client.unlogged.requestConfirmation(sendBuffer)
         let nobody = UnsafeBufferPointer<UInt64>(start: nil, count: 0)
