@@ -61,12 +61,22 @@ struct RebalanceTests {
         let stage = try cluster()
         let clean = (0..<5).map { stage.client("clean-\($0)") }
         for client in clean { _ = stage.subscribe(client, "a") }
-        let stored = (0..<4).map { stage.client("kept-\($0)", to: 1, expiry: 60) }
+        let stored = (0..<4).map {
+            stage.client("kept-\($0)", to: 1, expiry: 60, cleanStart: false)
+        }
         let run = rebalance(stage, clean + stored, acceptsLoss: acceptsLoss)
         #expect(stored.allSatisfy { $0.disconnect?.reasonCode == .useAnotherServer })
         let moved = clean.count { !$0.isConnected }
         #expect(moved == (acceptsLoss ? 2 : 0))
         #expect(run?.atRisk == moved)
+    }
+
+    @Test("a client that may start clean again moves only on request", arguments: [false, true])
+    func cleanStart(acceptsLoss: Bool) throws {
+        let stage = try cluster()
+        let clients = (0..<6).map { stage.client("fresh-\($0)", expiry: 60) }
+        _ = rebalance(stage, clients, acceptsLoss: acceptsLoss)
+        #expect(clients.contains { !$0.isConnected } == acceptsLoss)
     }
 
     @Test("[event rebalance] clients stay if moving would lose a message or publish a will")

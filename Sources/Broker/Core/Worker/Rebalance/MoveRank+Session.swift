@@ -11,8 +11,8 @@ extension MoveRank {
         if flags.contains(.hasAssignedID), flags.contains(.hasWill) { return nil }
         let safe: MoveRank = session.pointee.windows.version == .v5 ? .directed : .undirected
         if flags.contains(.outlastsMove) {
-            // A client that has asked for a clean start may do so again.
-            self = flags.contains(.cleanStart) ? .undirected : safe
+            // A client that has asked for a clean start may do so again, and end its session.
+            self = flags.contains(.cleanStart) ? .atRisk : safe
             return
         }
         // These messages have been acknowledged to their publishers.
