@@ -295,6 +295,19 @@ class ResumedSessionTests(RevocationTest):
         self.deny()
         self.expect(self.resume("reader"), "log/a")
 
+    def test_removing_a_denied_replay_does_not_release_its_messages(self):
+        self.change("PUT", "/streams/vault", {"topics": ["vault/#"]})
+        self.prepare("auditor", "end")
+        auditor = self.resume("auditor")
+        self.assertEqual(auditor.subscribe("$stream/vault/vault/#"), 1)
+        self.publish("vault/a")
+        harness.wait_until(lambda: self.node.api("GET", "/sessions/auditor/queue").json["items"], "it is queued")
+        auditor.close()
+        self.change("DELETE", "/sessions/auditor/subscriptions?filter=%24stream%2Fvault%2Fvault%2F%23")
+        self.deny("$stream/vault")
+        self.publish("end")
+        self.expect(self.resume("auditor"), "end")
+
     def test_every_page_of_subscriptions_is_checked(self):
         filters = [f"long/{number:03}/" + "/".join(["x" * 39] * 5) for number in range(900)]
         self.prepare("many", *filters)

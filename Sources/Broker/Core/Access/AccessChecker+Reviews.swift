@@ -40,11 +40,12 @@ extension AccessChecker {
         }
         guard reviewed.leftovers.includes(entry.sequence) else { return false }
         let message = Message(record: entry.record, tenant: session.pointee.tenant)
-        let topic = Array(message.topicName)
-        // A replay reads its stream only while its filters are allowed.
-        guard !QueueRole(message.publisher).publishesReplays, !reviewed.covers(topic) else {
-            return false
+        var topics = [Array(message.topicName)]
+        if QueueRole(message.publisher).publishesReplays {
+            let origin = ReplayFilter.origin(of: message)
+            topics = [origin.streamTopic ?? [], origin.inner]
         }
+        guard let topic = topics.first(where: { !reviewed.covers($0) }) else { return false }
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         reviewed.reviewTopic(SubscribedFilter(bytes: topic, qos: qos, isTopic: true))
         return true

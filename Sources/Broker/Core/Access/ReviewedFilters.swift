@@ -43,7 +43,7 @@ final class ReviewedFilters {
     private static let newFiltersMax = 1_024
 
     /// When this many topics have a verdict, all of them are forgotten.
-    private static let topicsMax = 256
+    private static let topicsMax = 4_096
 
     var leftovers: Leftovers
     /// Holds the session's deliveries until the authorizer has a verdict on the topic.
