@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import Policy
@@ -15,6 +16,7 @@ struct RetainedReplay {
     private let record: StoredConnector
     private let channel: NodeChannel
     private let filters: [[UInt8]]
+    private let limits: QueueLimits
     /// Whether to include what the bridge has received. The remote broker has then lost its data.
     var includesReceived = false
     /// The index of the current filter, and the position among its topics.
@@ -23,6 +25,7 @@ struct RetainedReplay {
     init(_ assignment: ConnectorAssignment, _ channel: NodeChannel) {
         (record, revision, self.channel) = (assignment.record, assignment.revision, channel)
         filters = assignment.definition.outline.topics.map { Array($0.utf8) }
+        limits = assignment.definition.queueLimits
     }
 
     /// Throws if it cannot go on now. Returns whether it is done.
@@ -60,10 +63,24 @@ struct RetainedReplay {
         for _ in 0..<Self.roundsMax {
             messages.removeAll { $0.publisher == record.origin }
             guard !messages.isEmpty else { return }
+            if limits.policy == .dropOldest { try requireRoom(for: messages) }
             let isDone = try ManagedQueue.append(
                 messages.map(SinkMessage.init), to: record, channel)
             guard !isDone.contains(false) else { throw QueueError(.conflict, "the sink is full") }
             messages = zip(messages, try read(messages.map(\.topic))).filter(!=).map(\.1)
+        }
+    }
+
+    /// A queue that drops its oldest messages would give up acknowledged ones for the replay. The
+    /// replay therefore uses at most half of it, unless the queue is empty.
+    private func requireRoom(for messages: [AdminMessage]) throws(QueueError) {
+        let added = messages.reduce(0) { $0 + $1.topic.count + $1.payload.count }
+        for partition in try ConnectorStatus.read([(record, revision)], channel)[0].partitions
+        where partition.queue.messages > 0 {
+            let isFull = QueueAdmission.isFull(
+                limits, messages: 2 * (Int(partition.queue.messages) + messages.count),
+                bytes: 2 * Int(partition.queue.bytes), adding: 2 * added)
+            if isFull { throw QueueError(.conflict, "the sink is full") }
         }
     }
 

@@ -66,6 +66,7 @@ package final class SinkService: NodeService, Sendable {
         var known = (revision: UInt64(0), records: [StoredConnector]())
         var watched: UInt64?
         var servesGroups = false
+        warnOfRestorePause(store.snapshot)
         while true {
             let seen = wakeup.count
             guard !environment.isStopping else { return }
@@ -81,6 +82,14 @@ package final class SinkService: NodeService, Sendable {
             let retryAt = runtime.now + SinkLimits.reviewInterval
             wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
         }
+    }
+
+    private func warnOfRestorePause(_ configuration: StoredConfiguration) {
+        guard !configuration.pausedByRestore.isEmpty else { return }
+        environment.node.log(
+            .warning,
+            "sinks, sources and webhooks are paused since a restore or a migration; unless this "
+                + "cluster is a trial, run `apus ctl cluster resume`")
     }
 
     /// Returns the revision of the whole configuration.

@@ -28,6 +28,24 @@ class BridgeRetainedTests(harness.ClusterTest):
         self.assertIs(self.put("plant", self.bridge("plant")), True)
         self.assertEqual(client.receive()[:2], ("far/plant/oven", b"on"))
 
+    def test_the_retained_messages_displace_no_backlog(self):
+        client = self.connect(self.node)
+        for number in range(100):
+            client.publish(f"wide/{number}", bytes(1000), retain=True)
+        limited = self.bridge("orders", queueBytes="64KiB", whenFull="dropOldest")
+        self.put("orders", limited)
+        self.assertLess(self.node.api("POST", "/sinks/orders/pause").status, 300)
+        for number in range(10):
+            self.assertEqual(client.publish("orders/new", str(number)), 0)
+        self.put("orders", limited | {"topics": ["orders/#", "wide/#"]})
+        client.subscribe("far/#")
+        self.assertLess(self.node.api("POST", "/sinks/orders/resume").status, 300)
+        payloads = []
+        while len(payloads) < 10:
+            message = client.receive()
+            payloads += [message.payload] if message.topic == "far/orders/new" else []
+        self.assertEqual(payloads, [str(number).encode() for number in range(10)])
+
     def test_a_replaced_bridge_keeps_its_value(self):
         for value in (False, True):
             self.assertIs(self.put("kept", self.bridge("kept", retained=value)), value)
