@@ -103,7 +103,7 @@ struct TenantBacklogTests {
             return BacklogAllowance(used: own, quota: 0, space).queueBytesMax
         }
         var sizes: [Int] = []
-        for _ in 0..<50 {
+        for _ in 0..<10 {
             var size = 0
             while size <= queueBytesMax(ofTenantWith: used) {
                 size += 8 << 20
@@ -112,7 +112,7 @@ struct TenantBacklogTests {
             sizes.append(size)
         }
         #expect(sizes[0] >> 30 == 64)
-        #expect(queueBytesMax(ofTenantWith: used) == 64 << 20)
+        #expect(queueBytesMax(ofTenantWith: used) == 1 << 30)
         #expect(queueBytesMax(ofTenantWith: 0) > 16 << 30)
     }
 

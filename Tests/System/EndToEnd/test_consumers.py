@@ -161,6 +161,25 @@ class UnreadQueueTests(ConsumerTest):
         wait_until(lambda: named() == ["$share/g/large"], "the alert about the session ends", 180)
 
 
+class UnreadFleetTests(ConsumerTest):
+    @classmethod
+    def options(cls):
+        return {"limits.queuedBytes": "32MiB"}
+
+    def test_an_alert_names_the_largest_of_many_abandoned_sessions_early(self):
+        sender = self.connect(self.node)
+        for number in range(100):
+            client = self.connect(self.node, f"gone-{number}", clean=False)
+            self.assertEqual(client.subscribe(f"to/{number}"), 1)
+            client.disconnect()
+            self.assertEqual(sender.publish(f"to/{number}", bytes(50_000 + 100 * number)), 0)
+
+        def named():
+            alerts = self.node.api("GET", "/cluster/alerts").json["items"]
+            return sorted(one["summary"].split("'")[1] for one in alerts if one["name"] == "ApusQueueUnread")
+        wait_until(lambda: named() == [f"gone-{number}" for number in range(90, 100)], "ten are named", 180)
+
+
 class AccessTests(ConsumerTest):
     @classmethod
     def options(cls):

@@ -21,6 +21,8 @@ package enum ConsumerLimits {
     static let unreadPercentMin = 10
     /// They are sought among this many of a tenant's longest sessions, and as many groups.
     static let unreadCandidatesMax = 256
+    /// Only a tenant's largest are reported, so that an abandoned fleet raises few alerts.
+    static let unreadPerTenantMax = 10
     /// The pause between two updates of the gauges is ten times their duration, within these
     /// bounds, so that a cluster with many sessions spends little on them.
     static let pauseFactor = 10

@@ -183,17 +183,27 @@ package struct ConsumerSurvey {
 
     private func unreadQueues(of tenant: TenantName, _ share: QueueShare) -> [Consumer] {
         let longest = ConsumerSelection(tenant: tenant, limit: ConsumerLimits.unreadCandidatesMax)
+        let sessions = summaries(BacklogScan(ofGroups: false, longest, channel).names)
         let queues =
-            summaries(BacklogScan(ofGroups: false, longest, channel).names)
-            + groups(BacklogScan(ofGroups: true, longest, channel).names.map(Self.groupID))
-        var unread: [Consumer] = []
-        for var queue in queues
-        where queue.blocker?.code == .offline || queue.blocker?.code == .noMembers {
-            let percent = share.percent(ofQueueWith: queue.backlogBytes ?? 0)
-            queue.sharePercent = percent
-            if percent >= ConsumerLimits.unreadPercentMin { unread.append(queue) }
+            sessions + groups(BacklogScan(ofGroups: true, longest, channel).names.map(Self.groupID))
+        func bytes(_ queue: Consumer) -> Int { queue.backlogBytes ?? 0 }
+        func total(_ queues: [Consumer]) -> Int { queues.map(bytes).reduce(0, +) }
+        let unread = queues.filter {
+            $0.blocker?.code == .offline || $0.blocker?.code == .noMembers
         }
-        return unread
+        .sorted { bytes($0) > bytes($1) }
+        guard let largest = unread.first.map(bytes), largest > 0 else { return [] }
+        // Many unread queues use the share up together, each in proportion to its size. If there
+        // are more sessions than were searched, the others count as unread.
+        let isPartial = sessions.count >= ConsumerLimits.unreadCandidatesMax
+        let unsearched = isPartial ? max(share.used - total(queues), 0) : 0
+        let percent = share.percent(ofQueueWith: total(unread) + unsearched)
+        return unread.prefix(ConsumerLimits.unreadPerTenantMax).compactMap { queue in
+            var queue = queue
+            let own = percent * bytes(queue) / largest
+            queue.sharePercent = own
+            return own >= ConsumerLimits.unreadPercentMin ? queue : nil
+        }
     }
 
     // MARK: Readers

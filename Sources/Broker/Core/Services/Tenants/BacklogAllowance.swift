@@ -19,10 +19,11 @@ package struct BacklogAllowance: Equatable {
     /// A tenant may always use this fraction of the budget, up to this many bytes.
     private static let guaranteedDivisor = 32
     private static let guaranteedBytesMax = 16 << 20
-    /// The last part of a tenant's share is only for queues up to this size. Otherwise each of a
-    /// few abandoned queues would take most of what is left, until no other queue had room.
-    private static let reserveDivisor = 16
-    private static let reserveQueueBytesMax = 64 << 20
+    /// The last part of a tenant's share is only for queues up to half its size, within these
+    /// bounds. Otherwise each of a few abandoned queues would take most of what is left, until no
+    /// other queue had room.
+    private static let reserveDivisor = 8
+    private static let reserveQueueBytes = (64 << 20)...(1 << 30)
     /// This many pages of replays fit into the room, because pages in flight are not yet counted.
     private static let replayPages = 16
     /// A reader that acknowledges in batches may hold this fraction of the room.
@@ -54,9 +55,11 @@ package struct BacklogAllowance: Equatable {
         isLimitedByQuota = quota > 0 && quota - used <= room
         if isLimitedByQuota { room = quota - used }
         self.room = room
-        let isInReserve = room < used / (Self.reserveDivisor - 1)
+        let reserve = max(room, 0) / Self.reserveDivisor + used / Self.reserveDivisor
+        let bounds = Self.reserveQueueBytes
+        let inReserveMax = min(max(reserve / 2, bounds.lowerBound), bounds.upperBound)
         queueBytesMax = UInt64(
-            min(max(room, 0) * Self.factor, isInReserve ? Self.reserveQueueBytesMax : .max))
+            min(max(room, 0) * Self.factor, room < reserve ? inReserveMax : .max))
         guard room <= 0 else {
             level = .withinLimit
             return
