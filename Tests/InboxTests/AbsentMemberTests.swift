@@ -27,7 +27,8 @@ struct AbsentMemberTests {
     }
 
     private func leave(isForced: Bool) {
-        model.host.apply(.groupLeave(.init(group: model.group, member: member, isForced: isForced)))
+        model.host.apply(
+            .groupLeave(.init(group: model.group, member: member, expectsMember: isForced)))
     }
 
     /// Completes the pending changes of the group's route, and returns their options.
@@ -71,7 +72,8 @@ struct AbsentMemberTests {
         leave(isForced: true)
         join()
         leave(isForced: false)
-        model.host.apply(.groupLeave(.init(group: model.group, member: other, isForced: false)))
+        model.host.apply(
+            .groupLeave(.init(group: model.group, member: other, expectsMember: false)))
         #expect(model.state.messages == 0)
     }
 

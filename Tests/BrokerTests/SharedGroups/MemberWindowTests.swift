@@ -71,9 +71,17 @@ struct MemberWindowTests {
         #expect(member.payloads == (0..<3_000).map(String.init))
     }
 
-    @Test("a member that acknowledges only full batches gets them, also after a silence")
-    func batches() {
+    @Test(
+        "a member that acknowledges only full batches gets them, also after a silence",
+        arguments: [false, true])
+    func batches(hasAcknowledged: Bool) {
         let member = join("member")
+        if hasAcknowledged {
+            publisher.publish("jobs", "single", qos: .atLeastOnce)
+            stage.settle([member, publisher]) { member.received.count == 1 }
+            member.sendDeferred()
+            stage.pass([member], turns: 50)
+        }
         publish(2_000, to: member)
         func wait(timers: Int) {
             for _ in 0..<timers {
@@ -81,11 +89,29 @@ struct MemberWindowTests {
                 stage.pass([member, publisher], turns: 100)
             }
         }
-        wait(timers: 7)
+        wait(timers: hasAcknowledged ? 8 : 7)
         #expect((1_000..<1_200).contains(member.received.count))
         member.sendDeferred(1_000)
         wait(timers: 3)
-        #expect(member.received.count == 2_000)
+        #expect(member.received.count == (hasAcknowledged ? 2_001 : 2_000))
+    }
+
+    @Test("the next member gets the burst that the window has kept from the last one")
+    func successor() {
+        let last = join("last")
+        publish(600, to: last)
+        _ = last.unsubscribe([Self.filter])
+        stage.pass([last], turns: 100)
+        last.defersAcknowledgements = false
+        last.sendDeferred()
+        stage.pass([last], turns: 300)
+        #expect(last.received.count < 600)
+        last.leave()
+        let next = join("next", to: 1)
+        next.defersAcknowledgements = false
+        next.sendDeferred()
+        stage.settle([next]) { last.received.count + next.received.count == 600 }
+        #expect(Set(last.payloads + next.payloads).count == 600)
     }
 
     @Test("a publisher that never rests returns to direct delivery after a burst")

@@ -101,6 +101,7 @@ extension GroupHandler {
             let membership = share.membership(filter: filter)
         else { return }
         share.beginLeaving(membership)
+        membership.hasUnsubscribedWithWindow = share.window.size(session) != nil
         router.announceRoom(share)
         router.announce(.backlogEnded, to: share.backlog.takeNotified())
         if !membership.held.isEmpty { grantGroupCredit(membership, session) }
@@ -130,7 +131,8 @@ extension GroupHandler {
         flushAcknowledgements(of: membership)
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
-            isForced: membership.isForcedOut)
+            expectsMember: membership.declaration(services.options) == nil
+                ? membership.hasUnsubscribedWithWindow : membership.isForcedOut)
         let isAccepted = services.propose(.groupLeave(command), about: membership.group) { [self] in
             if $0 == nil { leaveLater(membership) }
         }

@@ -9,18 +9,21 @@
 /// | is slow | holds about ten seconds of its work |
 /// | is distant | triples with each round trip |
 /// | acknowledges at intervals | at least doubles with each batch |
-/// | waits for a full batch | doubles with each timer, until its first acknowledgement |
+/// | waits for a full batch | doubles with each timer while it waits for unusually long |
 ///
 /// Part of a session's `ShareState`. It samples the outbound window only when it is asked, so that
 /// acknowledgements cost nothing extra.
 struct MemberWindow {
-    /// The largest first batch that a member can wait for. A member that hangs holds no more.
+    /// The largest batch that a member can wait for. A member that hangs holds no more.
     private static var unconfirmedMax: Int { 1_024 }
 
-    /// The size until the first acknowledgement.
+    /// The size that waiting has earned since the last acknowledgement.
     private var unconfirmed = WorkerLimits.groupCreditMessages
-    /// Whether the last timer found the first window full. A single timer shows no waiting time.
-    private var wasWaiting = false
+    /// The consecutive timers that have found the window full, and nothing finished.
+    private var waits = 0
+    /// The waits that show no batch: twice those of the member's last slow job. A single timer
+    /// shows no waiting time.
+    private var usualWaits = 1
     /// The number of messages that the connection had finished at the last timer.
     private var sample: UInt64
     /// The messages finished in the last two periods that had any. A timer may divide a batch.
@@ -42,16 +45,20 @@ struct MemberWindow {
         guard !session.pointee.windows.isStored, session.pointee.agreed.clientReceiveMaximum == .max
         else { return nil }
         let pace = max(finished(session), last, beforeLast)
-        return pace == 0 ? unconfirmed : max(2 * pace, WorkerLimits.groupCreditMessages)
+        return max(2 * pace, unconfirmed)
     }
 
     mutating func timerFired(_ session: SessionHandle) {
         let count = finished(session)
         sample += UInt64(count)
-        if count > 0 { (last, beforeLast) = (count, last) }
-        let isWaiting =
-            session.pointee.windows.outbound.inFlight >= WorkerLimits.groupCreditMessages
-        if isWaiting, wasWaiting { unconfirmed = min(2 * unconfirmed, Self.unconfirmedMax) }
-        wasWaiting = isWaiting
+        if count > 0 {
+            (last, beforeLast) = (count, last)
+            usualWaits = count < WorkerLimits.groupCreditMessages ? 2 * waits + 1 : 1
+            unconfirmed = WorkerLimits.groupCreditMessages
+            waits = 0
+        } else if session.pointee.windows.outbound.inFlight >= WorkerLimits.groupCreditMessages {
+            waits += 1
+            if waits > usualWaits { unconfirmed = min(2 * unconfirmed, Self.unconfirmedMax) }
+        }
     }
 }

@@ -42,6 +42,9 @@ final class GroupMembership {
     var hasLeft = false
     /// Whether Apus has closed the connection while the session was a member.
     var isForcedOut = false
+    /// Whether the session had a `MemberWindow` when it unsubscribed. Without that window, it would
+    /// have got the group's backlog before.
+    var hasUnsubscribedWithWindow = false
     /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.
@@ -441,6 +444,7 @@ final class ShareState {
         guard let membership = leaving.first(where: { $0.filter == filter }) else { return }
         finishLeaving(membership)
         membership.isLeaving = false
+        membership.hasUnsubscribedWithWindow = false
         membership.slot = slot
         add(membership)
     }

@@ -60,13 +60,15 @@ package struct GroupJoinCommand: Equatable, Sendable, WireRecord {
 package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
     package var group: SessionName
     package var member: [UInt8]
-    /// Apus has closed the member's connection. From `ClusterVersion.retention` on.
-    package var isForced: Bool
+    /// Whether the group should wait for a member. From `ClusterVersion.retention` on, Apus has
+    /// closed the connection of a declared group's member. From `keepsLeasesOfLeavers` on, a member
+    /// whose window has left messages in an undeclared group's queue has unsubscribed.
+    package var expectsMember: Bool
 
-    package init(group: SessionName, member: [UInt8], isForced: Bool = false) {
+    package init(group: SessionName, member: [UInt8], expectsMember: Bool = false) {
         self.group = group
         self.member = member
-        self.isForced = isForced
+        self.expectsMember = expectsMember
     }
 
     package static var blank: Self { Self(group: .blank, member: []) }
@@ -74,7 +76,7 @@ package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
     package mutating func code(_ wire: inout Wire) {
         wire.field(&group)
         wire.bytes16(&member)
-        wire.trailingMark(&isForced)
+        wire.trailingMark(&expectsMember)
     }
 }
 

@@ -56,6 +56,16 @@ extension InboxMachine {
         schedule(index)
     }
 
+    /// Keeps the backlog of an undeclared group for its next member, if `member` is the last one.
+    /// The group has no route meanwhile. Call it before the member is removed.
+    func awaitSuccessor(of member: [UInt8], in index: Int32) {
+        guard version.keepsLeasesOfLeavers, sessions[index].pointee.declaration == nil,
+            extras(index).group.members == [member], backlog(index).messages > 0
+        else { return }
+        sessions[index].pointee.expirySeconds = InboxLimits.groupAbsenceSeconds
+        startExpiryInterval(index)
+    }
+
     /// The caller writes the meta row.
     func stopAwaitingMembers(_ index: Int32) {
         sessions[index].pointee.expirySeconds = 0

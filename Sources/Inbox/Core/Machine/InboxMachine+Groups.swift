@@ -55,8 +55,8 @@ extension InboxMachine {
                 return output.result.append(status: .quotaExceeded)
             }
             // Beside connected members, no change of presence would end the wait.
-            if extras.group.hasConnectedMember, !extras.group.members.isEmpty, awaitsMembers(index)
-            {
+            let isAttended = extras.group.hasConnectedMember && !extras.group.members.isEmpty
+            if isAttended || session.pointee.declaration == nil, awaitsMembers(index) {
                 stopAwaitingMembers(index)
             }
             extras.group.addMember(command.member)
@@ -77,7 +77,10 @@ extension InboxMachine {
         _ command: GroupLeaveCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
         guard let index = group(command.group, output) else { return }
-        if command.isForced { awaitReturn(of: command.member, to: index, output) }
+        if command.expectsMember {
+            awaitReturn(of: command.member, to: index, output)
+            awaitSuccessor(of: command.member, in: index)
+        }
         let left = removeMember(index, command.member, position, output)
         if left > 0 { dispatchGroup(index, output) }
         output.result.append(status: .ok)
@@ -102,16 +105,18 @@ extension InboxMachine {
         return left
     }
 
-    /// A declared group outlives its members, and may keep its messages.
+    /// A declared group outlives its members, and may keep its messages. Any other ends, unless it
+    /// waits for a successor.
     func lastMemberLeft(_ index: Int32, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard let declaration = sessions[index].pointee.declaration else {
+        let declaration = sessions[index].pointee.declaration
+        if declaration == nil, !awaitsMembers(index) {
             if position.version.renewsMarksOfEndedGroups { renewSources(index, output) }
             return endGroup(index, output)
         }
         if awaitsMembers(index) {
             CoverageMark.groupAwaitsMembers.reach()
             extras(index).group.declared?.keptBacklogEnd = sessions[index].pointee.nextSequence
-        } else if !declaration.keepsWithoutMembers {
+        } else if declaration?.keepsWithoutMembers == false {
             reportDropped(index, .groupEnded, removeQueue(index, output), output)
         }
         updateGroupRoute(index, output)

@@ -13,8 +13,8 @@ import RangeAPI
 /// | session expires while delayed | | published |
 ///
 /// A will is *postponed* when its node shuts down gracefully. A postponed will outlives its
-/// session. It is deleted if the same user connects with the client ID, and is dispatched otherwise.
-/// The worker that gets it then looks for that client under another ID; see `WillSearch`.
+/// session. It is deleted if the same user connects with the client ID. Otherwise it is dispatched,
+/// and the worker that gets it looks for that client under another ID; see `WillSearch`.
 /// The delay starts again after an outage, so that downtime does not count against the client.
 extension InboxMachine {
     /// A deadline that is overdue by more than this many milliseconds is assumed to have

@@ -67,6 +67,7 @@ extension InboxMachine {
         switch sessions[index].pointee.kind {
         case .group:
             let members = extras(index).group.members
+            if sessions[index].pointee.declaration == nil { stopAwaitingMembers(index) }
             if members.isEmpty { lastMemberLeft(index, position, output) }
             for member in members.reversed() { _ = removeMember(index, member, position, output) }
         case .stored, .willOnly:
