@@ -59,10 +59,7 @@ extension Worker {
         case .cacheLeaseGrant: router.receiveCacheLeaseGrant(body, from: sender)
         case .cacheInvalidation: router.receiveCacheInvalidation(body, from: sender)
         case .nodeRegistry: receiveNodeRegistry(body, from: sender)
-        case .clusterView:
-            host.receive(kind, body, from: sender, now: now)
-            if host.hasUnreachablePeers || services.cluster.hasEpochsSetAside { applyNodeEpochs() }
-            services.updateDrainState()
+        case .clusterView: receiveClusterView(body, from: sender)
         case .nodeMoved: receiveMove(body)
         case .ticketSecrets: services.port.ticketSecretsReceived(body)
         case .homeMove: receiveHomeMove(body, from: sender)
@@ -90,8 +87,8 @@ extension Worker {
         case .deliveryReturned: router.receiveDeliveryReturned(body, from: sender)
         case .deliveryDeferred: router.receiveDeliveryDeferred(body, from: sender)
         case .deliveryFinished: router.receiveDeliveryFinished(body, from: sender)
-        case .retainedOrder: router.retained.receive(body)
-        case .willSearch: router.willSearcher.receive(body, from: sender)
+        case .retainedOrder: router.receiveRetainedOrder(body)
+        case .willSearch: router.receiveWillSearch(body, from: sender)
         case .adminRequest: admin.receiveRequest(body, from: sender)
         case .rebalance: rebalancer.receiveRebalance(body, from: sender)
         case .flapping: connectionHandler.flapping.receiveFlapReport(body)
@@ -103,6 +100,12 @@ extension Worker {
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break
         }
+    }
+
+    private func receiveClusterView(_ body: RawSpan, from sender: WorkerAddress) {
+        host.receive(.clusterView, body, from: sender, now: now)
+        if host.hasUnreachablePeers || services.cluster.hasEpochsSetAside { applyNodeEpochs() }
+        services.updateDrainState()
     }
 
     func respondToAdmin(_ ticket: UInt64, _ response: AdminResponse) {

@@ -160,7 +160,7 @@ final class ReasonChecker {
         case .groupUnavailable:
             return workload.endsSessions
         case .willSuppressed:
-            // In these workloads, another client ID can write a will's topic as its connection ends.
+            // In these workloads, another client ID can write a will's topic at the same moment.
             return workload == .retained || workload == .presence
                 || isDisturbed && world.rig.tenantsWithWills.contains(tenant)
         case .storeError: return isDisturbed

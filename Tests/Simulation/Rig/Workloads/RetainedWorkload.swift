@@ -4,7 +4,7 @@ import NodeAPI
 
 private let tenant = WorkloadKind.retained.tenant
 
-/// Clients, the API, a will and a delayed message write the same retained topics at the same moment.
+/// Clients, the API, a will and a delayed message write the same retained topics at the same time.
 /// Checks that subscribers end with the stored values, and get each client's messages once and in
 /// order.
 ///

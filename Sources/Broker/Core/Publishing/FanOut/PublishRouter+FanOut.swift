@@ -463,6 +463,7 @@ extension PublishRouter {
         }
         client.unlogged.forget(node, now: services.now)
         groupOrder.forgetMembers(of: node)
+        retained.forgetWriters(of: node)
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
             fanOutLegDone(one.tracker)

@@ -58,6 +58,10 @@ extension PublishRouter {
         host.isLeading(.inbox, at: InboxKeys.routingKey(publisher))
     }
 
+    func receiveWillSearch(_ body: RawSpan, from sender: WorkerAddress) {
+        willSearcher.receive(body, from: sender)
+    }
+
     /// Cancels the will if the search has found a successor, and otherwise publishes it.
     func conclude(_ search: WillSearches.Search) {
         let task = search.task

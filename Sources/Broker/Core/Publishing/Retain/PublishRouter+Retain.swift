@@ -178,6 +178,11 @@ extension PublishRouter {
         }
     }
 
+    func receiveRetainedOrder(_ body: RawSpan) { retained.receive(body) }
+
+    /// Called when the node registry has changed.
+    func learnRetainedWriters() { retained.learnWriters() }
+
     /// Commits a message again that has yielded, and is now first in its line. Returns false if a
     /// later message of the line has the same topic, because that one must stay in the store.
     func repeatCommit(of publish: WaitingPublish, _ message: inout Message) -> Bool {
@@ -217,7 +222,7 @@ extension PublishRouter {
     private func willOutdated(_ task: RetainTask, _ outbox: OutboxTask) {
         let message = Message(record: task.record.bytes, tenant: task.tenant)
         let (topic, qos) = (message.topicText, Int(message.qos.rawValue))
-        let cause = EventCause("the will is late, and its topic has a newer retained message")
+        let cause = EventCause("the will's topic has a newer retained message")
         let reason = DropReason.willSuppressed
         services.countDrop(reason, kind: .willDistError, task.tenant) {
             services.record(task.tenant, outbox.publisher.clientID, because: cause) {

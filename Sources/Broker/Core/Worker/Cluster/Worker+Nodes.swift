@@ -47,7 +47,7 @@ extension Worker {
         // A registry from before this node's current epoch may list epochs that have since been
         // fenced.
         guard host.isKnown else { return }
-        router.retained.learnWriters()
+        router.learnRetainedWriters()
         let view = host.clusterView
         for (node, entry) in host.nodeRegistry.nodes.sorted(by: { $0.key < $1.key })
         where node != address.node {
@@ -140,6 +140,5 @@ extension Worker {
     private func forgetRequests(to node: NodeID) {
         admin.peerLost(node)
         router.forgetDeliveries(of: node)
-        router.retained.forgetWriters(of: node)
     }
 }
