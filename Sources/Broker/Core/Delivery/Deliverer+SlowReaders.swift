@@ -5,7 +5,7 @@ import Policy
 /// Decides when a client is too far behind for QoS 0, which cannot slow its publisher.
 ///
 /// A backlog beyond `burstBytesMin` uses only spare memory, and at most as much as is still spare.
-/// No number of slow readers can therefore make their tenant full, or take all that is spare.
+/// One slow reader therefore leaves room for the bursts of others.
 extension Deliverer {
     /// Drops a QoS 0 message if the client has too much unread output, and returns true if it did.
     @inline(__always)
@@ -40,8 +40,9 @@ extension Deliverer {
         let usual = WorkerLimits.burstBytesMin + session.pointee.outputAllowance
         guard services.output.isAbove(usual, session) else { return false }
         let unsent = services.output.unsentCount(session)
+        let shares = nodeLoad.shares(services.limits)
         return services.output.backlogs.readRate(of: session)
             .needsLonger(than: WorkerLimits.burstSecondsMax, for: unsent)
-            || !hasSpareMemory(unsent, tenant, nodeLoad.shares(services.limits))
+            || !shares.hasRoom(forBurst: unsent) || !hasSpareMemory(unsent, tenant, shares)
     }
 }

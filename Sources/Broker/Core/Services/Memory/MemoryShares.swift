@@ -118,6 +118,10 @@ package struct MemoryShares {
             && (quota == 0 || used + bytes <= quota / 2)
     }
 
+    /// Whether a backlog of QoS 0 may grow further. It cannot be taken back from a reader that
+    /// stops, so most of `budget` must remain for the usual backlogs.
+    func hasRoom(forBurst unsent: Int) -> Bool { buffered + unsent <= budget / 3 }
+
     /// Whether the copies that a query's response of this size makes fit below the high mark.
     func hasRoom(forResponse bytes: Int) -> Bool { Self.responseCopies * bytes <= left }
 
