@@ -166,7 +166,11 @@ extension AccessChecker {
     @inline(__always)
     func noticeChangedRules() {
         let epoch = services.withPort { $0.authoriserEpoch }
-        guard epoch != authorizations.rulesEpoch else { return }
+        if epoch != authorizations.rulesEpoch { observeRules(of: epoch) }
+    }
+
+    @inline(never)
+    private func observeRules(of epoch: UInt64) {
         let changed = services.port.restrictedTenants(since: authorizations.rulesEpoch)
         let slots = changed?.compactMap { services.tenants.slot(of: $0) }
         authorizations.observe(rulesEpoch: epoch, for: slots)
@@ -179,7 +183,11 @@ extension AccessChecker {
     func refreshPermissions() -> Bool {
         authorizations.ruleBudget.endTurn()
         noticeChangedRules()
-        guard authorizations.isReauthorizing else { return false }
+        return authorizations.isReauthorizing && reauthorizeSome()
+    }
+
+    @inline(never)
+    private func reauthorizeSome() -> Bool {
         var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
         while budget > 0, skipped < WorkerLimits.skippedPerTurn,
             let cell = authorizations.takeCell(cellCount: services.sessions.cellCount)

@@ -20,13 +20,7 @@ extension PublishRouter {
     /// Inlined into the worker, it would retain `client`.
     @inline(never)
     func endTurn() {
-        let ordersRetained = retained.hasWork
-        if ordersRetained {
-            retained.order.endOverdueWaits(now: services.now)
-            advanceFreedLines()
-            retained.advance(fanOuts.stored, &departures)
-        }
-        if willSearcher.count > 0 { willSearcher.advance().forEach(conclude) }
+        let ordersRetained = awaitsWorkers && advanceWaitsForWorkers()
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
         if seenSources.wantsSurvey { survey.add(&seenSources) }
@@ -38,20 +32,35 @@ extension PublishRouter {
         if ordersRetained { retained.sendConfirmations(endedRounds: departures.endedRounds) }
     }
 
+    /// Returns whether the order of retained messages has work in this turn.
+    @inline(never)
+    private func advanceWaitsForWorkers() -> Bool {
+        let ordersRetained = retained.hasWork
+        if ordersRetained {
+            retained.order.endOverdueWaits(now: services.now)
+            advanceFreedLines()
+            retained.advance(fanOuts.stored, &departures)
+        }
+        if willSearcher.count > 0 { willSearcher.advance().forEach(conclude) }
+        awaitsWorkers = retained.hasWork || retained.order.hasTopics || willSearcher.count > 0
+        return ordersRetained
+    }
+
     /// Whether work has become ready after its step in this turn.
     @inline(__always)
     var needsTurn: Bool {
         !services.operations.refusedInserts.isEmpty || canResumeRouteWaiters
             || pausedPublishers.waitForRanges
                 && pausedPublishers.hasRangeWithRoom(in: client)
-            || groupOrder.hasFreedOutboxes || retained.order.hasResults
+            || groupOrder.hasFreedOutboxes || awaitsWorkers && retained.order.hasResults
     }
 
     @inline(__always)
     var nextDeadline: Instant {
-        min(
-            min(fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline),
-            min(retained.order.nextDeadline, willSearcher.nextDeadline))
+        let usual = min(
+            fanOuts.stored.windows.nextDeadline(now: services.now), departures.nextDeadline)
+        guard awaitsWorkers else { return usual }
+        return min(usual, min(retained.order.nextDeadline, willSearcher.nextDeadline))
     }
 
     func surveyTimerFired() { survey.timerFired(&seenSources) }

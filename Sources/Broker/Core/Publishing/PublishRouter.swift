@@ -64,6 +64,8 @@ final class PublishRouter {
     var outboxQueues: OutboxDispatchQueues
     var wills: WillDispatch
     var willSearcher: WillSearcher
+    /// False only if `retained` and `willSearcher` are idle, so that most turns skip both.
+    var awaitsWorkers = false
     var groupOrder: GroupOrder
     var groupReturns = GroupReturnTable()
 

@@ -21,7 +21,11 @@ struct SettingsSweep {
 extension ConnectionHandler {
     func refreshTenants() {
         services.reportChangedSettings()
-        guard services.tenants.hasStaleSettings else { return }
+        if services.tenants.hasStaleSettings { adoptSettings() }
+    }
+
+    @inline(never)
+    private func adoptSettings() {
         let changed = services.tenants.refreshSettings()
         guard !changed.isEmpty else { return }
         for tenant in changed { services.isolation.settingsChanged(of: tenant) }

@@ -48,6 +48,15 @@ extension ConnectionHandler {
     func reviewInputGates() {
         if packetOrder.hasWaiting { resumeOrderedInput() }
         if connecting.hasWaiters { resumeConnects() }
+        if services.subscribing.hasWaiters { resumeSubscriptionChanges() }
+        if !services.largePackets.isEmpty || services.now >= services.largePackets.nextReview {
+            reviewLargePackets()
+        }
+        if services.now >= uploads.nextReview { reviewUploads() }
+    }
+
+    @inline(never)
+    private func resumeSubscriptionChanges() {
         var left = WorkerLimits.windowResumedPerTurn
         while services.subscribing.hasWaiters, left > 0,
             let next = services.subscribing.next(now: services.now)
@@ -61,10 +70,6 @@ extension ConnectionHandler {
             case .removal(let vacated): if !subscriptionHandler.removeRoute(vacated) { left -= 1 }
             }
         }
-        if !services.largePackets.isEmpty || services.now >= services.largePackets.nextReview {
-            reviewLargePackets()
-        }
-        if services.now >= uploads.nextReview { reviewUploads() }
     }
 
     private func resumeOrderedInput() {

@@ -73,6 +73,15 @@ extension PublishRouter {
     /// Resumes the connections whose yield is over. Called at the end of each turn.
     func resumeYielded() {
         services.input.adaptQuantum(deliveriesCaused: services.metrics.deliveriesCaused)
+        if services.input.hasWaitingForRoutes || pausedPublishers.waitForRanges
+            || !services.input.mail.isEmpty || services.input.hasWaitingForTurn
+        {
+            resumeWaitingPublishers()
+        }
+    }
+
+    @inline(never)
+    private func resumeWaitingPublishers() {
         if canResumeRouteWaiters { services.input.releaseWaitingForRoutes() }
         if pausedPublishers.waitForRanges {
             pausedPublishers.removeWithRoom(in: client) { services.input.waitForTurn($0) }

@@ -60,6 +60,7 @@ extension PublishRouter {
 
     func receiveWillSearch(_ body: RawSpan, from sender: WorkerAddress) {
         willSearcher.receive(body, from: sender)
+        awaitsWorkers = true
     }
 
     /// Cancels the will if the search has found a successor, and otherwise publishes it.
@@ -108,7 +109,10 @@ extension PublishRouter {
         {
             return putBack(task)
         }
-        if let will, !isSearched, willSearcher.begin(for: will, task, tenant) { return }
+        if let will, !isSearched, willSearcher.begin(for: will, task, tenant) {
+            awaitsWorkers = true
+            return
+        }
         ready.record.withUnsafeBytes { stored in
             let record = UnsafeRawBufferPointer(rebasing: stored[(will?.recordOffset ?? 0)...])
             var message = Message(record: record, tenant: tenant)

@@ -19,6 +19,7 @@ extension PublishRouter {
         let task = RetainTask(publish, isRepeated: isRepeated)
         let topicKey = retained.topicKey(message.topicName, message.tenant)
         let previous = retained.order.add(publish, topicKey: topicKey)
+        awaitsWorkers = true
         if case .outbox(let outbox) = task.origin, outbox.ready?.isOvertaken == true, !task.isWill {
             // The range may have forgotten the outbox, and would then replace a newer message.
             MessageRecord.setRetainVersion(1, in: task.record.mutableBytes)
@@ -178,7 +179,10 @@ extension PublishRouter {
         }
     }
 
-    func receiveRetainedOrder(_ body: RawSpan) { retained.receive(body) }
+    func receiveRetainedOrder(_ body: RawSpan) {
+        retained.receive(body)
+        awaitsWorkers = true
+    }
 
     /// Called when the node registry has changed.
     func learnRetainedWriters() { retained.learnWriters() }

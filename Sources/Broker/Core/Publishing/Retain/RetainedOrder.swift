@@ -247,6 +247,7 @@ struct RetainedOrder: ~Copyable {
 
     // MARK: Results
 
+    var hasTopics: Bool { !queues.isEmpty }
     var hasResults: Bool { !freed.isEmpty || !fannedOut.isEmpty || !answerable.isEmpty }
     var hasWork: Bool { hasResults || !waits.isEmpty }
 
