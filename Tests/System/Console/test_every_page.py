@@ -30,7 +30,7 @@ class EveryPageTests(ConsoleTest):
         for method, path, body in [
             ("PATCH", f"/tenants/{TENANT}", {"settings": {}}),
             ("PUT", f"/users/ann?tenant={TENANT}", {"password": "secret"}),
-            ("PUT", f"/groups/etl?tenant={TENANT}", {"filter": "markup/#"}),
+            ("PUT", f"/groups/etl?tenant={TENANT}", {"filter": "markup/#", "keepWithoutMembers": False}),
             ("PUT", f"/streams/history?tenant={TENANT}", {"topics": ["markup/#"], "keep": {"bytes": "1MiB"}}),
             ("PUT", "/sinks/relay", {"tenant": TENANT, "topics": ["markup/#"], "republish": {"topic": "out"}}),
         ]:
