@@ -97,11 +97,18 @@ class MetricsTests(harness.ClusterTest):
         self.node.api("PUT", "/groups/any", {"filter": "in"})
         self.addCleanup(self.node.api, "DELETE", "/groups/any")
         self.connect(self.node).subscribe("$stream/any")
+        self.node.api("PUT", "/tenants/small", {"settings": {"TotalPersistentSessionSpaceBytes": "8MiB"}})
+        self.addCleanup(self.node.api, "DELETE", "/tenants/small?purge=true")
+        self.node.api("PUT", "/groups/unread?tenant=small", {"filter": "in"})
+        self.addCleanup(self.node.api, "DELETE", "/groups/unread?tenant=small&purge=true")
+        for _ in range(6):
+            self.node.api("POST", "/publish", {"tenant": "small", "topic": "in", "payload": "x" * 250_000})
 
         def pages():
             # Only one node reports the streams and the consumers.
             text = "".join(node.request("GET", "/metrics").text for node in self.nodes)
-            names = ("apus_stream_messages", "apus_group_stuck", "apus_stream_reader_retention_percent")
+            names = ("apus_stream_messages", "apus_group_stuck", "apus_stream_reader_retention_percent",
+                     "apus_unread_queue_share_percent")
             return all(name in text for name in names) and text
         served = set(re.findall(r"^# TYPE (\w+)", harness.wait_until(pages), re.M))
         manual = (harness.ROOT / "Docs/Reference/METRICS.md").read_text()

@@ -116,8 +116,8 @@ class PrometheusTests(harness.ClusterTest):
         quota = {"settings": {"TotalPersistentSessionSpaceBytes": "8MiB"}}
         self.node.api("PUT", "/tenants/small", quota)
         self.node.api("PUT", "/groups/unread?tenant=small", {"filter": "in"})
-        for _ in range(4):
-            self.node.api("POST", "/publish", {"tenant": "small", "topic": "in", "qos": 1, "payload": "x" * 400_000})
+        for _ in range(6):
+            self.node.api("POST", "/publish", {"tenant": "small", "topic": "in", "payload": "x" * 250_000})
         for name in ["apus_group_stuck", "apus_stream_reader_retention_percent", "apus_unread_queue_share_percent"]:
             harness.wait_until(lambda name=name: name in self.pages())
         page = self.pages()
