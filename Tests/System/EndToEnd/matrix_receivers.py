@@ -108,7 +108,9 @@ class Offline(Subscriber):
 
 class KeyedGroup(Subscriber):
     def open(self, tenant, is_stalled=False):
-        tenant.api("PUT", f"/groups/{self.name}", {"filter": "m/#", "strategy": "topic[1]"})
+        # Otherwise the group keeps a denied message for a later member, and counts no drop.
+        definition = {"filter": "m/#", "strategy": "topic[1]", "keepWithoutMembers": False}
+        tenant.api("PUT", f"/groups/{self.name}", definition)
         super().open(tenant, is_stalled)
 
 
