@@ -194,7 +194,13 @@ struct ClusterNodeTests {
         let ids = nodes.compactMap { itself($0)?.node }
         let keeper = Placement.order(ids, for: .system).first
         let position = try #require(ids.firstIndex { $0 != keeper })
-        nodes.remove(at: position).stop()
+        let stopped = nodes.remove(at: position)
+        // The survivor judges by the ranges that it knows, and learns the others after its start.
+        try #require(
+            Patience.waits {
+                self.nodes(nodes[0]).contains { $0.node == ids[position] && $0.rangesVoted > 0 }
+            })
+        stopped.stop()
         expectRemoval(of: ids[position], at: nodes[0], failure: .nodeNeeded)
         expectRemoval(of: ids[position], isForced: true, at: nodes[0])
         nodes[0].handle.stop()
