@@ -43,9 +43,10 @@ struct ClusterNodeTests {
 
     /// Starts the nodes concurrently, because none becomes ready before the others are up. The node
     /// `moved` starts at a different address than in its last run.
-    private func found(_ names: [String], moved: String? = nil, counts: [String: RangeCounts] = [:])
-        throws -> [ServingNode]
-    {
+    private func found(
+        _ names: [String], moved: String? = nil, counts: [String: RangeCounts] = [:],
+        votersMax: Int? = nil
+    ) throws -> [ServingNode] {
         let started = Guarded<[String: Result<ServingNode, any Error>]>([:])
         let done = Latch()
         for name in names {
@@ -53,6 +54,7 @@ struct ClusterNodeTests {
                 let result = Result {
                     try serve(name, at: name == moved ? "elsewhere" : nil, nodes: names) {
                         $0.rangeCounts = counts[name] ?? $0.rangeCounts
+                        $0.votersMax = votersMax ?? $0.votersMax
                     }
                 }
                 let isLast = started.withLock { results in
@@ -187,23 +189,19 @@ struct ClusterNodeTests {
 
     @Test("a dead node that a range needs for its quorum can only be removed by force")
     func removeNeeded() throws {
-        // Each node is the only voter of half of the ranges. One of them is the only voter of the
-        // node registry's range.
-        var nodes = try found(["a", "b"])
-        try #require(nodes.count == 2)
+        // Each node is the only voter of some ranges. With only two nodes, all votes would move to
+        // the voter of the node registry's range.
+        var nodes = try found(["a", "b", "c"], votersMax: 1)
+        try #require(nodes.count == 3)
         let ids = nodes.compactMap { itself($0)?.node }
         let keeper = Placement.order(ids, for: .system).first
-        let position = try #require(ids.firstIndex { $0 != keeper })
-        let stopped = nodes.remove(at: position)
-        // The survivor judges by the ranges that it knows, and learns the others after its start.
-        try #require(
-            Patience.waits {
-                self.nodes(nodes[0]).contains { $0.node == ids[position] && $0.rangesVoted > 0 }
-            })
-        stopped.stop()
+        let voters = self.nodes(nodes[0]).filter { $0.node != keeper }
+        let needed = voters.max { $0.rangesVoted < $1.rangesVoted }?.node
+        let position = try #require(ids.firstIndex { $0 == needed })
+        nodes.remove(at: position).stop()
         expectRemoval(of: ids[position], at: nodes[0], failure: .nodeNeeded)
         expectRemoval(of: ids[position], isForced: true, at: nodes[0])
-        nodes[0].handle.stop()
+        for node in nodes { node.handle.stop() }
     }
 
     @Test("an initial member that lost its data is rejected and rejoins as a new node")
