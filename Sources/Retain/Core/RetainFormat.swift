@@ -47,7 +47,7 @@ package enum RetainLimits {
     /// at most twice this many.
     static let marksMax = 1_024
     /// The minimum time for which a range remembers an outbox's last retained message.
-    static let marksMilliseconds: UInt64 = 60_000
+    static let marksSeconds: UInt64 = 60
 }
 
 /// The outcome of one item of a retain command, encoded as one byte in the command's result.
