@@ -96,6 +96,18 @@ struct MemberWindowTests {
         #expect(member.received.count == (hasAcknowledged ? 2_001 : 2_000))
     }
 
+    @Test("a member that flushes at intervals has room for a full batch after its first flush")
+    func intervals() {
+        let member = join("member")
+        publish(2_000, to: member)
+        stage.rig.skip(WorkerLimits.groupCreditInterval)
+        stage.pass([member, publisher], turns: 100)
+        let first = member.received.count
+        member.sendDeferred()
+        stage.pass([member, publisher], turns: 200)
+        #expect(first < 200 && member.received.count >= first + 1_000)
+    }
+
     @Test("the next member gets the burst that the window has kept from the last one")
     func successor() {
         let last = join("last")

@@ -8,7 +8,7 @@
 /// |---|---|
 /// | is slow | holds about ten seconds of its work |
 /// | is distant | triples with each round trip |
-/// | acknowledges at intervals | at least doubles with each batch |
+/// | acknowledges at intervals | has room for the largest batch after the first one |
 /// | waits for a full batch | doubles with each timer while it waits for unusually long |
 ///
 /// Part of a session's `ShareState`. It samples the outbound window only when it is asked, so that
@@ -44,8 +44,9 @@ struct MemberWindow {
     func size(_ session: SessionHandle) -> Int? {
         guard !session.pointee.windows.isStored, session.pointee.agreed.clientReceiveMaximum == .max
         else { return nil }
-        let pace = max(finished(session), last, beforeLast)
-        return max(2 * pace, unconfirmed)
+        let current = finished(session)
+        let isBatch = waits > 0 && current >= WorkerLimits.groupCreditMessages
+        return max(2 * max(current, last, beforeLast), isBatch ? Self.unconfirmedMax : unconfirmed)
     }
 
     mutating func timerFired(_ session: SessionHandle) {
