@@ -6,6 +6,16 @@ import Testing
 /// Compares the index of a large table with reading its rules in order.
 @Suite("Indexed access rules")
 struct RuleIndexTests {
+    @Test(
+        "too many rules are refused before any is parsed",
+        arguments: [AccessFormat.apus, .mosquitto])
+    func count(format: AccessFormat) {
+        let rule = format == .apus ? "allow publish a\n" : " topic read a\n"
+        let text = "nonsense\n# allow\n" + String(repeating: rule, count: AccessTable.rulesMax + 1)
+        let problem = StoredRules(tenant: nil, format: format, text: text).problem
+        #expect(problem?.contains("exceeds the limit of 100000 rules") == true, "\(problem ?? "")")
+    }
+
     @Test("every verdict equals that of the rules in order", arguments: Seed.series(6))
     func verdicts(seed: Seed) throws {
         var generator = RuleGenerator(random: seed.random())

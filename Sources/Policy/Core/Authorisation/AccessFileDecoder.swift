@@ -34,6 +34,7 @@ package struct AccessFileDecoder {
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {
+        try AccessTable.checkRuleCount(of: text, path: path)
         var decoder = AccessFileDecoder()
         for line in try TextFile.entries(text, path: path) { try decoder.read(line) }
         if decoder.isDefaultAllow == nil {
@@ -233,10 +234,6 @@ package struct AccessFileDecoder {
             throw line.error(
                 "has literal= with a placeholder or a prefix",
                 "write a filter such as # or $share/GROUP/#")
-        }
-        guard rules.count < AccessTable.rulesMax else {
-            throw line.error(
-                "exceeds the limit of \(AccessTable.rulesMax) rules", "use placeholders")
         }
         for filter in rule.filters where filter.namesGroup {
             // Without a filter, the rule would match no subscription, and so deny nothing.

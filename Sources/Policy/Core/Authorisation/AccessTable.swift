@@ -32,6 +32,20 @@ package struct AccessTable: Equatable, Sendable {
         index = size > Self.unindexedSizeMax ? RuleIndex(rules, format: format) : nil
     }
 
+    /// Refuses a file with more than `rulesMax` rules, before parsing has taken their memory.
+    static func checkRuleCount(of text: [UInt8], path: String) throws(PolicyFileError) {
+        let keywords = ["allow", "deny", "topic", "pattern", "default allow l"].map(\.utf8)
+        var count = 0
+        for (index, line) in TextFile.eachLine(of: TextFile.utf8(text)).enumerated() {
+            let entry = line.content.drop { $0 <= UInt8(ascii: " ") }
+            if keywords.contains(where: { entry.starts(with: $0) }) { count += 1 }
+            guard count > rulesMax else { continue }
+            throw PolicyFileError(
+                path: path, line: index + 1, problem: "exceeds the limit of \(rulesMax) rules",
+                remedy: "use placeholders such as %u")
+        }
+    }
+
     package static func == (left: Self, right: Self) -> Bool {
         left.rules == right.rules && left.isDefaultAllow == right.isDefaultAllow
             && left.format == right.format && left.warnings == right.warnings

@@ -31,9 +31,10 @@ package struct MosquittoAccessDecoder {
     package static func decode(
         _ text: [UInt8], path: String
     ) throws(PolicyFileError) -> AccessTable {
+        try AccessTable.checkRuleCount(of: text, path: path)
         var decoder = MosquittoAccessDecoder()
         for line in try TextFile.entries(text, path: path) { try decoder.read(line) }
-        try checkWrappedLines(TextFile.lines(text, path: path))
+        try checkWrappedLines(text, path: path)
         let rules = [decoder.topics, decoder.patterns].flatMap { rules in
             rules.filter { !$0.isAllowing } + rules.filter(\.isAllowing)
         }
@@ -47,10 +48,16 @@ package struct MosquittoAccessDecoder {
 
     /// An indented `#` after `topic WORD` may be the filter of a rule that was wrapped. Skipping it
     /// as a comment would turn a misspelt `deny` into a topic. mosquitto refuses the line too.
-    private static func checkWrappedLines(_ lines: [TextLine]) throws(PolicyFileError) {
-        for (previous, line) in zip(lines, lines.dropFirst())
-        where line.text.utf8.first != UInt8(ascii: "#") && line.text.trimmed == "#" {
-            let (keyword, rest) = firstWord(of: previous.text.trimmed)
+    private static func checkWrappedLines(_ text: [UInt8], path: String) throws(PolicyFileError) {
+        var previous = ""
+        for (index, raw) in TextFile.eachLine(of: TextFile.utf8(text)).enumerated() {
+            let line = TextLine(
+                path: path, number: index + 1, text: String(decoding: raw.content, as: UTF8.self))
+            defer { previous = line.text }
+            guard line.text.utf8.first != UInt8(ascii: "#"), line.text.trimmed == "#" else {
+                continue
+            }
+            let (keyword, rest) = firstWord(of: previous.trimmed)
             guard keyword == "topic" || keyword == "pattern", firstWord(of: rest).rest.isEmpty
             else { continue }
             throw line.error("has an indented '#'", "join it to the line above, or remove it")
@@ -65,9 +72,6 @@ package struct MosquittoAccessDecoder {
         case "listener": try readListener(rest, line)
         case "allow", "default", "deny": try readOwnRule(keyword, line)
         default: throw line.unknown("keyword", keyword, known: ["user", "topic", "pattern"])
-        }
-        guard topics.count + patterns.count <= AccessTable.rulesMax else {
-            throw line.error("exceeds the limit of \(AccessTable.rulesMax) rules", "use patterns")
         }
     }
 

@@ -147,6 +147,11 @@ package struct StoredConfiguration: Sendable {
     }
 
     subscript(kind: StoredKind) -> SortedPairs { maps[kind.index] }
+
+    /// Nil if there is no such record.
+    package func revision(ofRecord key: StoredKey) -> UInt64? {
+        self[key.kind][key.bytes]?.revision
+    }
 }
 
 extension SortedPairs.Pair {

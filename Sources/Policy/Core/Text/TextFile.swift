@@ -32,7 +32,7 @@ package enum TextFile {
         _ bytes: [UInt8], path: String
     ) throws(PolicyFileError) -> [TextLine] {
         var entries: [TextLine] = []
-        for (index, raw) in rawLines(try text(bytes, path: path)).enumerated() {
+        for (index, raw) in eachLine(of: try text(bytes, path: path)).enumerated() {
             let text = String(decoding: raw.content, as: UTF8.self).trimmed
             if text.isEmpty || text.utf8.first == UInt8(ascii: "#") { continue }
             let line = TextLine(path: path, number: index + 1, text: text)
@@ -47,7 +47,7 @@ package enum TextFile {
         _ bytes: [UInt8], path: String
     ) throws(PolicyFileError) -> [TextLine] {
         var lines: [TextLine] = []
-        for (index, raw) in rawLines(try text(bytes, path: path)).enumerated() {
+        for (index, raw) in eachLine(of: try text(bytes, path: path)).enumerated() {
             let text = String(decoding: raw.content, as: UTF8.self)
             let line = TextLine(path: path, number: index + 1, text: text)
             let isComment = text.trimmed.utf8.first == UInt8(ascii: "#")
@@ -77,10 +77,13 @@ package enum TextFile {
     }
 
     /// Splits the bytes after the byte order mark into lines.
-    package static func rawLines(_ bytes: [UInt8]) -> [RawLine] {
-        var lines: [RawLine] = []
-        var start = bytes.starts(with: byteOrderMark) ? byteOrderMark.count : 0
-        while start < bytes.count {
+    package static func rawLines(_ bytes: [UInt8]) -> [RawLine] { Array(eachLine(of: bytes)) }
+
+    /// The same, one line at a time. An array of short lines is many times larger than the file.
+    static func eachLine(of bytes: [UInt8]) -> some Sequence<RawLine> {
+        let first = bytes.starts(with: byteOrderMark) ? byteOrderMark.count : 0
+        return sequence(state: first) { start -> RawLine? in
+            guard start < bytes.count else { return nil }
             var end = start
             while end < bytes.count, bytes[end] != 0x0A, bytes[end] != 0x0D { end += 1 }
             let rest = bytes[end...]
@@ -88,17 +91,17 @@ package enum TextFile {
             let length =
                 rest.starts(with: [0x0D, 0x0A])
                 ? 2 : rest.starts(with: [0x0D, 0x0D, 0x0A]) ? 3 : min(1, rest.count)
-            lines.append((bytes[start..<end], bytes[end..<end + length]))
-            start = end + length
+            defer { start = end + length }
+            return (bytes[start..<end], bytes[end..<end + length])
         }
-        return lines
     }
 
     /// Text that did not come from a file must pass this, or it could be taken for UTF-16.
     static func refuseNUL(in bytes: [UInt8], path: String) throws(PolicyFileError) {
         guard bytes.contains(0) else { return }
+        let found = eachLine(of: bytes).enumerated().first { $1.content.contains(0) }
         throw PolicyFileError(
-            path: path, line: rawLines(bytes).firstIndex { $0.content.contains(0) }.map { $0 + 1 },
+            path: path, line: found.map { $0.offset + 1 },
             problem: "contains a NUL byte, as binary files and those with mixed encodings do",
             remedy: "save the file as UTF-8")
     }
