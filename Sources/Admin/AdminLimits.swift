@@ -3,18 +3,19 @@ import Base
 /// The limits of the HTTP listener, which bound the resources that its clients can consume on a
 /// node.
 package enum AdminLimits {
-    /// The number of concurrent connections from which a new one replaces an idle one.
-    package static let connectionsMax = 256
-    /// The connections beyond that while none is idle. Further ones wait in the kernel's accept
-    /// queue, which has room for a burst of requests for replies.
+    /// The connections that the node's reserve of descriptors covers. They need no room in the
+    /// `RequestTable`. Further ones wait in the kernel's accept queue.
+    package static let reservedConnections = 256
+    /// The connections beyond that which may have lost their room in the table.
     package static let connectionsExcessMax = 32
     package static let backlog = 4_096
-    /// Connections are replaced only at the end of a turn, so this is below the excess.
     static let acceptsPerTurn = 16
-    /// A new connection that sends more without completing a request head counts as idle. With TLS,
+    /// A connection is closed to make room for another only after this long without progress.
+    package static let evictionSilence = Duration.seconds(3)
+    /// What a connection is charged in the table, and the longest head that this covers. With TLS,
     /// it is also charged for its handshake and a whole record.
-    static let newConnectionBytes = 8 << 10
-    static let newTLSConnectionBytes = 32 << 10
+    static let connectionBytes = 8 << 10
+    static let tlsConnectionBytes = 32 << 10
     /// The maximum number of API requests in flight in each pool of `RequestSlots`: of the
     /// cluster's administrators, for metrics, and of all others. Further ones wait.
     package static let requestsMax = 64
@@ -22,7 +23,7 @@ package enum AdminLimits {
     package static let sharedRequestsMax = 128
     /// The requests that wait for a slot get status 503 if their owner gets none for this long.
     package static let slotSilenceTime = Duration.seconds(1)
-    /// Below `connectionsMax`, so that some connections are always idle.
+    /// Below `reservedConnections`, so that some connections are always idle.
     package static let allRequestsMax = requestsMax + metricsRequestsMax + sharedRequestsMax
     /// The maximum total size and number of the header fields of one request.
     package static let headerBytesMax = 16 << 10

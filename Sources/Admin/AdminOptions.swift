@@ -10,7 +10,8 @@ package struct AdminOptions: Sendable {
     package var silenceTime = AdminLimits.silenceTime
     package var idleTime = AdminLimits.idleTime
     package var healthTime = AdminLimits.healthTime
-    package var connectionsMax = AdminLimits.connectionsMax
+    package var reservedConnections = AdminLimits.reservedConnections
+    package var evictionSilence = AdminLimits.evictionSilence
     /// Every connection starts with a PROXY header.
     package var proxyProtocol = false
     /// Proxies whose PROXY header or `X-Forwarded-For` names the client.

@@ -65,26 +65,27 @@ extension EventLoop {
         guard record.pointee.flags.contains(.flushesFirst) else { return tearDown(id.index) }
         appendStageTrailer(id.index)
         if record.pointee.outputCount == 0 { return outputFlushed(id.index) }
+        setCloseDeadline(id, after: options.flushTime)
+        if !record.pointee.flags.contains(.writeBlocked) { markDirty(record, id) }
+    }
+
+    private func setCloseDeadline(_ id: ConnectionID, after span: Duration) {
+        let record = table[id.index]
         timers.cancel(record.pointee.deadline)
         record.pointee.deadline = timers.schedule(
-            at: now + options.flushTime, token: id.rawValue,
-            kind: TimerKind.connection.rawValue)
-        if !record.pointee.flags.contains(.writeBlocked) { markDirty(record, id) }
+            at: now + span, token: id.rawValue, kind: TimerKind.connection.rawValue)
     }
 
     /// Called when a closing connection has flushed its last byte.
     func outputFlushed(_ index: Int32) {
         let record = table[index]
-        timers.cancel(record.pointee.deadline)
         guard record.pointee.flags.contains(.lingers),
             !record.pointee.flags.contains(.peerEnded),
             apus_shutdown_write(record.pointee.descriptor) == 0
         else { return tearDown(index) }
         record.pointee.flags.insert(.lingering)
         let id = table.id(of: index)
-        record.pointee.deadline = timers.schedule(
-            at: now + options.lingerTime, token: id.rawValue,
-            kind: TimerKind.connection.rawValue)
+        setCloseDeadline(id, after: options.lingerTime)
         // Read edges that arrived while the connection was closing have not been served yet.
         record.pointee.flags.insert(.readable)
         enlistReady(record, id)
@@ -96,7 +97,9 @@ extension EventLoop {
         guard !record.pointee.flags.contains(.tearing) else { return }
         let count = System.receive(record.pointee.descriptor, readBuffer, options.readSize)
         if count > 0 {
-            enlistReady(record, table.id(of: index))
+            let id = table.id(of: index)
+            if let span = options.lingerRenewal { setCloseDeadline(id, after: span) }
+            enlistReady(record, id)
         } else if Int32(-count) != System.again {
             tearDown(index)
         }

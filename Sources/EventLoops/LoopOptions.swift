@@ -53,6 +53,9 @@ package struct LoopOptions: Sendable {
     /// close its side.
     package var flushTime = Duration.seconds(10)
     package var lingerTime = Duration.seconds(1)
+    /// If set, the peer gets this much further time whenever it sends more. The handler must then
+    /// be able to close such connections when it needs their room.
+    package var lingerRenewal: Duration?
     /// The combined timeout for a connection's PROXY header and TLS handshake.
     package var handshakeTime = Duration.seconds(10)
     package var tls = TLSLimits()

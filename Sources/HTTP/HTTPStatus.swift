@@ -19,6 +19,7 @@ package enum HTTPStatus: Int, Sendable {
     case misdirectedRequest = 421
     case unprocessableContent = 422
     case tooManyRequests = 429
+    case headerFieldsTooLarge = 431
     case internalServerError = 500
     case notImplemented = 501
     case serviceUnavailable = 503
@@ -50,6 +51,7 @@ package enum HTTPStatus: Int, Sendable {
         case .misdirectedRequest: "Misdirected Request"
         case .unprocessableContent: "Unprocessable Content"
         case .tooManyRequests: "Too Many Requests"
+        case .headerFieldsTooLarge: "Request Header Fields Too Large"
         case .internalServerError: "Internal Server Error"
         case .notImplemented: "Not Implemented"
         case .serviceUnavailable: "Service Unavailable"

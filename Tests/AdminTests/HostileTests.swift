@@ -56,11 +56,11 @@ struct HostileTests {
         ("\u{0}\u{1}\u{2}\r\n\r\n", 400), ("GET /healthz\r\n\r\n", 400),
         (
             "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX: "
-                + String(repeating: "a", count: 20_000) + "\r\n\r\n", 400
+                + String(repeating: "a", count: 20_000) + "\r\n\r\n", 431
         ),
         (
             "GET /healthz HTTP/1.1\r\nHost: localhost\r\n"
-                + (0..<200).map { "X-\($0): 1\r\n" }.joined() + "\r\n", 400
+                + (0..<200).map { "X-\($0): 1\r\n" }.joined() + "\r\n", 431
         ),
         // Bodies.
         (
@@ -127,19 +127,35 @@ struct HostileTests {
     @Test("silent connections above the limit do not keep a health check out")
     func manyConnections() throws {
         var limits = RequestLimits()
-        limits.newConnectionBytesMax = 0
-        let rig = try AdminRig(requestLimits: limits, change: { $0.connectionsMax = 32 })
+        limits.loanBytesMax = 0
+        let rig = try AdminRig(requestLimits: limits) {
+            $0.reservedConnections = 32
+            $0.evictionSilence = .milliseconds(200)
+        }
         var silent = (0..<200).map { _ in HTTPConnection(port: rig.httpPort) }
         #expect(rig.request("GET", "/healthz")?.status == 200)
-        #expect(silent[0].isEnded() && rig.state.evictedConnectionCount == 200 + 1 - 32)
+        #expect(silent[0].isEnded() && rig.state.evictedConnectionCount >= 200 + 1 - 32)
         silent.removeAll()
         #expect(rig.request("GET", "/healthz")?.status == 200)
+    }
+
+    @Test("without room in the table, a response tells its client to close")
+    func fullTable() throws {
+        var limits = RequestLimits()
+        limits.descriptorRoom = { 4 }
+        let rig = try AdminRig(requestLimits: limits) { $0.idleTime = .seconds(3_600) }
+        let pool = (0..<4).map { _ in HTTPConnection(port: rig.httpPort) }
+        let closes = pool.map { connection in
+            connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            return connection.reply()?.headers["connection"] == "close"
+        }
+        #expect(closes == [false, false, true, true] && rig.state.evictedConnectionCount == 0)
     }
 
     @Test("connections that are all opened before their first requests are all served")
     func burst() throws {
         let rig = try AdminRig {
-            $0.connectionsMax = 4
+            $0.reservedConnections = 4
             $0.headTime = .seconds(3_600)
             $0.idleTime = .seconds(3_600)
         }
@@ -157,14 +173,15 @@ struct HostileTests {
         limits.descriptorRoom = { room.withLock { $0 } }
         limits.reportRecallableDescriptors = { count in lent.withLock { $0 = count } }
         let rig = try AdminRig(requestLimits: limits) {
-            $0.connectionsMax = 4
+            $0.reservedConnections = 4
+            $0.evictionSilence = .milliseconds(1)
             $0.headTime = .seconds(3_600)
         }
         let silent = (0..<50).map { _ in HTTPConnection(port: rig.httpPort) }
         #expect(Patience.waits { lent.withLock { $0 } == 50 })
         for (left, kept) in [(40, 20), (0, 0)] {
             room.withLock { $0 = left }
-            #expect(Patience.waits { rig.state.evictedConnectionCount == 50 - kept - 4 })
+            #expect(Patience.waits { rig.state.evictedConnectionCount == 50 - kept - 3 })
             #expect(lent.withLock { $0 } == kept)
         }
         withExtendedLifetime(silent) {}
@@ -172,7 +189,10 @@ struct HostileTests {
 
     @Test("new connections with long incomplete heads count towards the limit")
     func longHeads() throws {
-        let rig = try AdminRig { $0.connectionsMax = 4 }
+        let rig = try AdminRig {
+            $0.reservedConnections = 4
+            $0.evictionSilence = .milliseconds(200)
+        }
         let opened = (0..<10).map { _ in HTTPConnection(port: rig.httpPort) }
         for connection in opened { connection.send("GET /" + String(repeating: "a", count: 9_000)) }
         #expect(Patience.waits { rig.state.evictedConnectionCount >= 6 })

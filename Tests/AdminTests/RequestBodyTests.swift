@@ -63,6 +63,6 @@ struct RequestBodyTests {
     func methods() throws {
         let rig = try AdminRig()
         let reply = rig.request("PATCH", "/api/v1/retained/a")
-        #expect(reply?.status == 405 && reply?.headers["allow"] == "GET, DELETE")
+        #expect(reply?.status == 405 && reply?.headers["allow"] == "GET, HEAD, DELETE")
     }
 }

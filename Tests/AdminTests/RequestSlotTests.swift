@@ -7,7 +7,10 @@ import Testing
 @Suite("Division of the HTTP API", .serialized, .ownThreads)
 struct RequestSlotTests {
     /// Each key is the same as its name.
-    private func rig(_ change: (inout AdminOptions) -> Void = { _ in }) throws -> AdminRig {
+    private func rig(
+        loanBytesMax: Int = RequestLimits().loanBytesMax,
+        _ change: (inout AdminOptions) -> Void = { _ in }
+    ) throws -> AdminRig {
         let lines = [
             APIKeyTable.line(name: "root", key: "root"),
             APIKeyTable.line(name: "watch", key: "watch", role: .viewer),
@@ -15,7 +18,11 @@ struct RequestSlotTests {
             APIKeyTable.line(name: "zeta", key: "zeta", role: .admin, tenant: TenantName("zeta")),
         ]
         let text = lines.compactMap { $0 }.joined(separator: "\n")
-        return try AdminRig(keys: APIKeyTable(Array(text.utf8), path: "keys"), change: change)
+        var limits = RequestLimits()
+        limits.loanBytesMax = loanBytesMax
+        return try AdminRig(
+            keys: APIKeyTable(Array(text.utf8), path: "keys"), requestLimits: limits, change: change
+        )
     }
 
     private static let message = #"{"topic": "a"}"#
@@ -55,7 +62,7 @@ struct RequestSlotTests {
     @Test("a burst beyond the slots waits its turn, and keeps no other caller out")
     func burst() throws {
         let rig = try rig {
-            $0.connectionsMax = 70
+            $0.reservedConnections = 70
             $0.slotSilenceTime = Patience.span
         }
         let held = hold(AdminLimits.sharedRequestsMax / 2, key: "acme", rig)
@@ -70,18 +77,17 @@ struct RequestSlotTests {
         #expect(burst.allSatisfy { $0.reply()?.status == 200 })
     }
 
-    @Test("at the connection limit the longest idle connection is closed, and no busy one")
+    @Test("when the reserve is used up, a silent connection is closed, and no busy one")
     func connections() throws {
-        let rig = try rig { $0.connectionsMax = 3 }
-        let busy = hold(1, key: "acme", rig)[0]
-        func isServed(_ connection: HTTPConnection) -> Bool {
-            connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            return connection.reply()?.status == 200
+        let rig = try rig(loanBytesMax: 0) {
+            $0.reservedConnections = 3
+            $0.evictionSilence = .milliseconds(200)
+            $0.headTime = .seconds(3_600)
         }
-        let pool = (0..<2).map { _ in HTTPConnection(port: rig.httpPort) }
-        #expect(isServed(pool[1]) && isServed(pool[0]))
+        let busy = hold(1, key: "acme", rig)[0]
+        let silent = (0..<2).map { _ in HTTPConnection(port: rig.httpPort) }
         #expect(status("/readyz", key: "", rig) != nil)
-        #expect(pool[1].isEnded() && isServed(pool[0]))
+        #expect(silent[0].isEnded())
         busy.send(Self.message)
         #expect(busy.reply()?.status == 200)
     }

@@ -20,7 +20,7 @@ struct WaitingRequestTests {
         var limits = Self.patientLimits
         change(&limits)
         return try AdminRig(requestLimits: limits) {
-            $0.connectionsMax = 4
+            $0.reservedConnections = 4
         } node: {
             $0.versions = .supported
         }

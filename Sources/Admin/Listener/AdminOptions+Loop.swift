@@ -15,8 +15,10 @@ extension AdminOptions {
         loop.pinsThreads = false
         loop.acceptsPerTurn = AdminLimits.acceptsPerTurn
         // Until the end of the TLS handshake. A record of any size fits besides this.
-        loop.inputLimit = AdminLimits.newConnectionBytes
+        loop.inputLimit = AdminLimits.connectionBytes
         loop.handshakeTime = headTime
+        // Many clients read a refusal only after they have sent their whole body.
+        loop.lingerRenewal = silenceTime
         // Every response then ends with `outputDrained`.
         loop.outputHigh = 1
         loop.outputLow = 0

@@ -67,6 +67,8 @@ final class ClientConnection {
     private var progress: TransferProgress
     /// All input that the decoder has consumed.
     private var consumedByteCount = 0
+    /// Its value when the last response ended.
+    private var earlierByteCount = 0
     private var isInputEnded = false
 
     private var loop: EventLoop { context.loop }
@@ -141,7 +143,7 @@ final class ClientConnection {
 
     private func begin(_ head: RequestHead, inputCount: Int) {
         form = ResponseWriter.Form(head)
-        context.connections.beginRequest(id)
+        context.connections.unpark(id, now: loop.now)
         // Also before a refusal: the HttpClient of Java 17 would wait forever. The refusal then
         // waits for the body, because HttpURLConnection discards what arrives together with this.
         let asksForBody =
@@ -163,7 +165,7 @@ final class ClientConnection {
             do throws(Problem) {
                 try call.begin()
                 let headByteCount = head.target.utf8.count + head.fieldByteCount
-                try claimRoom(for: call, holding: inputCount + headByteCount)
+                try claimRoom(for: call, holding: inputCount + headByteCount, hasBody: head.hasBody)
                 return nil
             } catch {
                 return call.fail(error)
@@ -171,14 +173,20 @@ final class ClientConnection {
         }
     }
 
-    private func claimRoom(for call: RouteCall, holding byteCount: Int) throws(Problem) {
+    private func claimRoom(for call: RouteCall, holding byteCount: Int, hasBody: Bool)
+        throws(Problem)
+    {
         if let waiting = call.waiting { return context.connections.park(id, for: waiting) }
-        // Anybody may send a body to a route that needs no key, and could take forever.
-        guard let owner = call.slotOwner else { return context.connections.markIdle(id) }
-        if !context.slotQueue.has(owner), call.takeSlot() {
-            return context.connections.markBusy(id)
+        guard let owner = call.slotOwner else {
+            // Anybody may send a body to a route that needs no key, and could take forever.
+            if hasBody { context.connections.endLoan(id) }
+            return context.connections.markIdle(id, now: loop.now)
         }
-        guard context.connections.lend(to: id, holding: byteCount) else { throw .busy }
+        context.connections.markBusy(id)
+        if !context.slotQueue.has(owner), call.takeSlot() { return }
+        if byteCount > AdminLimits.connectionBytes {
+            guard context.connections.lend(to: id, holding: byteCount) else { throw .busy }
+        }
         context.slotQueue.add(id, for: owner, now: loop.now)
         enter(.queued(call), for: options.requestTime)
         loop.pauseReading(id)
@@ -189,8 +197,6 @@ final class ClientConnection {
     /// Continues a queued request. Returns false if there is still no slot for it.
     func leaveQueue() -> Bool {
         guard let call, call.takeSlot() else { return false }
-        context.connections.makeIdleIfNew(id)
-        context.connections.markBusy(id)
         enter(.body(call))
         // A request without a body ends here, and the loop would have no input to deliver.
         _ = receive(UnsafeRawBufferPointer(start: nil, count: 0))
@@ -201,10 +207,14 @@ final class ClientConnection {
     private func awaitInput(buffered: Int) {
         if case .body = phase {
             if timer == .none { beginTransfer() }
-        } else if case .idle = phase {
-            if decoder.isInsideRequest || buffered > 0 { enter(.head, for: options.headTime) }
-        } else if consumedByteCount + buffered > AdminLimits.newConnectionBytes {
-            context.connections.makeIdleIfNew(id)
+            return
+        }
+        if case .idle = phase, decoder.isInsideRequest || buffered > 0 {
+            enter(.head, for: options.headTime)
+            context.connections.markIdle(id, now: loop.now)
+        }
+        if consumedByteCount - earlierByteCount + buffered > AdminLimits.connectionBytes {
+            context.connections.endLoan(id)
         }
     }
 
@@ -222,7 +232,7 @@ final class ClientConnection {
     func refuse(_ problem: Problem) {
         if let call { return respond(call.fail(problem)) }
         form = ResponseWriter.Form()
-        context.connections.beginRequest(id)
+        context.connections.unpark(id, now: loop.now)
         respond(problem.response)
     }
 
@@ -242,10 +252,14 @@ final class ClientConnection {
 
     func respond(_ response: APIResponse) {
         if case .closed = phase { return }
-        if response.endsConnection { form.keepsConnection = false }
+        let heldBytes = response.body.count + loop.bufferedInputCount(id)
+        // A client that is told to close loses no request, unlike one whose connection is evicted.
+        if !context.connections.lend(to: id, holding: heldBytes) || response.endsConnection {
+            form.keepsConnection = false
+        }
         context.writer.write(response, form, to: id)
         context.connections.waitingRequest(of: id)?.respond(isWritten: false)
-        context.connections.markIdle(id)
+        context.connections.markIdle(id, now: loop.now)
         enter(.writing)
         beginTransfer()
         // A client that is still sending may not read until it has finished.
@@ -257,6 +271,8 @@ final class ClientConnection {
         guard case .writing = phase, loop.outputCount(id) == 0 else { return }
         let waiting = context.connections.waitingRequest(of: id)
         waiting?.respond(isWritten: true)
+        _ = context.connections.lend(to: id, holding: 0)
+        earlierByteCount = consumedByteCount
         guard form.keepsConnection, !isInputEnded else { return close(afterFlush: true) }
         enter(.idle, for: waiting == nil ? options.idleTime : AdminLimits.parkedIdleTime)
         loop.resumeReading(id)
@@ -287,7 +303,7 @@ final class ClientConnection {
     func timerFired() {
         switch phase {
         case .idle where context.connections.waitingRequest(of: id) != nil:
-            context.connections.unpark(id)
+            context.connections.unpark(id, now: loop.now)
             setTimer(at: loop.now + (options.idleTime - AdminLimits.parkedIdleTime))
         case .idle, .head, .handling: close(afterFlush: false)
         case .refusing(let response): respond(response)
@@ -295,7 +311,7 @@ final class ClientConnection {
         case .body: continueTransfer(sample: consumedByteCount + loop.bufferedInputCount(id))
         case .writing:
             continueTransfer(sample: loop.outputCount(id) + loop.kernelOutputCount(id))
-            if progress.movedAt == loop.now { context.connections.markIdle(id) }
+            if progress.movedAt == loop.now { context.connections.markIdle(id, now: loop.now) }
         case .closed: break
         }
     }

@@ -10,7 +10,7 @@ final class HTTPListener: LoopHandler {
         case stop = 0xFFFF_FFFF_FFFF_FFFF
     }
 
-    /// MQTT clients may wait this long for a descriptor that a new connection has borrowed.
+    /// MQTT clients may wait this long for a descriptor that a connection has borrowed.
     private static let loanReviewInterval = Duration.milliseconds(20)
     /// How often a listener that has stopped accepting checks for room.
     private static let acceptPause = Duration.milliseconds(1)
@@ -32,7 +32,7 @@ final class HTTPListener: LoopHandler {
     // MARK: Accepting
 
     func arrived(_ connection: ConnectionID, listener: Int, peer: PeerAddress) -> Bool {
-        context.connections.add(connection, peer: peer.ip)
+        context.connections.add(connection, peer: peer.ip, now: loop.now)
         pauseIfFull(listener)
         return true
     }
@@ -43,10 +43,11 @@ final class HTTPListener: LoopHandler {
         if !context.connections.hasRoom { loop.pauseAccepting(listener, for: Self.acceptPause) }
     }
 
-    /// The timer runs only while there are new connections. Its turn also lets the `SlotQueue`
-    /// notice the slots that another listener has freed.
+    /// The timer runs only while the connections exceed the node's reserve. Its turn also lets the
+    /// `SlotQueue` notice the slots that another listener has freed.
     private func scheduleLoanReview() {
-        guard !isLoanReviewScheduled, context.connections.hasNew || !context.slotQueue.isEmpty
+        guard !isLoanReviewScheduled,
+            context.connections.exceedsReserve || !context.slotQueue.isEmpty
         else { return }
         isLoanReviewScheduled = true
         _ = loop.schedule(at: loop.now + Self.loanReviewInterval, token: Timer.loanReview.rawValue)
@@ -86,9 +87,7 @@ final class HTTPListener: LoopHandler {
 
     func fired(_ token: UInt64) {
         switch Timer(rawValue: token) {
-        case .loanReview:
-            isLoanReviewScheduled = false
-            context.connections.returnNeededDescriptors()
+        case .loanReview: isLoanReviewScheduled = false
         case .stop: loop.stop()
         case nil: clients[ConnectionID(rawValue: token)]?.timerFired()
         }
@@ -96,6 +95,7 @@ final class HTTPListener: LoopHandler {
 
     func turnEnding() {
         if !context.slotQueue.isEmpty { context.slotQueue.serve(clients, now: loop.now) }
+        context.connections.returnNeededDescriptors()
         scheduleLoanReview()
         for connection in context.connections.evict(now: loop.now) {
             loop.close(connection, afterFlush: false)

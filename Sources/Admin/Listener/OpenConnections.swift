@@ -4,28 +4,23 @@ import EventLoops
 /// Counts the connections of one HTTP listener, and chooses those that must give way. Confined to
 /// the listener's loop.
 ///
-/// ```
-///   accepted ──> new ───first head──> busy <──> idle
-///                                      ↓↑        ↑
-///                                     parked ────┘
-/// ```
-/// Above `AdminOptions.connectionsMax`, a connection replaces an idle one, so that a health
-/// check never waits for other clients to leave. The listener stops accepting at
-/// `AdminLimits.connectionsExcessMax` more. A connection that is sending a response is idle,
-/// because a client without a key could refuse to read.
+/// | A connection | counts towards |
+/// |---|---|
+/// | parked: it has an entry in the `RequestTable` | that table's entries |
+/// | lent: the usual case | that table's loans, with the bytes that it holds |
+/// | reserved: the table has no room for it | `AdminOptions.reservedConnections` |
 ///
-/// New and parked connections count towards neither limit. A connection is parked while it has an
-/// entry in the `RequestTable`. That table also bounds the new ones, which clients open by the
-/// hundred before they write to any. Further ones begin as idle, and the oldest become idle when
-/// MQTT clients or the table's entries need their descriptors. A connection in the `SlotQueue`
-/// counts as new, so that one tenant's queue cannot keep the listener from accepting.
+/// A reserved connection ends with its response. While the reserve is used up, the listener does
+/// not accept, and one that has been silent for `AdminOptions.evictionSilence` is closed. A lent
+/// connection becomes reserved when it outgrows its loan, or when MQTT clients need its descriptor.
+/// Only that can exceed the reserve. Beyond `AdminLimits.connectionsExcessMax` more, connections
+/// are closed at once, unless they are busy.
 final class OpenConnections {
     private struct Entry {
         /// The address of the socket's peer; nil for a Unix socket.
         let peer: IPAddress?
-        /// The value of `useCount` at the connection's last use. Nil while it is busy.
-        var lastUse: UInt64?
-        /// The memory that the connection is charged with while it is new.
+        /// When the connection last made progress. Nil while it is busy with a request.
+        var lastUse: Instant?
         var lentBytes = 0
     }
 
@@ -39,17 +34,11 @@ final class OpenConnections {
 
     private let options: AdminOptions
     private let admin: AdminState
-    /// The idle and the busy connections.
-    private var entries: [ConnectionID: Entry] = [:]
-    private var new: [ConnectionID: Entry] = [:]
+    private var reserved: [ConnectionID: Entry] = [:]
+    private var lent: [ConnectionID: Entry] = [:]
     private var parked: [ConnectionID: Parked] = [:]
     /// The parked connections whose input has ended, oldest first.
     private var halfClosed: [RequestTable.Owner: [ConnectionID]] = [:]
-    /// Orders the uses of connections. Those above `lastUseOfPastTurns` are in this turn.
-    private var useCount: UInt64 = 0
-    private var lastUseOfPastTurns: UInt64 = 0
-    /// True if a connection has begun to count in this turn.
-    private var hasArrivals = false
     private var nextLogTime = Instant.zero
 
     init(_ options: AdminOptions, state: AdminState) {
@@ -58,37 +47,35 @@ final class OpenConnections {
     }
 
     /// Whether the listener may accept.
-    var hasRoom: Bool { entries.count < options.connectionsMax + AdminLimits.connectionsExcessMax }
+    var hasRoom: Bool { reserved.count < options.reservedConnections }
 
-    var hasNew: Bool { !new.isEmpty }
+    /// Whether connections use descriptors that MQTT clients may need.
+    var exceedsReserve: Bool { reserved.count + lent.count > options.reservedConnections }
 
-    /// The memory that a new connection is charged with.
-    private var newConnectionBytes: Int {
-        options.tls == nil ? AdminLimits.newConnectionBytes : AdminLimits.newTLSConnectionBytes
-    }
-
-    private func use() -> UInt64 {
-        useCount += 1
-        return useCount
-    }
-
-    func add(_ id: ConnectionID, peer: IPAddress?) {
-        entries[id] = Entry(peer: peer)
+    func add(_ id: ConnectionID, peer: IPAddress?, now: Instant) {
+        reserved[id] = Entry(peer: peer, lastUse: now)
         _ = lend(to: id, holding: 0)
-        hasArrivals = true
     }
 
-    /// Lets a connection count as new, with `byteCount` bytes of input besides the usual charge.
-    /// Returns false if there is no room for that. The connection is then idle.
+    /// Charges a connection that holds `byteCount` bytes of input and output to the table. Returns
+    /// false if there is no room for that. The connection is then reserved.
     func lend(to id: ConnectionID, holding byteCount: Int) -> Bool {
-        markIdle(id)
-        let bytes = newConnectionBytes + byteCount
-        guard entries[id] != nil, admin.requests.addNewConnection(bytes: bytes) else {
-            return false
-        }
-        new[id] = entries.removeValue(forKey: id)
-        new[id]?.lentBytes = bytes
+        let usual =
+            options.tls == nil ? AdminLimits.connectionBytes : AdminLimits.tlsConnectionBytes
+        let bytes = usual + max(byteCount - AdminLimits.connectionBytes, 0)
+        if parked[id] != nil || lent[id]?.lentBytes == bytes { return true }
+        endLoan(id)
+        guard reserved[id] != nil, admin.requests.addLoan(bytes: bytes) else { return false }
+        lent[id] = reserved.removeValue(forKey: id)
+        lent[id]?.lentBytes = bytes
         return true
+    }
+
+    /// Makes a lent connection a reserved one.
+    func endLoan(_ id: ConnectionID) {
+        guard let entry = lent.removeValue(forKey: id) else { return }
+        admin.requests.removeLoan(bytes: entry.lentBytes)
+        reserved[id] = entry
     }
 
     /// Forgets a connection whose descriptor is closed.
@@ -98,34 +85,20 @@ final class OpenConnections {
     }
 
     private func take(_ id: ConnectionID) -> Entry? {
-        entries.removeValue(forKey: id) ?? takeNew(id) ?? takeParked(id)
+        endLoan(id)
+        return reserved.removeValue(forKey: id) ?? takeParked(id)
     }
 
-    private func takeNew(_ id: ConnectionID) -> Entry? {
-        guard let entry = new.removeValue(forKey: id) else { return nil }
-        admin.requests.removeNewConnection(bytes: entry.lentBytes)
-        return entry
+    /// Keeps a connection from being closed.
+    func markBusy(_ id: ConnectionID) { setLastUse(of: id, to: nil) }
+
+    /// Records progress on a connection that may be closed once it is silent.
+    func markIdle(_ id: ConnectionID, now: Instant) { setLastUse(of: id, to: now) }
+
+    private func setLastUse(of id: ConnectionID, to time: Instant?) {
+        lent[id]?.lastUse = time
+        reserved[id]?.lastUse = time
     }
-
-    /// Lets a new connection count as idle.
-    func makeIdleIfNew(_ id: ConnectionID) {
-        guard let entry = takeNew(id) else { return }
-        entries[id] = entry
-        hasArrivals = true
-    }
-
-    /// Lets a new or parked connection count as idle. Call it before each request.
-    func beginRequest(_ id: ConnectionID) {
-        if entries[id] != nil { return }
-        makeIdleIfNew(id)
-        unpark(id)
-    }
-
-    /// Keeps a connection from being replaced.
-    func markBusy(_ id: ConnectionID) { entries[id]?.lastUse = nil }
-
-    /// Makes a busy or idle connection the last one to be replaced.
-    func markIdle(_ id: ConnectionID) { entries[id]?.lastUse = use() }
 
     // MARK: Waiting requests
 
@@ -138,9 +111,9 @@ final class OpenConnections {
     /// The entry of the `RequestTable` for which a connection is parked.
     func waitingRequest(of id: ConnectionID) -> WaitingRequest? { parked[id]?.request }
 
-    /// Ends that entry, and lets the connection count as idle.
-    func unpark(_ id: ConnectionID) {
-        if let entry = takeParked(id) { entries[id] = entry }
+    /// Ends that entry, if there is one.
+    func unpark(_ id: ConnectionID, now: Instant) {
+        if let entry = takeParked(id) { add(id, peer: entry.peer, now: now) }
     }
 
     private func takeParked(_ id: ConnectionID) -> Entry? {
@@ -148,7 +121,7 @@ final class OpenConnections {
         let owner = found.request.owner
         if found.isInputEnded { halfClosed[owner]?.removeAll { $0 == id } }
         if halfClosed[owner]?.isEmpty == true { halfClosed[owner] = nil }
-        return Entry(peer: found.peer, lastUse: use())
+        return Entry(peer: found.peer)
     }
 
     /// Gives up the oldest request of an owner that has too many on half-closed connections.
@@ -165,34 +138,36 @@ final class OpenConnections {
 
     // MARK: Making room
 
-    /// Makes the oldest new connections idle, as far as others need their descriptors.
+    /// Ends the loans of the longest idle connections, as far as others need their descriptors.
     func returnNeededDescriptors() {
-        guard admin.requests.hasTooManyNewConnections else { return }
-        for (id, _) in new.sorted(by: { $0.value.lastUse ?? 0 < $1.value.lastUse ?? 0 }) {
-            makeIdleIfNew(id)
-            guard admin.requests.hasTooManyNewConnections else { return }
+        guard !lent.isEmpty, admin.requests.hasTooManyLoans else { return }
+        for id in Self.rankIdle(lent, usedBy: .distantFuture) {
+            endLoan(id)
+            guard admin.requests.hasTooManyLoans else { return }
         }
     }
 
-    /// Removes the connections above the limit, which the caller must close. Call it at the end of
-    /// each turn. It spares those that were used in the turn, because their output is not yet sent.
+    /// Removes the connections that must give way, which the caller must close. Call it at the end
+    /// of each turn. It spares those that were used in the turn, because their output is not sent.
     func evict(now: Instant) -> [ConnectionID] {
-        // While the listener does not accept, no new connection would make room.
-        let allowed = exchange(&hasArrivals, with: false) ? 0 : AdminLimits.connectionsExcessMax - 1
-        let lastUse = exchange(&lastUseOfPastTurns, with: useCount)
-        let excess = entries.count - options.connectionsMax - allowed
-        guard excess > 0 else { return [] }
-        let chosen = chooseIdle(excess, lastUsedBy: lastUse)
-        guard let first = chosen.first.flatMap({ entries[$0] }) else { return [] }
-        for id in chosen { entries[id] = nil }
+        guard !hasRoom else { return [] }
+        let excess = reserved.count - options.reservedConnections
+        let urgent = excess - AdminLimits.connectionsExcessMax
+        let silence = urgent > 0 ? .nanoseconds(1) : options.evictionSilence
+        let chosen = Self.rankIdle(reserved, usedBy: now + (.zero - silence))
+            .prefix(urgent > 0 ? urgent : excess + 1)
+        guard let first = chosen.first.flatMap({ reserved[$0] }) else { return [] }
+        for id in chosen { reserved[id] = nil }
         admin.countEvictedConnections(chosen.count)
         logEviction(of: first.peer, now: now)
-        return chosen
+        return Array(chosen)
     }
 
     /// Repeatedly takes the connection that has been idle longest, of the peer with the most.
-    private func chooseIdle(_ count: Int, lastUsedBy limit: UInt64) -> [ConnectionID] {
-        var byPeer: [IPAddress?: [(lastUse: UInt64, id: ConnectionID)]] = [:]
+    private static func rankIdle(_ entries: [ConnectionID: Entry], usedBy limit: Instant)
+        -> [ConnectionID]
+    {
+        var byPeer: [IPAddress?: [(lastUse: Instant, id: ConnectionID)]] = [:]
         for (id, entry) in entries {
             guard let lastUse = entry.lastUse, lastUse <= limit else { continue }
             byPeer[entry.peer, default: []].append((lastUse, id))
@@ -200,15 +175,15 @@ final class OpenConnections {
         // A connection's rank is the number of its peer's connections that were used after it.
         let ranked = byPeer.values.flatMap { $0.sorted { $0.lastUse > $1.lastUse }.enumerated() }
         return ranked.sorted { ($0.offset, $1.element.lastUse) > ($1.offset, $0.element.lastUse) }
-            .prefix(count).map(\.element.id)
+            .map(\.element.id)
     }
 
     private func logEviction(of peer: IPAddress?, now: Instant) {
         guard now >= nextLogTime else { return }
         nextLogTime = now + Self.logInterval
         options.logRefusal(
-            "HTTP listener on \(options.address): \(options.connectionsMax) connections are open; "
-                + "closing idle ones of \(peer?.description ?? "this host"); use smaller "
-                + "connection pools")
+            "HTTP listener on \(options.address): no room for further connections; closing idle "
+                + "ones of \(peer?.description ?? "this host"); use smaller connection pools, or "
+                + "raise the limit of open files")
     }
 }

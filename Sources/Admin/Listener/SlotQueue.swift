@@ -4,7 +4,7 @@ import EventLoops
 /// The connections of one listener whose requests wait for one of the `RequestSlots`, in order for
 /// each owner. A burst thus gets its turn, while an owner whose requests hang is refused.
 ///
-/// Confined to the listener's loop. Bounded by the loans of `OpenConnections`.
+/// Confined to the listener's loop. Bounded by `OpenConnections`.
 final class SlotQueue {
     private struct Line {
         var connections: ArraySlice<ConnectionID> = []

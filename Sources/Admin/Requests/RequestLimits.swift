@@ -16,13 +16,13 @@ package struct RequestLimits: Sendable {
     /// A caller that has closed its side of the connection has probably gone, but may still read.
     /// Only this many such requests of one owner go on waiting.
     package var halfClosedMax = 64
-    /// The input that all new connections may buffer before their first request heads are complete.
-    package var newConnectionBytesMax = 32 << 20
+    /// The memory of all connections without an entry: 8,192 of them, or 2,048 with TLS.
+    package var loanBytesMax = 64 << 20
 
     /// How many descriptors the entries may take from MQTT clients, and where to report their use.
     package var descriptorRoom: @Sendable () -> Int = { .max }
     package var reportDescriptors: @Sendable (Int) -> Void = { _ in }
-    /// Where to report the descriptors of new connections, which give way to clients and entries.
+    /// Where to report the descriptors of other connections, which give way to clients and entries.
     package var reportRecallableDescriptors: @Sendable (Int) -> Void = { _ in }
 
     package init() {}

@@ -53,12 +53,12 @@ final class RequestTable: Sendable {
         var count = Use()
         var requestBytes = Use()
         var replyBytes = Use()
-        /// The connections that may be about to send a request, and the input that they may buffer.
-        var newConnections = 0
-        var newConnectionBytes = 0
+        /// The connections without an entry that have borrowed a descriptor, and their memory.
+        var loans = 0
+        var loanBytes = 0
 
-        /// Nobody has authenticated them, so they get half of the free descriptors, rounded up.
-        func newConnectionsMax(room: Int) -> Int {
+        /// They need no key, so they get half of the free descriptors, rounded up.
+        func loansMax(room: Int) -> Int {
             let free = max(0, room - count.total)
             return free - free / 2
         }
@@ -103,31 +103,31 @@ final class RequestTable: Sendable {
         min(max(limits.descriptorRoom(), limits.entriesMin), limits.entriesMax)
     }
 
-    /// Lends a descriptor to a connection that has sent nothing yet, if there is room.
-    func addNewConnection(bytes: Int) -> Bool {
+    /// Lends a descriptor and memory to a connection, if there is room.
+    func addLoan(bytes: Int) -> Bool {
         let room = limits.descriptorRoom()
         return state.withLock { state in
-            guard state.newConnections < state.newConnectionsMax(room: room),
-                state.newConnectionBytes + bytes <= limits.newConnectionBytesMax
+            guard state.loans < state.loansMax(room: room),
+                state.loanBytes + bytes <= limits.loanBytesMax
             else { return false }
-            state.newConnections += 1
-            state.newConnectionBytes += bytes
-            limits.reportRecallableDescriptors(state.newConnections)
+            state.loans += 1
+            state.loanBytes += bytes
+            limits.reportRecallableDescriptors(state.loans)
             return true
         }
     }
 
-    /// True if MQTT clients or entries have taken the room that the new connections were given.
-    var hasTooManyNewConnections: Bool {
+    /// True if MQTT clients or entries have taken the room that was lent.
+    var hasTooManyLoans: Bool {
         let room = limits.descriptorRoom()
-        return state.withLock { $0.newConnections > $0.newConnectionsMax(room: room) }
+        return state.withLock { $0.loans > $0.loansMax(room: room) }
     }
 
-    func removeNewConnection(bytes: Int) {
+    func removeLoan(bytes: Int) {
         state.withLock { state in
-            state.newConnections -= 1
-            state.newConnectionBytes -= bytes
-            limits.reportRecallableDescriptors(state.newConnections)
+            state.loans -= 1
+            state.loanBytes -= bytes
+            limits.reportRecallableDescriptors(state.loans)
         }
     }
 

@@ -56,8 +56,8 @@ extension Problem {
     /// The refusal of a request that cannot be decoded.
     init(_ fault: RequestFault) {
         if fault == .tooLarge {
-            self = .badRequest(
-                "headerTooLarge",
+            self.init(
+                .headerFieldsTooLarge, "headerTooLarge",
                 "the header fields exceed \(AdminLimits.headerBytesMax) bytes or "
                     + "\(AdminLimits.headerFieldsMax) fields")
         } else {

@@ -43,7 +43,9 @@ struct Router: Sendable {
                 return zip(pattern, path).allSatisfy { $0 == nil || $0 == $1 }
             }
             matches = (matching.filter { $1 == path } + matching.filter { $1 != path }).map(\.match)
-            let methods = matching.map(\.match.route.method)
+            let methods = matching.map(\.match.route.method).flatMap {
+                $0 == "GET" ? [$0, "HEAD"] : [$0]
+            }
             allowed = methods.enumerated().filter { methods.firstIndex(of: $1) == $0 }.map { $1 }
         }
 

@@ -95,7 +95,7 @@ enum GroupEndpoint {
     private static func store(_ record: StoredGroup, _ request: AdminRequest) async throws(Problem)
         -> (UInt64, isNew: Bool)
     {
-        let condition = try request.condition()
+        let condition = try request.condition(on: record.key)
         let purges = try request.flag("purge") == true
         let acceptsLoss = try request.flag("acceptLoss") == true
         do {

@@ -47,23 +47,31 @@ extension AdminRequest {
 
     // MARK: Changes
 
-    /// The condition in `If-Match` or `If-None-Match`; `always` if the request has neither.
-    func condition() throws(Problem) -> StoredChange.Condition {
+    /// The condition in `If-Match` or `If-None-Match`; `always` if the request has neither. Of a
+    /// list of ETags, it takes the one that a record with one of the `keys` has, or the newest.
+    func condition(on keys: StoredKey...) throws(Problem) -> StoredChange.Condition {
         switch (headers["if-match"], headers["if-none-match"]) {
         case (nil, nil): return .always
         case (nil, "*"?): return .absent
         case ("*"?, nil): return .present
-        case (let tag?, nil):
-            if let revision = UInt64(tag.dropFirst().dropLast()), tag.first == "\"",
-                tag.last == "\""
-            {
+        case (let tags?, nil):
+            let listed = tags.split { ", \t".contains($0) }.compactMap(Self.revision)
+            let current = keys.compactMap(configurationStore.snapshot.revision(ofRecord:))
+            if let revision = current.first(where: listed.contains) ?? listed.max() {
                 return .revision(revision)
             }
         case (_, _?): break
         }
         throw .badRequest(
             "conditionInvalid",
-            "send either If-Match with * or one ETag in double quotes, or If-None-Match: *")
+            "send either If-Match with * or ETags in double quotes, or If-None-Match: *")
+    }
+
+    /// A proxy marks an ETag as weak when it compresses the response. It names the same revision.
+    private static func revision(in tag: Substring) -> UInt64? {
+        let quoted = tag.hasPrefix("W/") ? tag.dropFirst(2) : tag
+        guard quoted.first == "\"", quoted.last == "\"" else { return nil }
+        return UInt64(quoted.dropFirst().dropLast())
     }
 
     /// Applies a batch. Returns nil if one of its conditions does not hold.
@@ -108,7 +116,7 @@ extension AdminRequest {
     /// Creates or replaces a record under the request's condition. `subject` names it in errors.
     func put(_ record: some StoredRecord, _ subject: String) async throws(Problem) -> AppliedChange
     {
-        let put = try StoredChange.checkedPut(record, if: condition())
+        let put = try StoredChange.checkedPut(record, if: condition(on: record.key))
         guard let applied = try await change([put]) else { throw .conditionFailed(subject) }
         return applied
     }
@@ -123,7 +131,7 @@ extension AdminRequest {
     func delete(_ key: StoredKey, _ subject: String, with others: [StoredChange])
         async throws(Problem) -> AppliedChange
     {
-        let condition = try condition()
+        let condition = try condition(on: key)
         guard condition != .absent else {
             throw .badRequest("conditionInvalid", "If-None-Match does not apply to DELETE")
         }

@@ -55,7 +55,7 @@ enum RuleEndpoint {
         -> Output<RulesBody>
     {
         let tenant = try request.tenantOrCluster()
-        let (body, condition) = (try input.decode(), try request.condition())
+        let (body, condition) = (try input.decode(), try request.condition(on: .rules(of: tenant)))
         var rules = StoredRules(tenant: tenant, format: try format(body.format), text: body.text)
         if body.locked == true { try request.caller.requireCluster("locking rules") }
         if tenant != nil, body.locked != false { rules.isLocked = request.writesLocked }

@@ -86,7 +86,7 @@ enum TenantEndpoint {
         async throws(Problem) -> Output<TenantBody>
     {
         let name = try request.tenant(named: request.parameters[0])
-        let (body, wanted) = (try input.decode(), try request.condition())
+        let (body, wanted) = (try input.decode(), try request.condition(on: .tenant(name)))
         for attempt in 1...patchAttemptsMax {
             let found = try request.storedConfiguration().tenant(name)
             let tenant = try edited(
@@ -175,8 +175,9 @@ enum TenantEndpoint {
     /// together with its records and its data.
     static func delete(_ request: AdminRequest) async throws(Problem) -> Output<PurgeBody> {
         let name = try request.tenant(named: request.parameters[0])
-        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        let purges = try request.flag("purge") == true
         let (purge, subject) = (StoredPurge(tenant: name), "stored tenant '\(name)'")
+        let condition = try request.condition(on: purge.key, .tenant(name))
         // 0.10.0 can neither count nor remove all the data.
         guard try await request.client.activeVersion().recordsPurges else {
             throw Problem(

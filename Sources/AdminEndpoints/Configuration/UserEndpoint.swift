@@ -121,7 +121,7 @@ enum UserEndpoint {
         }
         let purge = StoredPurge(tenant: tenant, user: name)
         let (stored, condition) = (
-            try await request.currentConfiguration(), try request.condition()
+            try await request.currentConfiguration(), try request.condition(on: key, purge.key)
         )
         if let running: Versioned<StoredPurge> = stored.record(purge.key),
             stored.user(name, in: tenant) == nil || condition == .revision(running.revision)

@@ -109,7 +109,8 @@ struct SinkEndpoint {
     {
         let json = try input.bytes()
         let pauses = try request.flag("pause") == true
-        let (definition, condition) = (try parse(json, request), try request.condition())
+        let definition = try parse(json, request)
+        let condition = try request.condition(on: .connector(role, request.parameters[0]))
         if try request.flag("checkLoss") == true { return try await checkLoss(definition, request) }
         let acceptsLoss = try request.flag("acceptLoss") == true
         request.audit.note(definition.record(number: 0).tenant)
@@ -140,7 +141,8 @@ struct SinkEndpoint {
     }
 
     private func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
-        let (purges, condition) = (try request.flag("purge") == true, try request.condition())
+        let purges = try request.flag("purge") == true
+        let condition = try request.condition(on: .connector(role, request.parameters[0]))
         try await run(request) {
             try $0.delete(request.parameters[0], purges: purges, if: condition)
         }

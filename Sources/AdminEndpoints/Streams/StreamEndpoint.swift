@@ -77,7 +77,7 @@ enum StreamEndpoint {
     {
         let json = try input.bytes()
         let tenant = try request.tenant()
-        let condition = try request.condition()
+        let condition = try request.condition(on: .stream(request.parameters[0], in: tenant))
         let existing = request.configurationStore.snapshot.stream(
             request.parameters[0], in: tenant)?.record
         let record: StoredStream
@@ -141,7 +141,7 @@ enum StreamEndpoint {
 
     private static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let record = try find(request).record
-        let condition = try request.condition()
+        let condition = try request.condition(on: record.key)
         try await run(request) {
             try SinkAdministration(role: .sink, channel: $0.channel)
                 .requireNoHandoverBacklog(in: record)

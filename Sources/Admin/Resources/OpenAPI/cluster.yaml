@@ -256,7 +256,7 @@ schemas:
         description: True if the node runs, but should lead no range.
       unfitReason:
         description: 'Why the node is unfit: stopping, excluded, hungDisk, unreachablePeer, fullDisk, slowDisk,
-          drained, crashLoop or unknown. Empty if it is fit.'
+          drained, crashLoop, stuckLoop or unknown. Empty if it is fit.'
       isRecovering:
         description: True if the fault has ended, and the node is unfit only until its hold-off ends.
       isDiskFull:

@@ -118,10 +118,10 @@ components:
     ifMatch:
       name: If-Match
       in: header
-      description: Make the change only if the record has this ETag, or with * only if it exists.
+      description: Make the change only if the record has one of these ETags, weak or not, or with * only if it exists.
       schema:
         type: string
-        pattern: ^(\*|"[0-9]{1,18}")$
+        pattern: ^(\*|(W/)?"[0-9]{1,18}"(, ?(W/)?"[0-9]{1,18}")*)$
     prefer:
       name: Prefer
       in: header
