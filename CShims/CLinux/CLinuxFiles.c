@@ -116,6 +116,11 @@ int64_t apus_file_size(int descriptor) {
     return fstat(descriptor, &facts) < 0 ? -errno : (int64_t)facts.st_size;
 }
 
+int64_t apus_file_allocated_size(const char *path) {
+    struct stat facts;
+    return stat(path, &facts) < 0 ? -errno : (int64_t)facts.st_blocks * 512;
+}
+
 int apus_file_lock(int descriptor) {
     int result = checked(flock(descriptor, LOCK_EX | LOCK_NB));
     return result == -EWOULDBLOCK ? -EAGAIN : result;
@@ -156,9 +161,11 @@ int apus_file_set_permissions(const char *path, unsigned mode) {
 }
 
 int apus_file_take_over(int descriptor, const char *path) {
-    struct stat facts;
-    if (stat(path, &facts) < 0) return -errno;
-    if (fchown(descriptor, facts.st_uid, facts.st_gid) < 0) return -errno;
+    struct stat facts, own;
+    if (stat(path, &facts) < 0 || fstat(descriptor, &own) < 0) return -errno;
+    // A system call filter may kill the caller of fchown.
+    int has_owner = own.st_uid == facts.st_uid && own.st_gid == facts.st_gid;
+    if (!has_owner && fchown(descriptor, facts.st_uid, facts.st_gid) < 0) return -errno;
     return checked(fchmod(descriptor, facts.st_mode & 0777));
 }
 

@@ -219,27 +219,52 @@ int apus_own_cpu_clock(void) {
     return clock;
 }
 
-static int may_query_clock;
-
-// A system call filter may kill the caller of adjtimex, so a child process tries it first. The
-// child reports through a pipe, because an embedding program may collect exit statuses itself.
-static void probe_clock_query(void) {
-    may_query_clock = prctl(PR_GET_SECCOMP) == 0;
+// Whether the process may make the system calls of `attempt`, which returns -1 if one fails. A
+// filter such as systemd's ~@resources kills the caller, so a child process tries them. The child
+// reports through a pipe, because an embedding program may collect exit statuses itself.
+static int filter_allows(int (*attempt)(void)) {
+    if (prctl(PR_GET_SECCOMP) == 0) return 1;
     int ends[2];
-    if (may_query_clock || pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0) return;
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0) return 0;
     char survived = 1;
     pid_t child = fork();
     if (child == 0) {
-        struct timex state = {0};
         prctl(PR_SET_DUMPABLE, 0);
         signal(SIGSYS, SIG_DFL);
-        _exit(adjtimex(&state) < 0 || write(ends[1], &survived, 1) != 1);
+        _exit(attempt() < 0 || write(ends[1], &survived, 1) != 1);
     }
     while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {}
-    may_query_clock = read(ends[0], &survived, 1) == 1;
+    int is_allowed = read(ends[0], &survived, 1) == 1;
     close(ends[0]);
     close(ends[1]);
+    return is_allowed;
 }
+
+static int may_set_priority;
+
+static int repeat_priority(void) {
+    return (int)syscall(SYS_setpriority, PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0));
+}
+
+static void probe_priority(void) { may_set_priority = filter_allows(repeat_priority); }
+
+// Replaces the C library's function, because libdispatch calls it in each thread of Swift's pool.
+int setpriority(__priority_which_t which, id_t who, int niceness) {
+    static pthread_once_t probed = PTHREAD_ONCE_INIT;
+    pthread_once(&probed, probe_priority);
+    if (may_set_priority) return (int)syscall(SYS_setpriority, which, who, niceness);
+    errno = EPERM;
+    return -1;
+}
+
+static int may_query_clock;
+
+static int query_clock(void) {
+    struct timex state = {0};
+    return adjtimex(&state);
+}
+
+static void probe_clock_query(void) { may_query_clock = filter_allows(query_clock); }
 
 // In microseconds. The kernel reports this error for a clock that no time service maintains.
 static const long unknown_clock_error = 16000000;
@@ -269,11 +294,26 @@ int apus_allowed_cpu(int position) {
     return -1;
 }
 
+static int is_affinity_allowed;
+
+static int repeat_affinity(void) {
+    cpu_set_t set;
+    return sched_getaffinity(0, sizeof set, &set) < 0 ? -1 : sched_setaffinity(0, sizeof set, &set);
+}
+
+static void probe_affinity(void) { is_affinity_allowed = filter_allows(repeat_affinity); }
+
+static int set_affinity(const cpu_set_t *set) {
+    static pthread_once_t probed = PTHREAD_ONCE_INIT;
+    pthread_once(&probed, probe_affinity);
+    return is_affinity_allowed ? checked(sched_setaffinity(0, sizeof *set, set)) : -EPERM;
+}
+
 int apus_pin_thread(int cpu) {
     cpu_set_t set;
     CPU_ZERO(&set);
     CPU_SET(cpu, &set);
-    return -pthread_setaffinity_np(pthread_self(), sizeof set, &set);
+    return set_affinity(&set);
 }
 
 int apus_start_thread(void *(*body)(void *), void *argument, uint64_t *handle) {
@@ -322,8 +362,7 @@ void apus_resemble_main_thread(void) {
     sigset_t set = operator_signals();
     pthread_sigmask(SIG_SETMASK, &set, NULL);
     cpu_set_t cpus;
-    if (sched_getaffinity(getpid(), sizeof cpus, &cpus) == 0)
-        sched_setaffinity(0, sizeof cpus, &cpus);
+    if (sched_getaffinity(getpid(), sizeof cpus, &cpus) == 0) set_affinity(&cpus);
 }
 
 void apus_ignore_broken_pipes(void) { signal(SIGPIPE, SIG_IGN); }

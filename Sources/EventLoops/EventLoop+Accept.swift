@@ -1,8 +1,8 @@
 import Base
 import CLinux
 
-/// Accepts connections. The number accepted per turn is bounded, and accepting pauses when file
-/// descriptors run out.
+/// Accepts connections. The number accepted per turn is bounded, and accepting pauses after an
+/// error, as when file descriptors run out.
 extension EventLoop {
     /// Accepts up to `acceptsPerTurn` pending connections from a readable listener.
     func acceptAll(_ number: Int) {
@@ -60,9 +60,8 @@ extension EventLoop {
         handler?.acceptPaused(listener: number, reason: reason)
     }
 
+    /// The cause may also be a security policy or a failing network, which a retry may outlast.
     private func acceptFailed(_ number: Int, _ error: Int32) {
-        invariant(
-            System.isExhaustion(error), "accept failed with \(System.describe(error))")
         guard !listeners[number].isPaused else { return }
         poller.unwatch(listeners[number].descriptor)
         pause(number, for: options.acceptPause, .exhausted(errno: error))

@@ -35,13 +35,13 @@ extension EventLoop {
         var storage = sockaddr_storage()
         var size: UInt32 = 0
         if result == 0 { result = apus_local_address(descriptor, &storage, &size) }
+        if result == 0 { result = poller.watchDatagrams(descriptor, number: datagramSockets.count) }
         guard result == 0 else {
             System.close(descriptor)
             throw datagramOpenError(address, result)
         }
         let bound = PeerAddress(storage)
         datagramSockets.append(DatagramSocket(descriptor: descriptor, address: bound))
-        poller.watchDatagrams(descriptor, number: datagramSockets.count - 1)
         return (datagramSockets.count - 1, bound)
     }
 

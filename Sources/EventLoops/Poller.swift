@@ -102,12 +102,14 @@ struct Poller {
     // MARK: Watching
 
     func watchWake(_ descriptor: Int32) {
-        require(add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, Subject.wake.token()))
+        let result = add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, Subject.wake.token())
+        if result < 0 { exitProcess(because: "epoll_ctl: \(System.describe(-result))") }
     }
 
-    func watchDatagrams(_ descriptor: Int32, number: Int) {
+    /// Returns zero or a negated errno.
+    func watchDatagrams(_ descriptor: Int32, number: Int) -> Int32 {
         let token = Subject.datagrams.token(UInt64(number))
-        require(add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, token))
+        return add(descriptor, UInt32(APUS_EPOLL_READ) | Self.edge, token)
     }
 
     /// Returns zero, or a negated errno if the kernel lacks the resources to watch another socket.
@@ -135,10 +137,6 @@ struct Poller {
         let result = apus_epoll_add(state.pointee.descriptor, descriptor, interest, token)
         if result < 0 { System.check(-result, "epoll_ctl") }
         return result
-    }
-
-    private func require(_ result: Int32) {
-        invariant(result == 0, "epoll_ctl: \(System.describe(-result))")
     }
 
     // MARK: Waiting

@@ -13,7 +13,6 @@ enum System {
     static let missing = ENOENT
 
     /// Whether the error means that the process or host is out of descriptors or socket memory.
-    /// Accepting then pauses and is retried later.
     static func isExhaustion(_ error: Int32) -> Bool {
         error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM
     }
@@ -87,8 +86,7 @@ enum System {
         return result
     }
 
-    /// Returns the number of bytes sent or a negated errno. The address is external input, so even
-    /// EINVAL does not indicate a bug here.
+    /// Returns the number of bytes sent or a negated errno.
     static func send(
         _ descriptor: Int32, _ bytes: UnsafeRawPointer, _ count: Int,
         to address: UnsafePointer<sockaddr>, size: UInt32
@@ -97,7 +95,7 @@ enum System {
             let result = apus_send_to(descriptor, bytes, count, address, size)
             if result >= 0 { return result }
             if result == -Int(EINTR) { continue }
-            if result != -Int(EINVAL) { check(Int32(-result), "sendto") }
+            check(Int32(-result), "sendto")
             return result
         }
     }
@@ -109,15 +107,10 @@ enum System {
     ) -> Int32 {
         while true {
             let result = apus_accept(listener, &peer, &size)
-            if result >= 0 { return result }
-            switch -result {
-            case EINTR, ECONNABORTED, EPROTO, EPERM, ENETDOWN, ENOPROTOOPT, EHOSTDOWN, ENONET,
-                EHOSTUNREACH, EOPNOTSUPP, ENETUNREACH:
-                continue
-            default:
-                check(-result, "accept4")
-                return result
-            }
+            if result >= 0 || result == -EAGAIN { return result }
+            if [EINTR, ECONNABORTED, EPROTO].contains(-result) { continue }
+            check(-result, "accept4")
+            return result
         }
     }
 
@@ -132,10 +125,11 @@ enum System {
         invariant(result == 0 || result == -EAGAIN, "eventfd write failed: \(-result)")
     }
 
-    /// Stops the process if the errno indicates a bug in the loop's bookkeeping.
+    /// Stops the process if the errno indicates a bug in the loop's bookkeeping. EINVAL does not: a
+    /// blackhole route causes it, and so does a listening socket that `ss --kill` has closed.
     static func check(_ error: Int32, _ call: StaticString) {
         invariant(
-            error != EBADF && error != EFAULT && error != ENOTSOCK && error != EINVAL,
+            error != EBADF && error != EFAULT && error != ENOTSOCK,
             "\(call) failed with \(describe(error)): the loop's bookkeeping is wrong")
     }
 

@@ -25,6 +25,8 @@ int apus_file_truncate(int descriptor, int64_t size);
 // not supported.
 int apus_file_reserve(int descriptor, int64_t size);
 int64_t apus_file_size(int descriptor);
+// The disk space that a file takes, including what is reserved past its end.
+int64_t apus_file_allocated_size(const char *path);
 // Returns -EAGAIN if another open file holds the lock.
 int apus_file_lock(int descriptor);
 

@@ -42,6 +42,11 @@ package struct FileError: Error, Equatable, CustomStringConvertible {
 package enum FileBytes {
     package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
+    /// The disk space that a file takes, with what is reserved past its end. 0 if it is missing.
+    package static func allocatedSize(of path: String) -> UInt64 {
+        UInt64(clamping: apus_file_allocated_size(path))
+    }
+
     /// Reads a whole file of at most `limit` bytes.
     package static func read(
         _ path: String, limit: Int = 64 << 20

@@ -116,7 +116,7 @@ struct SocketRing {
     /// Runs the prepared requests.
     func run() {
         let result = apus_uring_run(&state.pointee.uring, state.pointee.results)
-        invariant(result == 0, "io_uring_enter: \(System.describe(-result))")
+        if result < 0 { exitProcess(because: "io_uring_enter: \(System.describe(-result))") }
         state.pointee.partCount = 0
     }
 

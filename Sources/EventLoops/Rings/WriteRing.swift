@@ -59,7 +59,7 @@ package final class WriteRing {
         let code = apus_uring_write(
             ring.assumingMemoryBound(to: apus_uring.self), write.descriptor,
             write.bytes.baseAddress, UInt32(write.bytes.count), Int64(write.offset), onKernelThread)
-        invariant(code == 0, "io_uring_enter: \(System.describe(-code))")
+        if code < 0 { exitProcess(because: "io_uring_enter: \(System.describe(-code))") }
     }
 
     var hasCompleted: Bool {

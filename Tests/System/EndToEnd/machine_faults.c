@@ -1,8 +1,9 @@
 // Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the
-// wall clock in seconds, the delay of each sync in milliseconds, and whether the clock counts as
-// synchronized. The file that BOOT_ID names replaces the kernel's.
+// wall clock in seconds, the delay of each sync in milliseconds, whether the clock counts as
+// synchronized, and the errno of accept. The file that BOOT_ID names replaces the kernel's.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -14,13 +15,14 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/timex.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-static struct faults { int64_t clock_error, sync_delay, is_synchronized; } none;
+static struct faults { int64_t clock_error, sync_delay, is_synchronized, accept_error; } none;
 static volatile struct faults *faults = &none;
 
 __attribute__((constructor)) static void map_faults(void) {
@@ -43,6 +45,12 @@ ssize_t pwritev(int file, const struct iovec *parts, int count, off_t offset) {
     return syscall(SYS_pwritev, file, parts, count, offset, 0);
 }
 
+int accept4(int listener, __SOCKADDR_ARG peer, socklen_t *size, int flags) {
+    if (faults->accept_error == 0) return syscall(SYS_accept4, listener, peer, size, flags);
+    errno = faults->accept_error;
+    return -1;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
     static int (*original)(clockid_t, struct timespec *);
     if (original == NULL) original = dlsym(RTLD_NEXT, "clock_gettime");
@@ -52,11 +60,14 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     return result;
 }
 
-enum { UNSYNCHRONIZED, SYNCHRONIZED, ONLY_ERROR_KNOWN, QUERY_KILLS, AWAITS_SERVER };
+enum {
+    UNSYNCHRONIZED, SYNCHRONIZED, ONLY_ERROR_KNOWN, QUERY_KILLS, AWAITS_SERVER, FORBIDS_RESOURCES
+};
 
 int adjtimex(struct timex *state) {
     static const long errors[] = {
-        [UNSYNCHRONIZED] = 16000000, [ONLY_ERROR_KNOWN] = 2000, [AWAITS_SERVER] = 2016};
+        [UNSYNCHRONIZED] = 16000000, [ONLY_ERROR_KNOWN] = 2000, [AWAITS_SERVER] = 2016,
+        [FORBIDS_RESOURCES] = 16000000};
     if (faults->is_synchronized == QUERY_KILLS) return syscall(SYS_adjtimex, state);
     int status = faults->is_synchronized == SYNCHRONIZED ? 0 : STA_UNSYNC;
     if (faults->is_synchronized == AWAITS_SERVER) status |= STA_PLL;
@@ -66,9 +77,13 @@ int adjtimex(struct timex *state) {
 
 // Runs after the constructor that maps `faults`.
 __attribute__((constructor)) static void install_filter(void) {
-    if (faults->is_synchronized != QUERY_KILLS) return;
+    int forbids_more = faults->is_synchronized == FORBIDS_RESOURCES;
+    if (faults->is_synchronized != QUERY_KILLS && !forbids_more) return;
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, forbids_more ? SYS_fchown : SYS_adjtimex, 2, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K,
+                 forbids_more ? SYS_sched_setaffinity : SYS_adjtimex, 1, 0),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_adjtimex, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),

@@ -6,8 +6,8 @@ import subprocess
 import uuid
 
 # Further values for `set_synchronized`: chrony without rtcsync, a system call filter, and an ntpd
-# that has reached no server yet.
-ONLY_ERROR_KNOWN, QUERY_KILLS, AWAITS_SERVER = 2, 3, 4
+# that has reached no server yet. The last is a filter that also kills for pinning and for fchown.
+ONLY_ERROR_KNOWN, QUERY_KILLS, AWAITS_SERVER, FORBIDS_RESOURCES = 2, 3, 4, 5
 
 
 class Machine:
@@ -18,7 +18,7 @@ class Machine:
         if not library.exists():
             source = pathlib.Path(__file__).with_suffix(".c")
             subprocess.run(["cc", "-shared", "-fPIC", source, "-o", library], check=True)
-        self.path = cluster.write(f"faults-{node.name}", bytes(24))
+        self.path = cluster.write(f"faults-{node.name}", bytes(32))
         self.boot_id = cluster.write(f"boot-{node.name}", pathlib.Path("/proc/sys/kernel/random/boot_id").read_bytes())
         node.environment |= {"FAULTS": str(self.path), "BOOT_ID": str(self.boot_id), "LD_PRELOAD": str(library)}
 
@@ -30,6 +30,11 @@ class Machine:
         with open(self.path, "r+b") as file:
             file.seek(16)
             file.write(struct.pack("q", is_synchronized))
+
+    def fail_accept(self, errno):
+        with open(self.path, "r+b") as file:
+            file.seek(24)
+            file.write(struct.pack("q", errno))
 
     def set(self, clock_error_seconds=0, sync_milliseconds=0):
         with open(self.path, "r+b") as file:
