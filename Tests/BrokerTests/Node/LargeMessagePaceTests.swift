@@ -10,12 +10,13 @@ final class LargeMessagePaceTests {
     /// A message on a node with two loops, whose pressure begins at 80 MB.
     private func ask(
         usedMB: Int, at milliseconds: Int, _ pressure: MemoryPressure = .none, sizeMB: Int = 1,
-        loop: Int = 0
+        loop: Int = 0, nodes: Int = 1
     ) -> LargeMessagePace.Verdict {
         var limits = NodeLimits()
         limits.memory = 100_000_000
         return pace.takeTurn(
-            size: sizeMB * 1_000_000, used: usedMB * 1_000_000, pressure: pressure, workers: 2,
+            size: sizeMB * 1_000_000, nodes: nodes, used: usedMB * 1_000_000, pressure: pressure,
+            workers: 2,
             limits,
             booking: &bookings[loop], now: Instant.zero + .milliseconds(1_000 + milliseconds))
     }
@@ -29,6 +30,13 @@ final class LargeMessagePaceTests {
     @Test("the loops take turns while there is room for only one")
     func turns() {
         #expect([0, 19, 20].map { ask(usedMB: 70, at: $0) } == [.hasTurn, .mustWait, .hasTurn])
+    }
+
+    @Test("each serving node of a cluster adds to the needed room and to the length of a turn")
+    func cluster() {
+        #expect(ask(usedMB: 50, at: 0) == .unpaced)
+        let verdicts = [0, 59, 60].map { ask(usedMB: 50, at: $0, nodes: 3) }
+        #expect(verdicts == [.hasTurn, .mustWait, .hasTurn])
     }
 
     @Test("a message that never fits is taken after a pause")

@@ -22,6 +22,9 @@ extension NodeRegistry {
     /// False for an unknown node.
     package func isFront(_ node: NodeID) -> Bool { nodes[node]?.role == .front }
 
+    /// The number of live nodes that take clients.
+    package var servingCount: Int { nodes.values.count { !$0.isOver && $0.role != .store } }
+
     /// The IDs of front nodes, including those that are gone, sorted.
     package var fronts: [NodeID] { nodes.filter { $0.value.role == .front }.keys.sorted() }
 

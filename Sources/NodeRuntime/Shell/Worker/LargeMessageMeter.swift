@@ -13,7 +13,10 @@ struct LargeMessageMeter {
     private var nextTrim = Instant.zero
     private var booking: LargeMessagePace.Booking?
 
-    mutating func takeTurn(size: Int, _ options: borrowing NodeOptions, now: Instant) -> Bool {
+    /// `nodes` is the number of nodes that serve clients.
+    mutating func takeTurn(size: Int, nodes: Int, _ options: borrowing NodeOptions, now: Instant)
+        -> Bool
+    {
         let (limits, load) = (options.limits.current, options.load)
         guard limits.memory > 0 else { return true }
         if now >= nextMeasurement {
@@ -21,7 +24,8 @@ struct LargeMessageMeter {
             used = (ProcessMemory.resident ?? 0) + load.kernelBytes
         }
         let verdict = load.largeMessages.takeTurn(
-            size: size, used: used, pressure: load.pressure, workers: options.loops.workers, limits,
+            size: size, nodes: nodes, used: used, pressure: load.pressure,
+            workers: options.loops.workers, limits,
             booking: &booking, now: now)
         if verdict != .unpaced, now >= nextTrim {
             nextTrim = now + Self.trimInterval

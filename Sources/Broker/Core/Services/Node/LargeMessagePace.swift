@@ -6,6 +6,9 @@ import Base
 /// A turn lasts until the message's copies show in a measurement. If the next message does not fit
 /// even then, the node idles for a while to return freed memory, and takes it regardless.
 ///
+/// A replica also stores what the other nodes start. In a cluster, each message therefore counts as
+/// if every node that serves clients started one.
+///
 /// A loop that has to wait books the next free turn, with the idle time before it. The messages of
 /// other loops therefore cannot keep a larger one from its turn.
 package final class LargeMessagePace: Sendable {
@@ -31,6 +34,9 @@ package final class LargeMessagePace: Sendable {
     private static var copies: Int { 8 }
     /// More loops than this hardly start a large message between two measurements.
     private static var concurrentMax: Int { 8 }
+    /// In a larger cluster, a node has a replica of only some of the messages. A factor for each of
+    /// hundreds of nodes would make a message wait for minutes.
+    private static var nodesMax: Int { 8 }
     /// A turn is as long as the message takes at 50 MB/s.
     private static var nanosecondsPerByte: Int { 20 }
     private static var idleMin: Duration { .milliseconds(200) }
@@ -49,9 +55,10 @@ package final class LargeMessagePace: Sendable {
 
     /// `used` is a fresh measurement of the node's memory. Each loop keeps one `booking`.
     package func takeTurn(
-        size: Int, used: Int, pressure: MemoryPressure, workers: Int, _ limits: NodeLimits,
-        booking: inout Booking?, now: Instant
+        size: Int, nodes: Int = 1, used: Int, pressure: MemoryPressure, workers: Int,
+        _ limits: NodeLimits, booking: inout Booking?, now: Instant
     ) -> Verdict {
+        let size = size * min(max(nodes, 1), Self.nodesMax)
         let high = limits.memory / 100 * limits.memoryHighPercent
         // Under pressure, the aim is to stay well below the limit, where publishes are refused.
         let ceiling = pressure == .none ? high : (high + limits.memory) / 2

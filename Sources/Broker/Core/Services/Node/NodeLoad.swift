@@ -35,7 +35,7 @@ package final class NodeLoad: Sendable {
         case clients
         case pressure
         case memory
-        case diskFull
+        case diskFull, diskHung
         case othersFull
         case diskFree
         case diskTotal
@@ -144,6 +144,12 @@ package final class NodeLoad: Sendable {
     /// Whether this node's own disk is full. Only this value is reported to other nodes, so that
     /// their own state is not echoed back to them.
     package var isOwnDiskFull: Bool { cells.load(Cell.diskFull.rawValue) != 0 }
+
+    /// Whether the disk completes no write. A node without peers has no `ClusterView` to say so.
+    package var isDiskHung: Bool {
+        get { cells.load(Cell.diskHung.rawValue) != 0 }
+        set { cells.publish(Cell.diskHung.rawValue, newValue ? 1 : 0) }
+    }
 
     /// Records `PeerDirectory.needsFullDisk` for both states of this node's disk.
     package func recordPeerDisks(areFull: Bool, canSpareOwn: Bool = false) {
