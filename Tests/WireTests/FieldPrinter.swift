@@ -19,7 +19,7 @@ struct FieldPrinter {
         "SessionSummary.isLeavingGroups": "false", "RetainResult.previousWriter": "0",
         "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
         "HandOverCommand.member": "''", "StoredBan.discardsWills": "false",
-        "StoredConnector.isPausedByRestore": "false",
+        "StoredConnector.isPausedByRestore": "false", "AttachResult.hasCancelledWill": "false",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -20,6 +20,10 @@ extension ClusterVersion {
     @inlinable package var cancelsWillsByUser: Bool { self >= .purges }
     /// A restore may leave sinks, sources and webhooks paused.
     @inlinable package var pausesRestoredCopies: Bool { self >= .purges }
+    /// An ended member of an ordered group keeps its route until its backlog is delivered.
+    @inlinable package var keepsRoutesOfHandOvers: Bool { self >= .purges }
+    /// The will of a lost connection has the time at which its node's epoch was fenced.
+    @inlinable package var timesFencedWills: Bool { self >= .purges }
 }
 
 extension ClusterVersion {

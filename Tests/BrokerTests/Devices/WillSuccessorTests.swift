@@ -17,7 +17,7 @@ struct WillSuccessorTests {
         topic: String = "link", payload: String = "down"
     ) -> RigClient {
         stage.client(name, to: worker, user: user) {
-            $0.keepAlive = name == "old" ? 4 : 0
+            $0.keepAlive = name.hasPrefix("old") && worker == 0 ? 4 : 0
             $0.will = WillMessage(
                 topic: Array(topic.utf8), payload: Array(payload.utf8), qos: .atLeastOnce,
                 retain: false)
@@ -51,5 +51,23 @@ struct WillSuccessorTests {
         }
         stage.pass(others + [watcher], for: .seconds(10))
         #expect(watcher.received.map(\.payload) == (kind == .same ? [] : ["down"]))
+    }
+
+    @Test(
+        "a twin that returns does not cancel the will of one that stays away",
+        arguments: [false, true])
+    func deadTwin(keepsID: Bool) throws {
+        let stage = try RigStage(workers: 3) {
+            $0.hasDisk = true
+            $0.versions = [.supported]
+        }
+        let watcher = stage.client("watcher", to: 2)
+        _ = stage.subscribe(watcher, "link")
+        let twins = ["old", "old-twin"].map { connect($0, stage, to: 0) }
+        stage.rig.rigWorkers[0].worker.drain()
+        stage.settle(twins) { !twins.contains { $0.isConnected } }
+        let back = connect(keepsID ? "old-twin" : "new", stage, to: 2)
+        stage.pass([back, watcher], for: .seconds(10))
+        #expect(watcher.received.map(\.payload) == ["down"])
     }
 }

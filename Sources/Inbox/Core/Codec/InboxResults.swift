@@ -45,6 +45,8 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
     package var hasReplays = false
     /// CONNACK must wait for the first step of an earlier session's `HandOver`.
     package var isLeavingGroups = false
+    /// The connection has cancelled the postponed will of an earlier one.
+    package var hasCancelledWill = false
     package var incarnation: UInt64 = 0
     /// The sequence number that the next entry will get.
     package var nextSequence: UInt64 = 0
@@ -77,6 +79,7 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
         wire.flag(&hasEarlierWill, flags[8])
         wire.flag(&hasReplays, flags[16])
         wire.flag(&isLeavingGroups, flags[32])
+        wire.flag(&hasCancelledWill, flags[64])
         wire.field(&incarnation)
         wire.field(&nextSequence)
         wire.field(&sentThrough)

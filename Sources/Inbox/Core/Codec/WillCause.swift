@@ -4,11 +4,15 @@ import Base
 ///
 /// ```
 ///   0 (1 bit) | message time in milliseconds        its worker closed it
-///   1 (1 bit) | epoch                               that epoch of its node was fenced
+///   10 (2 bits) | epoch                             that epoch of its node was fenced
+///   11 (2 bits) | range time (42 bits) | epoch      the same, with the time of the fence
 /// ```
 package struct WillCause: Equatable, Sendable {
     package static let unknown = WillCause(rawValue: 0)
     private static var lostBit: UInt64 { 1 << 63 }
+
+    private static var timedBit: UInt64 { 1 << 62 }
+    private static var epochBits: UInt64 { 20 }
 
     private let rawValue: UInt64
 
@@ -16,8 +20,19 @@ package struct WillCause: Equatable, Sendable {
         WillCause(rawValue: time.milliseconds & ~lostBit)
     }
 
-    package static func nodeLost(_ epoch: LivenessEpoch) -> WillCause {
-        WillCause(rawValue: epoch.rawValue | lostBit)
+    /// The time is left out if it is zero, or if one of the two does not fit.
+    package static func nodeLost(_ epoch: LivenessEpoch, at time: WallTime = .zero) -> WillCause {
+        guard time != .zero, time.milliseconds < timedBit >> epochBits,
+            epoch.rawValue >> epochBits == 0
+        else { return WillCause(rawValue: epoch.rawValue | lostBit) }
+        return WillCause(
+            rawValue: lostBit | timedBit | time.milliseconds << epochBits | epoch.rawValue)
+    }
+
+    package var fencedAt: WallTime? {
+        let flags = Self.lostBit | Self.timedBit
+        guard rawValue & flags == flags else { return nil }
+        return WallTime(milliseconds: (rawValue & ~flags) >> Self.epochBits)
     }
 
     package var closedAt: WallTime? {
@@ -25,7 +40,8 @@ package struct WillCause: Equatable, Sendable {
     }
 
     package var lostEpoch: LivenessEpoch? {
-        rawValue & Self.lostBit == 0 ? nil : LivenessEpoch(rawValue & ~Self.lostBit)
+        guard rawValue & Self.lostBit != 0 else { return nil }
+        return LivenessEpoch(rawValue & (fencedAt == nil ? ~Self.lostBit : 1 << Self.epochBits - 1))
     }
 
     /// Appends nothing if the cause is unknown, so it must be the last field.

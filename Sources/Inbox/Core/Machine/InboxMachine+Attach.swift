@@ -28,7 +28,9 @@ extension InboxMachine {
         var result = AttachResult()
         result.isSessionPresent = isStored && !command.cleanStart
         if index >= 0 {
-            settleWillAtTakeover(index, command, position, output)
+            result.hasCancelledWill =
+                settleWillAtTakeover(index, command, position, output)
+                && position.version.cancelsWillsByUser
             reportDropped(
                 index, .qos0Offline, owners.earlyPushes.drop(sessions[index].pointee.ownerEpoch),
                 output)

@@ -10,6 +10,8 @@ struct InboxFence {
     var nextBucket: Int
     /// Clients could connect while the node was away, so the fence renews no deadline.
     var isInService: Bool
+    /// When the sweep began. Zero before `ClusterVersion.timesFencedWills`.
+    var time = WallTime.zero
 
     fileprivate static var inServiceFlag: UInt32 { 1 << 31 }
 }
@@ -20,7 +22,8 @@ struct InboxFence {
 /// The sweep runs in steps of whole buckets, identically on all replicas. Its progress is stored:
 /// ```
 ///   fence:  first bucket of the range u16 | 3 | node u64
-///   value:  version u8 | epoch u64 | next bucket u32, plus 2^31 for `isInService`
+///   value:  version u8 | epoch u64 | next bucket u32, plus 2^31 for `isInService` | time u64,
+///           unless it is zero
 /// ```
 /// The same log entry also fences the node's lanes, so no command from those epochs is applied
 /// later.
@@ -39,8 +42,10 @@ extension InboxMachine {
         }
         var fence = InboxFence(
             node: node, epoch: epoch, nextBucket: 0, isInService: position.fencesInService)
+        if position.version.timesFencedWills { fence.time = time }
         if let known = fences.firstIndex(where: { $0.node == node }) {
             guard fences[known].epoch < epoch else { return }
+            fence.time = fences[known].time
             // The sweep that this one replaces may still have had wills to renew.
             if position.version.keepsOutageFences, !fences[known].isInService {
                 fence.isInService = false
@@ -56,10 +61,10 @@ extension InboxMachine {
     }
 
     /// Whether a connection belongs to a fenced node epoch.
-    func isFenced(_ connection: SessionConnection) -> Bool {
-        fences.contains {
-            $0.node == connection.address.node && connection.epoch <= $0.epoch
-        }
+    func isFenced(_ connection: SessionConnection) -> Bool { fence(of: connection) != nil }
+
+    func fence(of connection: SessionConnection) -> InboxFence? {
+        fences.first { $0.node == connection.address.node && connection.epoch <= $0.epoch }
     }
 
     /// Runs one step of the sweep that releases everything held by fenced epochs.
@@ -125,7 +130,7 @@ extension InboxMachine {
         }
         reportDropped(index, .nodeLost, 1, output)
         if position.version.storesWillContext {
-            session.pointee.bytes.will?.cause = .nodeLost(connection.epoch)
+            session.pointee.bytes.will?.cause = .nodeLost(connection.epoch, at: fence.time)
         }
         // It is unknown which entries were sent, so assume that all of them were.
         _ = disconnect(
@@ -144,6 +149,7 @@ extension InboxMachine {
         value.append(bigEndian: fence.epoch.rawValue)
         let flag = fence.isInService ? InboxFence.inServiceFlag : 0
         value.append(bigEndian: UInt32(fence.nextBucket) | flag)
+        if fence.time != .zero { value.append(bigEndian: fence.time.milliseconds) }
         put(output)
     }
 
@@ -154,7 +160,8 @@ extension InboxMachine {
         fences.append(
             InboxFence(
                 node: node, epoch: epoch, nextBucket: Int(progress & ~InboxFence.inServiceFlag),
-                isInService: progress & InboxFence.inServiceFlag != 0))
+                isInService: progress & InboxFence.inServiceFlag != 0,
+                time: WallTime(milliseconds: row.remaining > 0 ? row.u64() : 0)))
     }
 
     /// Lets the right half of a split continue every unfinished sweep.

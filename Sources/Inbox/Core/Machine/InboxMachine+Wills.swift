@@ -29,16 +29,18 @@ extension InboxMachine {
     }
 
     /// Publishes or discards the previous connection's will when another connection attaches to the
-    /// session.
+    /// session. Returns whether the connection has cancelled a postponed will.
     func settleWillAtTakeover(
         _ index: Int32, _ command: AttachCommand, _ position: ApplyPosition,
         _ output: MachineOutput
-    ) {
-        guard let will = sessions[index].pointee.bytes.will else { return }
+    ) -> Bool {
+        guard let will = sessions[index].pointee.bytes.will else { return false }
         if sessions[index].pointee.connection >= 0, position.version.storesWillContext {
             // The client is back before the sweep of its fenced node has reached it.
             let old = connections[pointer: sessions[index].pointee.connection].pointee
-            if isFenced(old) { sessions[index].pointee.bytes.will?.cause = .nodeLost(old.epoch) }
+            if let fence = fence(of: old) {
+                sessions[index].pointee.bytes.will?.cause = .nodeLost(old.epoch, at: fence.time)
+            }
         }
         let isDue =
             will.isPostponed
@@ -49,6 +51,7 @@ extension InboxMachine {
         } else {
             discardWill(index, output)
         }
+        return will.isPostponed && !isDue
     }
 
     func settleWillAtDetach(

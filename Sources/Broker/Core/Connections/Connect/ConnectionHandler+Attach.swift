@@ -123,6 +123,7 @@ extension ConnectionHandler {
             return attachFailed(completion, InboxResult.status(of: response), session)
         }
         router.setAwaitsEarlierWill(result.hasEarlierWill, session)
+        if result.hasCancelledWill { services.sessions.wills[session]?.pointee.isSuccessor = true }
         attached(result, session)
     }
 

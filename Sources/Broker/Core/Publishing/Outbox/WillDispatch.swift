@@ -32,6 +32,7 @@ struct WillDispatch {
     }
 
     /// When the connection ended, or the last time at which its lost node was known to be alive.
+    /// A node without a cluster has no such record, but fences its last epoch before it serves.
     func endTime(on node: NodeID?, _ cause: WillCause, _ host: RangeHost, now: WallTime) -> WallTime
     {
         guard let epoch = cause.lostEpoch else { return cause.closedAt ?? now }
@@ -39,7 +40,7 @@ struct WillDispatch {
         let lost = host.nodeRegistry.nodes.filter { $0 == node || node == nil && $1.ended == epoch }
         guard host.isClustered, let endedAt = lost.values.map({ $0.endTime(of: epoch) }).max(),
             endedAt != .zero
-        else { return startedAt }
+        else { return cause.fencedAt ?? startedAt }
         return endedAt
     }
 }

@@ -16,8 +16,8 @@ struct WillScan {
     private var waiting: [WillSearch.Query] = []
     private var current: [WillSearch.Query] = []
     private var hashes: Set<UInt64> = []
-    /// The number of connections with each wanted will, and the age in seconds of one of them.
-    private var found: [WillIdentity: (count: Int, age: UInt64)] = [:]
+    /// The number of connections with each wanted will, one of them, and its age in seconds.
+    private var found: [WillIdentity: (count: Int, session: SessionRef, age: UInt64)] = [:]
     private var cell = 0
     private var resumesAt = Instant.zero
 
@@ -39,7 +39,7 @@ struct WillScan {
             cell += 1
         }
         guard cell >= services.sessions.cellCount else { return [] }
-        let results = exchange(&current, with: []).map { ($0, match(of: $0)) }
+        let results = exchange(&current, with: []).map { ($0, match(of: $0, services)) }
         hashes = []
         found = [:]
         cell = 0
@@ -49,7 +49,7 @@ struct WillScan {
 
     private mutating func examine(_ session: SessionHandle, _ services: WorkerServices) {
         guard session.pointee.phase == .live, let hash = services.sessions.wills.hash(of: session),
-            hashes.contains(hash)
+            hashes.contains(hash), services.sessions.wills[session]?.pointee.isSuccessor == false
         else { return }
         let will = WillIdentity(
             tenant: services.tenants.name(of: session.pointee.tenant),
@@ -57,11 +57,15 @@ struct WillScan {
         let seconds = services.wallTime.milliseconds / 1_000
         let age = seconds - min(seconds, UInt64(session.pointee.connectedAtSeconds))
         let count = found[will]?.count ?? 0
-        found[will] = (count + 1, age)
+        found[will] = (count + 1, session.ref, age)
     }
 
-    private func match(of query: WillSearch.Query) -> WillMatch {
-        guard let (count, age) = found[query.will] else { return .nobody }
-        return count == 1 && age <= UInt64(query.age) + Self.marginSeconds ? .successor : .shared
+    private mutating func match(of query: WillSearch.Query, _ services: WorkerServices) -> WillMatch
+    {
+        guard let (count, ref, age) = found[query.will] else { return .nobody }
+        guard count == 1, age <= UInt64(query.age) + Self.marginSeconds else { return .shared }
+        found[query.will] = nil
+        services.withSession(ref) { services.sessions.wills[$0]?.pointee.isSuccessor = true }
+        return .successor
     }
 }

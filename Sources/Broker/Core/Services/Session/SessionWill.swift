@@ -27,6 +27,8 @@ package struct SessionWill {
     /// The broker is closing the connection for an outage or overload. No setting discards such a
     /// will.
     private var isClosedByOutage = false
+    /// The connection has cancelled a postponed will, and can stand for no further client.
+    var isSuccessor = false
 
     package init(_ message: WillMessage, hasAssignedID: Bool) {
         delayInterval = message.delayInterval
