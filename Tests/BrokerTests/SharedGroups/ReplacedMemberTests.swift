@@ -54,6 +54,67 @@ struct ReplacedMemberTests {
         #expect(rig.drops(.sessionClosed) == 1)
     }
 
+    @Test(
+        "publishers that go on stay behind the backlog that their member hands over",
+        arguments: ["expires", "restarts", "leaves"], [0, 600] as [UInt32])
+    func livePublishers(end: String, successorExpiry: UInt32) throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let old = rig.connect("old", expiry: 2)
+        var members = [rig.connect("new", to: 1, expiry: successorExpiry)]
+        for member in [old] + members { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
+        old.acknowledges = false
+        let publishers = (0..<9).map { rig.connect("\($0)", to: $0 % 3) }
+        var rounds = 0
+        func publish(rounds count: Int) {
+            for _ in 0..<count {
+                for one in publishers {
+                    one.publish("q", "\(one.clientID) \(rounds)", qos: .atLeastOnce)
+                }
+                rounds += 1
+                rig.pass(2)
+            }
+        }
+        publish(rounds: 600)
+        rig.end(old)
+        if end != "expires" { members.append(rig.connect("old")) }
+        if end == "restarts" {
+            members[1] = rig.connect("old", expiry: 600)
+            #expect(rig.subscribe(members[1], "$oshare/g/q") == "0x2")
+        }
+        publish(rounds: 2_500)
+        rig.pass(2_000)
+        #expect(Set(members.flatMap(\.payloads)).count == publishers.count * rounds)
+        for member in members {
+            for publisher in publishers {
+                let numbers = member.payloads.map { $0.split(separator: " ") }
+                    .filter { $0[0] == publisher.clientID }.compactMap { Int($0[1]) }
+                #expect(
+                    numbers == numbers.sorted(), "\(member.clientID) from \(publisher.clientID)")
+            }
+        }
+        // The ended member's route is gone, and the publishers have left the group's queue.
+        let leased = { rig.rig.rigWorkers.reduce(0) { $0 + $1.worker.metrics[.groupPushes] } }
+        let before = leased()
+        publish(rounds: 10)
+        #expect(leased() == before)
+    }
+
+    @Test("QoS 0 goes to another member during a hand-over")
+    func unstoredMessages() throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let members = ["old", "new"].map { rig.connect($0, expiry: 600) }
+        for member in members {
+            #expect(rig.subscribe(member, "$oshare/g/q") == "0x2")
+            member.acknowledges = false
+        }
+        let publishers = (0..<12).map { rig.connect("\($0)") }
+        for publisher in publishers { #expect(rig.publish(publisher, "q") == "0x0") }
+        rig.connect("old")
+        rig.pass(500)
+        for publisher in publishers { _ = rig.publish(publisher, "q", "live", qos: .atMostOnce) }
+        #expect(members[1].payloads.count { $0 == "live" } == publishers.count)
+    }
+
     @Test("a backlog keeps its order although the group's queue is full")
     func fullGroup() throws {
         let rig = try SettingRig { $0.versions = [.supported] }

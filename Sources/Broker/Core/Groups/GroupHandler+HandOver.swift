@@ -9,7 +9,10 @@ extension GroupHandler {
     /// Returns the messages that a member's ended session has left.
     func returnToGroups(_ command: HandOverCommand) {
         let step = HandOverStep(command)
-        for group in command.groupsToLeave { leave(group, for: step) }
+        for group in command.groupsToLeave {
+            let name = SessionName(tenant: command.session.tenant, clientID: group)
+            command.isFirstStep ? leave(group, for: step) : awaitDelivery(by: name, for: step)
+        }
         for message in command.messages {
             let record = message.record.withUnsafeBytes(SharedBlock.copy(of:))
             let group = SessionName(tenant: command.session.tenant, clientID: message.group)
@@ -36,5 +39,28 @@ extension GroupHandler {
             if let completion = step.finishOne() { services.propose(completion) }
         }
         if !isAccepted { retry() }
+    }
+
+    /// Waits until a group has delivered its messages up to `target`, by default all that it has.
+    /// Its members may be offline for long, so the pauses grow with the `attempt`.
+    private func awaitDelivery(
+        by group: SessionName, through target: UInt64? = nil, attempt: Int = 0,
+        for step: HandOverStep
+    ) {
+        // The next leader of the session's range repeats the step.
+        guard !services.isDraining else { return }
+        let retry = { [self] (target: UInt64?) in
+            services.retryLater(skipping: min(attempt / 4, WorkerLimits.refusedPauseMax)) {
+                [self] in
+                awaitDelivery(by: group, through: target, attempt: attempt + 1, for: step)
+            }
+        }
+        let isSent = router.queryProgress(group) { [services] progress in
+            guard let progress else { return retry(target) }
+            let target = target ?? progress.newestSequence
+            guard progress.oldestSequence > target else { return retry(target) }
+            if let completion = step.finishOne() { services.propose(completion) }
+        }
+        if !isSent { retry(target) }
     }
 }

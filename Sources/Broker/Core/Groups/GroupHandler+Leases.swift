@@ -298,13 +298,9 @@ extension GroupHandler {
         guard stored.refused.first === lease else { return }
         // Each attempt is written to the Raft log, so back off exponentially.
         stored.refusedPause = min(stored.refusedPause * 2 + 1, WorkerLimits.refusedPauseMax)
-        transferRefused(lease.membership.session, after: stored.refusedPause)
-    }
-
-    /// `pause` is a number of further retry intervals.
-    private func transferRefused(_ member: SessionRef, after pause: Int) {
-        services.retryLater { [self] in
-            pause > 0 ? transferRefused(member, after: pause - 1) : transferRefused(member)
+        services.retryLater(skipping: stored.refusedPause) {
+            [self, member = lease.membership.session] in
+            transferRefused(member)
         }
     }
 

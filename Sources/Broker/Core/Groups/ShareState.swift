@@ -193,6 +193,8 @@ final class GroupReturn {
     var source: OutboxSource?
     /// Set if the message comes from the queue of an ended session.
     var step: HandOverStep?
+    /// Of the persistent member in whose own queue the message is being stored.
+    var memberIncarnation: UInt64 = 0
 
     init(group: SessionName, record: SharedBlock) {
         record.retain()

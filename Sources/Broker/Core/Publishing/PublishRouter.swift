@@ -68,6 +68,7 @@ final class PublishRouter {
     var awaitsWorkers = false
     var groupOrder: GroupOrder
     var groupReturns = GroupReturnTable()
+    private(set) lazy var handOvers = HandOverLines(self)
 
     init(_ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer) {
         self.services = services

@@ -171,11 +171,14 @@ package struct RoutePlan {
 
     /// Returns the member of an ordered group that gets this publisher's messages. It is the member
     /// with the highest hash of (publisher, member). This rendezvous hashing reassigns as few
-    /// publishers as possible when the members change.
-    package func orderedMember(of group: PlanGroup, publisherHash: UInt64) -> Int {
+    /// publishers as possible when the members change. If no member is eligible, it is the first.
+    package func orderedMember(
+        of group: PlanGroup, publisherHash: UInt64,
+        where isEligible: (PlanMember) -> Bool = { _ in true }
+    ) -> Int {
         var best = Int(group.firstMember)
-        var highest: UInt64 = 0
-        for index in group.memberRange {
+        var highest: UInt64?
+        for index in group.memberRange where isEligible(members[index]) {
             let member = members[index]
             let identity =
                 member.isStored
@@ -185,7 +188,7 @@ package struct RoutePlan {
             let product = (identity ^ publisherHash)
                 .multipliedFullWidth(by: 0x9FB2_1C65_1E98_DF25)
             let weight = (product.high ^ product.low) &* 0xD6E8_FEB8_6659_FD93
-            if index == Int(group.firstMember) || weight > highest {
+            if highest.map({ weight > $0 }) ?? true {
                 highest = weight
                 best = index
             }

@@ -238,6 +238,8 @@ package struct StoredSubscription: Equatable, Sendable {
     /// The bit of `options` that is set if the API has added the subscription. MQTT reserves it, so
     /// no client can set it. Needs `ClusterVersion.marksAPISubscriptions`.
     package static let apiMark: UInt8 = 0x40
+    /// The `options` of a route that a `HandOver` keeps. No subscription has this retain handling.
+    package static var endedMark: UInt8 { 0x30 }
 
     package var filter: [UInt8]
     package var options: UInt8

@@ -23,6 +23,11 @@ package struct MemberTag: Hashable, Sendable {
 extension MemberTag {
     package init(keyHash: UInt64) { rawValue = max(UInt32(keyHash >> 32) | 3, 7) }
 
+    /// Without a tag, an ordered group would spread one publisher's messages over its members.
+    package init(returning publisherHash: UInt64, to groupID: [UInt8]) {
+        self = InboxKeys.isOrderedGroup(groupID) ? MemberTag(keyHash: publisherHash) : .none
+    }
+
     package init(storedClientID: [UInt8]) {
         rawValue = UInt32(truncatingIfNeeded: BucketHash.hash(storedClientID)) << 2 | 2
     }

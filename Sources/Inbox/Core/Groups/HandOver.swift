@@ -9,6 +9,12 @@ import Base
 /// the first step finds out which groups have ended. The client's next connection waits for that
 /// step, because it could otherwise join first, and get the messages that it has just discarded.
 struct HandOver: Equatable, WireRecord {
+    /// A route of an ended session; see `InboxMachine+KeptRoutes`.
+    struct Route: Equatable {
+        var group: [UInt8] = []
+        var incarnation: UInt64 = 0
+    }
+
     /// The entries that have been neither returned nor counted as dropped.
     var sequences: Range<UInt64>
     /// The client may have received the entries up to this one.
@@ -21,6 +27,8 @@ struct HandOver: Equatable, WireRecord {
     var leavingIncarnation: UInt64 = 0
     /// The entries up to `sentThrough` that an earlier session of this client has not received.
     private var unsent: [Range<UInt64>] = []
+    /// At most one for each group. A hand-over with routes outlasts its last entry.
+    var routes: [Route] = []
 
     /// The sessions that may end during one hand-over, each with unsent entries. The shortest run
     /// of any further one counts as sent.
@@ -36,6 +44,7 @@ struct HandOver: Equatable, WireRecord {
     mutating func follow(_ earlier: HandOver) {
         let (first, end) = (earlier.sequences.lowerBound, earlier.sequences.upperBound)
         backlog = earlier.backlog
+        routes = earlier.routes
         sentThrough = max(sentThrough, earlier.sentThrough)
         unsent = earlier.unsent.filter { $0.upperBound > first }
         if earlier.sentThrough < end - 1 { unsent.append(earlier.sentThrough + 1..<end) }
@@ -68,16 +77,23 @@ struct HandOver: Equatable, WireRecord {
         sequences = first..<max(first, end)
         wire.field(&sentThrough)
         wire.list(&groups, .u16, blank: []) { $0.bytes16(&$1) }
-        guard wire.continues(if: !backlog.isEmpty || leavingIncarnation != 0 || !unsent.isEmpty)
-        else { return }
+        let hasMore = !unsent.isEmpty || !routes.isEmpty
+        guard wire.continues(if: !backlog.isEmpty || leavingIncarnation != 0 || hasMore) else {
+            return
+        }
         wire.field(&backlog)
         wire.field(&leavingIncarnation)
-        guard wire.continues(if: !unsent.isEmpty) else { return }
+        guard wire.continues(if: hasMore) else { return }
         wire.list(&unsent, .u16, blank: 0..<0) { wire, run in
             var (first, end) = (run.lowerBound, run.upperBound)
             wire.field(&first)
             wire.field(&end)
             run = first..<max(first, end)
+        }
+        guard wire.continues(if: !routes.isEmpty) else { return }
+        wire.list(&routes, .u16, blank: Route()) { wire, route in
+            wire.bytes16(&route.group)
+            wire.field(&route.incarnation)
         }
     }
 }

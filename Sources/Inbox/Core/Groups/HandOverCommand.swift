@@ -5,7 +5,9 @@ import Base
 /// The leader sends the command to its home worker with the step's messages. The worker stores them
 /// in their groups' inboxes, and then proposes the command without them. The first step of a
 /// hand-over has no messages: the worker removes the member from its groups, and finds those that
-/// end.
+/// end. Neither has the last one, in which it waits until the groups have delivered the messages.
+///
+/// The status of the result is `ok` while the session has entries to hand over.
 package struct HandOverCommand: Equatable, Sendable, WireRecord {
     /// A message that goes back to a group.
     package struct Message: Equatable, Sendable {
@@ -31,11 +33,12 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
     package var endedGroups: [[UInt8]] = []
     /// All entries of the step. This and the next two exist from `ClusterVersion.backlogs` on.
     var finished = HandOverBacklog()
-    /// In the first step, the groups and the name under which the session has joined them.
+    /// In the first and the last step, the groups. In the first, also the session's name in them.
     package var groupsToLeave: [[UInt8]] = []
     package var member: [UInt8] = []
 
-    var isFirstStep: Bool { !member.isEmpty }
+    package var isFirstStep: Bool { !member.isEmpty }
+    var isLastStep: Bool { first == end && !isFirstStep }
 
     package static var blank: Self {
         Self(session: .blank, first: 0, end: 0, dropped: 0, messages: [], through: 0)
@@ -53,7 +56,9 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
         }
         wire.field(&through)
         wire.list(&endedGroups, .u16, blank: []) { $0.bytes16(&$1) }
-        guard wire.continues(if: !finished.isEmpty || isFirstStep) else { return }
+        guard wire.continues(if: !finished.isEmpty || isFirstStep || !groupsToLeave.isEmpty) else {
+            return
+        }
         wire.field(&finished)
         wire.list(&groupsToLeave, .u16, blank: []) { $0.bytes16(&$1) }
         wire.bytes32(&member)
@@ -61,6 +66,11 @@ package struct HandOverCommand: Equatable, Sendable, WireRecord {
 }
 
 extension HandOverCommand {
+    /// A command that changes nothing, and is only proposed for its result.
+    package init(probing session: SessionName) {
+        self.init(session: session, first: .max, end: .max, dropped: 0, messages: [], through: 0)
+    }
+
     /// The step that a message holds, if it holds one that has work for the worker.
     package init?(requestIn message: LeaderCommandMessage) {
         guard message.command.dropFirst().first == InboxCommand.Kind.handOver.rawValue,

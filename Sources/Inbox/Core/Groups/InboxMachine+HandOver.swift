@@ -41,12 +41,13 @@ extension InboxMachine {
         let earlier = session.pointee.extras?.handOver
         let known = former + (earlier?.groups ?? []).filter { !former.contains($0) }
         var groups = Array(known.prefix(InboxLimits.itemsPerCommandMax))
+        var subscribed: [[UInt8]] = []
         session.pointee.bytes.forEachSubscription {
-            if let id = InboxKeys.orderedGroupID(of: $0.filter), !groups.contains(id),
-                groups.count < InboxLimits.itemsPerCommandMax
-            {
+            guard let id = InboxKeys.orderedGroupID(of: $0.filter) else { return true }
+            if !groups.contains(id), groups.count < InboxLimits.itemsPerCommandMax {
                 groups.append(id)
             }
+            if groups.contains(id) { subscribed.append(id) }
             return true
         }
         guard !groups.isEmpty else { return false }
@@ -65,6 +66,12 @@ extension InboxMachine {
             if let earlier { handOver.follow(earlier) }
             handOver.backlog.add(messages: queued.messages, bytes: queued.bytes)
             handOver.leavingIncarnation = session.pointee.incarnation
+        }
+        for id in subscribed
+        where version.keepsRoutesOfHandOvers && handOver.routes.allSatisfy({ $0.group != id })
+            && handOver.routes.count < InboxLimits.itemsPerCommandMax
+        {
+            handOver.routes.append(.init(group: id, incarnation: session.pointee.incarnation))
         }
         setHandOver(handOver, of: index, output)
         return true
@@ -86,6 +93,7 @@ extension InboxMachine {
         else { return }
         // This must not wait for an open step, whose messages may wait for the client to return.
         guard handOver.leavingIncarnation == 0 else { return leaveGroups(handOver, index, output) }
+        guard !handOver.sequences.isEmpty else { return awaitDelivery(handOver, index, output) }
         guard !extras.isHandingOver else { return }
         extras.isHandingOver = true
         let sequences = handOver.sequences
@@ -161,9 +169,10 @@ extension InboxMachine {
         guard index >= 0, var rest = sessions[index].pointee.extras?.handOver else {
             return output.result.append(status: .noSession)
         }
-        output.result.append(status: .ok)
+        output.result.append(status: rest.sequences.isEmpty ? .noSession : .ok)
         guard rest.sequences.lowerBound == command.first,
-            !command.isFirstStep || rest.leavingIncarnation != 0
+            !command.isFirstStep || rest.leavingIncarnation != 0,
+            !command.isLastStep || rest.sequences.isEmpty
         else { return }
         reportDropped(index, .leftBySession, Int(command.dropped), output)
         // If another session has ended since, its groups may be new ones of the same names.
@@ -180,7 +189,10 @@ extension InboxMachine {
             }
         }
         rest.sequences = rest.sequences.clamped(to: command.end..<UInt64.max)
-        setHandOver(rest.sequences.isEmpty ? nil : rest, of: index, output)
+        let done = rest.routes.filter { command.isLastStep || !rest.groups.contains($0.group) }
+        rest.routes.removeAll(where: done.contains)
+        setHandOver(rest.sequences.isEmpty && rest.routes.isEmpty ? nil : rest, of: index, output)
+        release(done, of: index, output)
         if !command.isFirstStep { closeHandOverStep(index) }
         continueHandOver(index, output)
         schedule(index)

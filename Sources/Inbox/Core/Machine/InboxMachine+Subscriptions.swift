@@ -53,6 +53,8 @@ extension InboxMachine {
             var intent: UInt64 = 0
             if !isKnown {
                 putSubscription(index, subscription, isNew: old == nil, output)
+            }
+            if !isKnown, keptRoute(for: subscription.filter, of: index) == nil {
                 intent = addIntent(
                     index, isAddition: true, subscription, carrier: command.carrier, output)
             }
@@ -184,7 +186,7 @@ extension InboxMachine {
         put(output)
     }
 
-    private func addIntent(
+    func addIntent(
         _ index: Int32, isAddition: Bool, _ subscription: StoredSubscription,
         of incarnation: UInt64? = nil, carrier: IntentCarrier = .home,
         _ output: MachineOutput
@@ -254,6 +256,11 @@ extension InboxMachine {
             // Intents in one command were applied by one worker in this order, so only the last one
             // for each filter matters.
             if let later = last[ByteKey(filter)], later > position { continue }
+            if done?.subscription.options == StoredSubscription.endedMark,
+                keptRoute(for: filter, of: index) == done?.incarnation
+            {
+                continue
+            }
             if let done, done.isAddition, !isStored || done.incarnation != result.incarnation {
                 // The intent's incarnation has ended, and the removal issued at its end may have
                 // reached dist before this addition.
@@ -280,7 +287,8 @@ extension InboxMachine {
     private func repairRoute(
         _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?, _ output: MachineOutput
     ) {
-        guard sessions[index].pointee.hasRoomForIntent else { return }
+        guard sessions[index].pointee.hasRoomForIntent, keptRoute(for: filter, of: index) == nil
+        else { return }
         let subscription = wanted ?? StoredSubscription(filter: filter, options: 0)
         let number = addIntent(index, isAddition: wanted != nil, subscription, output)
         putCounters(index, output)
@@ -334,11 +342,14 @@ extension InboxMachine {
         subscriptionTotal -= UInt64(session.pointee.subscriptionCount)
         session.pointee.subscriptionCount = 0
         let firstNumber = session.pointee.nextNumber
-        for subscription in all {
+        for var subscription in all {
             countSubscription(index, subscription.filter, -1)
             beginKey(index, .subscription, subscription.filter)
             delete(output)
-            _ = addIntent(index, isAddition: false, subscription, output)
+            let isKept =
+                keptRoute(for: subscription.filter, of: index) == session.pointee.incarnation
+            if isKept { subscription.options = StoredSubscription.endedMark }
+            _ = addIntent(index, isAddition: isKept, subscription, output)
         }
         emitIntents(index, from: firstNumber, output)
     }

@@ -208,8 +208,7 @@ extension PublishRouter {
             return services.callUp { $0.transferred(lease, result[0], task) }
         }
         if let returned = task.returning, let tracker = task.tracker, result[0] == .noSession {
-            returnToGroup(returned, of: tracker)
-            return fanOutLegDone(tracker)
+            return handOvers.takeRefused(task, returned, tracker)
         }
         let failure = countOutcomes(result, task)
         guard let tracker = task.tracker else { return }

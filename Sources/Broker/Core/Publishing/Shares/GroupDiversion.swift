@@ -2,7 +2,7 @@ import Base
 import Inbox
 import KV
 
-/// The publishers of one worker that may still have messages in the queue of one `$share` group.
+/// The publishers of one worker that may still have messages in the queue of one shared group.
 ///
 /// Their later messages must also go through that queue, because a direct delivery would overtake
 /// the queued ones. Publishers are collected in rounds. A round is dropped once the queue has
@@ -13,7 +13,8 @@ import KV
 ///   has target ──response: target delivered──> dropped
 /// ```
 /// Publishers are stored in a bitmap indexed by their hash. A collision only sends a publisher's
-/// messages through the queue unnecessarily.
+/// messages through the queue unnecessarily. In an ordered group, those would overtake the ones in
+/// its member's own queue, so the whole hashes are kept too.
 final class GroupDiversion {
     /// The publishers whose messages were stored between two queries.
     final class Round {
@@ -22,9 +23,11 @@ final class GroupDiversion {
         var openInserts = 0
         /// The queue's newest sequence after the last of those inserts completed.
         fileprivate var target: UInt64?
+        fileprivate var exactPublishers: Set<UInt64>?
 
         fileprivate func contains(_ publisher: UInt64) -> Bool {
             publishers[Int(publisher >> 6 & 15)] & 1 << (publisher & 63) != 0
+                && exactPublishers?.contains(publisher) != false
         }
     }
 
@@ -75,6 +78,10 @@ final class GroupDiversion {
         let round = current ?? Round()
         current = round
         round.publishers[Int(publisher >> 6 & 15)] |= 1 << (publisher & 63)
+        if InboxKeys.isOrderedGroup(name.clientID) {
+            if round.exactPublishers == nil { round.exactPublishers = [] }
+            round.exactPublishers?.insert(publisher)
+        }
         return round
     }
 

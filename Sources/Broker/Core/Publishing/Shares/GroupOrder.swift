@@ -4,7 +4,7 @@ import Inbox
 import KV
 import Policy
 
-/// Decides which messages for `$share` groups must avoid the direct path, so that each member gets
+/// Decides which messages for shared groups must avoid the direct path, so that each member gets
 /// a publisher's messages in order.
 ///
 /// Owned by one worker. A diversion has a timer or a query in flight until it is removed. Bounded
@@ -47,19 +47,45 @@ struct GroupOrder {
         _ message: borrowing Message, _ plan: RoutePlan, _ group: PlanGroup,
         name: @autoclosure () -> SessionName, _ timers: inout TimerWheel, now: Instant
     ) -> GroupDiversion.Round {
-        let key = key(message.tenant, plan, group)
-        let hasDirectMember = group.transientCount > 0
+        divert(
+            message.publisherHash, key: key(message.tenant, plan, group), name: name(),
+            hasDirectMember: group.transientCount > 0, &timers, now: now)
+    }
+
+    var hasDiversions: Bool { !diversions.isEmpty }
+
+    private func key(_ tenant: TenantSlot, ofOrdered name: SessionName) -> UInt64 {
+        name.clientID.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }
+    }
+
+    func diversion(ofOrdered name: SessionName, _ tenant: TenantSlot) -> GroupDiversion? {
+        diversions[key(tenant, ofOrdered: name)]
+    }
+
+    /// The same for an ordered group; see `HandOverLines`.
+    mutating func divert(
+        _ publisher: UInt64, _ tenant: TenantSlot, toOrdered name: SessionName,
+        _ timers: inout TimerWheel, now: Instant
+    ) -> GroupDiversion.Round {
+        let key = key(tenant, ofOrdered: name)
+        return divert(publisher, key: key, name: name, hasDirectMember: true, &timers, now: now)
+    }
+
+    private mutating func divert(
+        _ publisher: UInt64, key: UInt64, name: @autoclosure () -> SessionName,
+        hasDirectMember: Bool, _ timers: inout TimerWheel, now: Instant
+    ) -> GroupDiversion.Round {
         if let known = diversions[key] {
             if known.shortenInterval(hasDirectMember: hasDirectMember), !known.isQueryInFlight {
                 scheduleQuery(known, &timers, now: now)
             }
-            return known.add(message.publisherHash)
+            return known.add(publisher)
         }
         let diversion = GroupDiversion(
             key: key, name: name(), hasDirectMember: hasDirectMember, now: now)
         diversions[key] = diversion
         scheduleQuery(diversion, &timers, now: now)
-        return diversion.add(message.publisherHash)
+        return diversion.add(publisher)
     }
 
     func scheduleQuery(_ diversion: GroupDiversion, _ timers: inout TimerWheel, now: Instant) {

@@ -37,11 +37,32 @@ extension PublishRouter {
     @inline(never)
     func pauseToEndDiversion(_ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int) {
         let group = plan.groups[index]
-        guard group.transientCount == group.memberCount, let reading = services.input.reading,
+        guard group.transientCount == group.memberCount,
             let diversion = groupOrder.diversion(tenant, plan, group),
             diversion.pause.isActive(at: services.now),
             let member = peekNextMember(qos, tenant, plan, index).member,
             !FilterToken(member.token).hasSmallWindow
+        else { return }
+        pausePublisher(toEnd: diversion)
+    }
+
+    /// Returns whether the publisher has messages in the queue of the ordered group.
+    func pauseIfDiverted(_ message: borrowing Message, toOrdered group: SessionName) -> Bool {
+        guard let diversion = groupOrder.diversion(ofOrdered: group, message.tenant),
+            diversion.contains(message.publisherHash)
+        else { return false }
+        pausePublisher(toEnd: diversion)
+        return true
+    }
+
+    func divert(_ publisher: UInt64, _ tenant: TenantSlot, toOrdered group: SessionName)
+        -> GroupDiversion.Round
+    {
+        groupOrder.divert(publisher, tenant, toOrdered: group, &services.timers, now: services.now)
+    }
+
+    private func pausePublisher(toEnd diversion: GroupDiversion) {
+        guard diversion.pause.isActive(at: services.now), let reading = services.input.reading
         else { return }
         let publisher = services.sessions[reading]
         // The queue may be waiting for the acknowledgements of a publisher that is a member.

@@ -48,9 +48,7 @@ extension PublishRouter {
         }
         let origin = PublishOrigin.group(task)
         var progress = FanOutProgress(origin: origin, waits: true)
-        // Without a tag, an ordered group would spread one publisher's messages over its members.
-        let isOrdered = InboxKeys.isOrderedGroup(task.group.clientID)
-        let tag = isOrdered ? MemberTag(keyHash: message.publisherHash) : .none
+        let tag = MemberTag(returning: message.publisherHash, to: task.group.clientID)
         storeForGroup(&message, task.group.clientID, origin, &progress, tag: tag)
         return progress.tracker != nil
     }

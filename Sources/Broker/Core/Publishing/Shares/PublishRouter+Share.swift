@@ -34,13 +34,26 @@ extension PublishRouter {
             guard plan.collects(group) else { return }
             return storeForGroup(&message, plan.inboxID(of: group), origin, &progress)
         }
+        // Only these can be in the backlog that an ended member hands over.
+        let followsBacklog =
+            group.isOrdered && message.qos != .atMostOnce && !origin.mayRepeat(message.qos)
         let member: PlanMember? =
             switch group.kind {
             case .ordered:
-                plan.members[plan.orderedMember(of: group, publisherHash: message.publisherHash)]
+                plan.members[
+                    plan.orderedMember(of: group, publisherHash: message.publisherHash) {
+                        followsBacklog || !$0.hasEnded
+                    }]
             case .unordered: directMember(message, plan, index, progress)
             }
-        guard let member else { return storeForGroup(&message, plan, group, &progress) }
+        if followsBacklog, let member, member.hasEnded || groupOrder.hasDiversions,
+            handOvers.take(&message, for: member, of: group, plan, &progress)
+        {
+            return
+        }
+        guard let member, !member.hasEnded else {
+            return storeForGroup(&message, plan, group, &progress)
+        }
         if origin.mayRepeat(message.qos) {
             storeForGroup(
                 &message, plan.inboxID(of: group), origin, &progress, tag: plan.tag(of: member))
@@ -250,6 +263,7 @@ extension PublishRouter {
                 group: SessionName(
                     tenant: services.tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
+        returned?.memberIncarnation = member.incarnation
         let options = SubscriptionOptions(rawValue: member.options)
         var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
         identifiers.append(OrderedGroupMark.of(name))
@@ -381,17 +395,20 @@ extension PublishRouter {
     }
 
     /// Returns a message to its group because the member's node has died or its session has ended.
-    func returnToGroup(_ task: GroupReturn, of tracker: TrackerRef) {
-        services.metrics.groupReturns &+= 1
+    func returnToGroup(
+        _ task: GroupReturn, of tracker: TrackerRef, round: GroupDiversion.Round? = nil
+    ) {
+        if round == nil { services.metrics.groupReturns &+= 1 }
         var message = Message(
             record: task.record.bytes, tenant: TenantSlot(0), block: task.record)
-        returnToGroup(&message, task.group.clientID, of: tracker)
+        returnToGroup(&message, task.group.clientID, of: tracker, round: round)
     }
 
     /// Makes the publish wait for the group's inbox instead of the member. Rejects the publish if
     /// the disk is full.
     private func returnToGroup(
-        _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef
+        _ message: inout Message, _ groupID: [UInt8], of tracker: TrackerRef,
+        round: GroupDiversion.Round? = nil
     ) {
         guard let tenant = services.tenants.register(tenantOf: message) else { return }
         message.tenant = tenant
@@ -402,7 +419,8 @@ extension PublishRouter {
         }
         var progress = FanOutProgress(origin: publish.pointee.origin, waits: true)
         progress.tracker = tracker
-        storeForGroup(&message, groupID, progress.origin, &progress)
+        let tag = MemberTag(returning: message.publisherHash, to: groupID)
+        storeForGroup(&message, groupID, progress.origin, &progress, round: round, tag: tag)
     }
 
     func canSendNow(_ session: SessionHandle) -> Bool {

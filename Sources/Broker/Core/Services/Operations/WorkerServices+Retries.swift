@@ -8,6 +8,12 @@ extension WorkerServices {
 
     func retryLater(_ retry: @escaping () -> Void) { retryLater(.rare(retry)) }
 
+    /// `intervals` is the number of further retry intervals to wait.
+    func retryLater(skipping intervals: Int, _ retry: @escaping () -> Void) {
+        retryLater { [self] in intervals > 0 ? retryLater(skipping: intervals - 1, retry) : retry()
+        }
+    }
+
     /// Schedules a retry of work that can fail instead. Returns false if the queue is full.
     func isRetried(_ retry: @escaping () -> Void) -> Bool {
         guard hasRoomForRetry else { return false }

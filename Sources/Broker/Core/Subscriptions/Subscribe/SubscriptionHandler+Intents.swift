@@ -56,7 +56,7 @@ extension SubscriptionHandler {
         let group = shared.inbox(session.tenant)
         let member = GroupMemberName.stored(session.clientID, incarnation: intent.incarnation)
         var command = InboxCommand.groupLeave(GroupLeaveCommand(group: group, member: member))
-        if intent.isAddition {
+        if intent.isAddition, intent.subscription.options != StoredSubscription.endedMark {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
                 let tenant = services.tenants.register(name)
             else { return }

@@ -6,17 +6,22 @@ private let tenant = WorkloadKind.handovers.tenant
 /// A persistent member of two `$oshare` groups has a backlog in each. It returns with Clean Start,
 /// and joins only the group in which it was alone. Checks that:
 /// - The other group's two members get its whole backlog.
-/// - Without faults of nodes, each publisher's messages reach one of them, in order.
+/// - Without faults of nodes, each publisher's backlog reaches one of them, in order. Sensors go on
+///   publishing throughout, and none of their messages overtakes an older one.
 /// - The member gets nothing of what it has discarded.
 final class HandOverWorkload: Workload {
     private static let shared = "$oshare/workers/jobs/#"
     private static let own = "$oshare/alone/notes/#"
     private static let jobCount = 12
+    /// In milliseconds.
+    private static let readingIntervalMax = 30
     /// Smaller than one publisher's backlog, so that messages without a tag would spread.
     private static let window: UInt16 = 4
 
     private let world: World
     private let devices: [SteadyClient]
+    private let sensors: [SteadyClient]
+    private var sensorsDue = 0
     private var members: [SteadyClient] = []
     private let old: RigClient
     private var hasBacklog = false
@@ -29,6 +34,9 @@ final class HandOverWorkload: Workload {
         self.world = world
         devices = (0..<4).map {
             SteadyClient(world.rig, in: tenant, "device-\($0)", .publisher, isStored: true)
+        }
+        sensors = (0..<6).map {
+            SteadyClient(world.rig, in: tenant, "sensor-\($0)", .publisher, isStored: $0 % 2 == 0)
         }
         old = RigClient(world.rig, in: tenant, "old")
     }
@@ -58,12 +66,14 @@ final class HandOverWorkload: Workload {
     }
 
     var isSettled: Bool {
-        (devices + members).allSatisfy(\.actor.isSettled) && (returnsAt == nil || hasReturned)
+        (devices + sensors + members).allSatisfy(\.actor.isSettled)
+            && (returnsAt == nil || hasReturned)
     }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
-        for steady in devices + members { steady.act(&random, &journal) }
+        for steady in devices + sensors + members { steady.act(&random, &journal) }
         if hasBacklog, !hasPublished, devices.allSatisfy(\.actor.canAct) { publish(&journal) }
+        if world.isLoaded, world.now >= sensorsDue { publishReadings(&random, &journal) }
         if world.isLoaded, returnsAt == nil {
             returnsAt = world.now + random.below(world.scenario[.loadMilliseconds])
         }
@@ -91,8 +101,17 @@ final class HandOverWorkload: Workload {
         }
     }
 
+    /// The sensors begin when all members have joined, because a join moves publishers too.
+    private func publishReadings(_ random: inout SeededRandom, _ journal: inout Journal) {
+        sensorsDue = world.now + 1 + random.below(Self.readingIntervalMax)
+        let number = random.below(sensors.count)
+        for _ in 0...random.below(3) where sensors[number].canPublish {
+            sensors[number].actor.publish("jobs/live/\(number)", .atLeastOnce, world.now, &journal)
+        }
+    }
+
     func verify(_ journal: inout Journal) {
-        for device in devices { journal.recordAcknowledged(device.actor) }
+        for device in devices + sensors { journal.recordAcknowledged(device.actor) }
         let received = Set(members.flatMap(\.client.received).map(\.payload))
         for message in journal.acknowledged("jobs/#") {
             journal.expectDelivery(
@@ -100,7 +119,8 @@ final class HandOverWorkload: Workload {
         }
         guard !world.isDisturbed(since: 0) else { return }
         let topics = members.map { Set($0.client.received.map(\.topic)) }
-        for topic in topics[0].intersection(topics[1]).sorted() {
+        for topic in topics[0].intersection(topics[1]).sorted() where !topic.hasPrefix("jobs/live/")
+        {
             journal.fail("\(topic) was split between the members")
         }
         for member in members {
