@@ -73,13 +73,50 @@ struct BackupTests {
         return store
     }
 
-    private func open(_ number: UInt64, _ exports: StateExports, index: UInt64 = 1) throws -> String
-    {
-        switch try exports.open(number, of: range, through: index, within: .all, now: .zero) {
-        case .opened: "opened"
-        case .behind: "behind"
-        case .tooMany: "tooMany"
+    private func open(
+        _ number: UInt64, _ exports: StateExports, index: UInt64 = 1,
+        changes: LayeredEngine = LayeredEngine()
+    ) throws -> StateExports.Opening {
+        let bounds = KeyBounds(start: [], end: [100])
+        var state = AppliedState(
+            RangeDescriptor(id: range, bounds: bounds, leader: nil, voters: []))
+        state.logIndex = index
+        let unwritten = UnwrittenChanges(of: state.descriptor, in: changes, after: nil)
+        return try exports.open(
+            number, of: .init(state: state, changes: unwritten), within: .all, now: .zero)
+    }
+
+    @Test(
+        "an export has the changes that no checkpoint has stored",
+        arguments: 1...20 as ClosedRange<UInt64>)
+    func unwritten(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        func row() -> (key: [UInt8], value: [UInt8]) {
+            let size = random.below(seed % 2 == 0 ? 20 : BackupLimits.partBytesMax / 4)
+            return (
+                [UInt8(random.below(110))], Array(repeating: UInt8(random.below(256)), count: size)
+            )
         }
+        let stored = (0..<random.below(80)).map { _ in row() }
+        var model = Dictionary(stored.map { ($0.key[0], $0.value) }) { $1 }
+        let layer = LayeredEngine()
+        var batch = WriteBatch()
+        for (key, value) in (0..<random.below(80)).map({ _ in row() }) {
+            let isDeleted = random.chance(percent: 40)
+            if isDeleted { batch.delete(key: key) } else { batch.put(key: key, value: value) }
+            model[key[0]] = isDeleted ? nil : value
+        }
+        layer.apply(batch)
+        let exports = StateExports(try store(stored))
+        #expect(try open(1, exports, index: 2, changes: layer) == .opened)
+        var bytes: [UInt8] = []
+        while let part = try exports.read(1, at: UInt64(bytes.count), now: .zero) {
+            bytes += part.bytes
+        }
+        var rows: [[UInt8]] = []
+        StateRows(bytes: bytes, count: 0, next: nil).forEach { rows.append($0.array + $1.array) }
+        let expected = model.filter { $0.key < 100 }.sorted { $0.key < $1.key }
+        #expect(rows == expected.map { [range.store.rawValue, $0.key] + $0.value })
     }
 
     @Test("an export has the range's rows as they were when it was opened, in bounded parts")
@@ -87,8 +124,8 @@ struct BackupTests {
         let large = [UInt8](repeating: 7, count: BackupLimits.partBytesMax + 1)
         let store = try store([([2], [0]), ([100], [3]), ([1], large), ([2], [2])])
         let exports = StateExports(store)
-        #expect(try open(1, exports, index: 2) == "behind")
-        #expect(try open(1, exports) == "opened")
+        #expect(try open(1, exports, index: 0) == .outdated)
+        #expect(try open(1, exports) == .opened)
         try store.deleteRange(.all)
         #expect(try exports.read(1, at: 5, now: .zero) == nil)
         var bytes: [UInt8] = []
@@ -106,7 +143,7 @@ struct BackupTests {
     func limits() throws {
         let exports = StateExports(try store([]))
         for number in 0..<UInt64(BackupLimits.exportsMax) { _ = try open(number, exports) }
-        #expect(try open(100, exports) == "tooMany")
+        #expect(try open(100, exports) == .tooMany)
         exports.closeIdle(now: .zero + .seconds(1))
         #expect(exports.count == BackupLimits.exportsMax)
         exports.closeIdle(now: .zero + BackupLimits.exportIdleTime)

@@ -15,7 +15,7 @@ enum BackupEndpoint {
         Route("DELETE /api/v1/backup/exports/{export}", .admin, .cluster, close),
     ]
 
-    /// How long a request waits for a leader and its checkpoint, and for each of their responses.
+    /// How long a request waits for a leader and its quorum, and for each of their responses.
     private static let openTime = Duration.seconds(7)
     private static let stepTime = Duration.seconds(3)
     private static let pollInterval = Duration.milliseconds(10)
@@ -54,11 +54,7 @@ enum BackupEndpoint {
             case .notLeader(let leader?)?: target = .address(leader)
             case .waiting(let address, let next)?:
                 (target, barrier) = (.address(address), next)
-                problem =
-                    next.index == nil
-                    ? "has no quorum"
-                    : "was not checkpointed: the disk of node \(address.node.rawValue) is slow or "
-                        + "full"
+                problem = "has no quorum"
             case .notLeader?, .part?, .closed?, .refused?, .failed?, nil: break
             }
             await client.pause(pollInterval)

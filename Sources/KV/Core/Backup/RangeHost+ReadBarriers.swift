@@ -29,6 +29,20 @@ extension RangeHost {
         return .advanced(barrier)
     }
 
+    /// Copies what the export of a range needs, once its barrier has an index. Nil while a split or
+    /// a move keeps the replica from being exported.
+    package func exportSource(at barrier: ReadBarrier) -> StateExports.Source? {
+        guard let replica = replicaByID[barrier.range], replica.number == barrier.replica,
+            !replica.isFrozen, replica.machine.isWhole
+        else { return nil }
+        guard replica.isStored else {
+            requestCheckpoint()
+            return nil
+        }
+        let changes = checkpointer.copyChanges(of: replica.descriptor, among: replicas)
+        return StateExports.Source(state: AppliedState(replica), changes: changes)
+    }
+
     private func beginBarrier(_ replica: RangeReplica) -> ReadBarrier {
         let range = replica.descriptor.id
         replica.queries.lastRead += 1

@@ -1,16 +1,28 @@
 import Base
 
 /// The open exports of a node. An export is the rows of one range at one log index, read in parts
-/// from a point-in-time view of the state store. Later splits and leader changes do not affect it.
+/// from a point-in-time view of the state store and a copy of the changes that it lacks. It thus
+/// needs no disk space. Later splits and leader changes do not affect it.
 ///
-/// Used by one thread at a time. Bounded by `BackupLimits.exportsMax`; each export holds the rows
-/// of one part, or one row if that is larger.
+/// Used by one thread at a time. Bounded by `BackupLimits.exportsMax`; each export holds those
+/// changes, and the rows of one part, or one row if that is larger.
 package final class StateExports {
+    /// A replica at one log index, as far as the state store does not have it.
+    package struct Source: Sendable {
+        package let state: AppliedState
+        let changes: UnwrittenChanges
+
+        package init(state: AppliedState, changes: UnwrittenChanges) {
+            self.state = state
+            self.changes = changes
+        }
+    }
+
     /// The result of `open`.
     package enum Opening {
-        case opened(AppliedState)
-        /// The store does not have the range up to the index yet. A checkpoint is needed.
-        case behind
+        case opened
+        /// The store has gone beyond the source since it was copied.
+        case outdated
         case tooMany
     }
 
@@ -26,9 +38,7 @@ package final class StateExports {
     }
 
     private struct Export {
-        let view: any StateView
-        /// The keys that remain to be read.
-        var rest: KeyBounds?
+        var rows: RangeRows
         /// Bytes that have been read but not returned yet.
         var waiting: ArraySlice<UInt8> = []
         /// The number of bytes returned so far.
@@ -45,19 +55,19 @@ package final class StateExports {
 
     /// Opens the export `number` of those rows of a range that are within `keys`.
     package func open(
-        _ number: UInt64, of range: RangeID, through index: UInt64, within keys: KeyBounds,
-        now: Instant
+        _ number: UInt64, of source: Source, within keys: KeyBounds, now: Instant
     ) throws(StoreError) -> Opening {
         guard exports.count < BackupLimits.exportsMax else { return .tooMany }
-        let view = try store.snapshot(of: .all)
-        guard let row = try view.get(AppliedState.key(range)) else { return .behind }
+        let (view, range) = (try store.snapshot(of: .all), source.state.descriptor)
+        guard let row = try view.get(AppliedState.key(range.id)) else { return .outdated }
         guard let state = try? AppliedState(row.span.bytes) else {
-            throw StoreError(.corruption, "state", "the metadata of \(range) is damaged")
+            throw StoreError(.corruption, "state", "the metadata of \(range.id) is damaged")
         }
-        guard state.logIndex >= index else { return .behind }
-        let rest = AppliedState.stored(state.descriptor.bounds.intersection(keys), of: range.store)
-        exports[number] = Export(view: view, rest: rest, usedAt: now)
-        return .opened(state)
+        guard state.logIndex <= source.state.logIndex else { return .outdated }
+        let bounds = AppliedState.stored(range.bounds.intersection(keys), of: range.id.store)
+        let rows = RangeRows(in: bounds, of: view, with: source.changes)
+        exports[number] = Export(rows: rows, usedAt: now)
+        return .opened
     }
 
     /// Returns the next part, or nil if the export is not open or not at `offset`. The export is
@@ -67,17 +77,15 @@ package final class StateExports {
     ) throws(StoreError) -> Part? {
         guard exports[number]?.offset == offset, var export = exports.removeValue(forKey: number)
         else { return nil }
-        if export.waiting.isEmpty, let bounds = export.rest {
+        while export.waiting.isEmpty, !export.rows.isAtEnd {
             let limits = ScanLimits(bytesMax: BackupLimits.partBytesMax, rowsMax: .max)
-            let rows = try export.view.scan(bounds, limits)
-            export.waiting = rows.bytes[...]
-            export.rest = rows.next.map { KeyBounds(start: $0, end: bounds.end) }
+            export.waiting = try export.rows.next(limits).bytes[...]
         }
         let bytes = Array(export.waiting.prefix(BackupLimits.partBytesMax))
         export.waiting = export.waiting.dropFirst(bytes.count)
         export.offset += UInt64(bytes.count)
         export.usedAt = now
-        let isLast = export.waiting.isEmpty && export.rest == nil
+        let isLast = export.waiting.isEmpty && export.rows.isAtEnd
         if !isLast { exports[number] = export }
         return Part(bytes: bytes, isLast: isLast)
     }

@@ -35,7 +35,7 @@ package final class LayeredEngine: Engine {
     package var byteCount: Int { top.byteCount }
     package var heldBytes: Int { top.heldBytes }
 
-    /// Copies the changes since the last freeze, in the layout of `ChecksumRequest.changes`.
+    /// Copies the changes since the last freeze, in the layout of `UnwrittenChanges.latest`.
     package func copyChanges(_ bounds: KeyBounds) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
         top.scanChanges(bounds) { key, value in

@@ -28,11 +28,6 @@ extension RangeHost {
             sendBuffer.isMuted = false
             return respond(to: open, .unavailable)
         }
-        if layerBytes > VerificationLimits.copiedBytesMax, !checkpointer.isWriting,
-            !storePort.isDiskFull
-        {
-            checkpointer.beginCheckpoint(of: replicas)
-        }
         storePort.computeChecksum(checksumRequest(of: replica), ticket: ticket)
     }
 
@@ -63,8 +58,11 @@ extension RangeHost {
         }
         replica.lanes.encodeNumbers(into: &summary)
         compared.summary = summary.array
+        var changes = checkpointer.copyChanges(of: range, among: replicas)
+        // The store takes its view after that checkpoint.
+        changes.checkpoint = nil
         return ChecksumRequest(
             range: range.id, bounds: AppliedState.stored(range.bounds, of: range.id.store),
-            compared: compared, changes: checkpointer.copyChanges(of: range))
+            compared: compared, changes: changes)
     }
 }

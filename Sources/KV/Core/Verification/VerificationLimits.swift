@@ -8,8 +8,6 @@ package enum VerificationLimits {
     package static let slice = ScanLimits(bytesMax: 256 << 10, rowsMax: 4_096)
     /// The checksums that one worker may have in progress. Each pins a view of the state store.
     package static let checksumsMax = 16
-    /// A worker with more unsaved changes than this starts a checkpoint instead of copying them.
-    static let copiedBytesMax = 4 << 20
     /// How long a leader waits for its entry to be applied. It waits as long for the other
     /// replicas, after twice the time that its own checksum took.
     static let responseTime = Duration.seconds(10)

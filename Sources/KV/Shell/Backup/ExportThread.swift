@@ -31,11 +31,3 @@ package final class ExportThread: @unchecked Sendable {
 
     func stop() { thread.stop() }
 }
-
-extension NodeStore {
-    /// Asks a worker for the checkpoint that an export needs. On a full disk, only `makeRoom` may
-    /// ask, because a checkpoint that does not fit stops the process. Any thread may call this.
-    package func requestExportCheckpoint(of worker: WorkerIndex) {
-        if !isDiskFull { responses.put(.checkpointWanted, worker: worker, token: 0) }
-    }
-}

@@ -5,8 +5,7 @@ import KV
 ///
 /// ```
 ///   open -> notLeader: open again at the leader
-///        -> waiting:   open again with the barrier, until a quorum has confirmed the leader and a
-///                      checkpoint has stored everything that it had applied by then
+///        -> waiting:   open again with the barrier, until a quorum has confirmed the leader
 ///        -> opened -> read ... -> the last part
 /// ```
 package enum BackupRequest: Equatable, Sendable, WireMessage {

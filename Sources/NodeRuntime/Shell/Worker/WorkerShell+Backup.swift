@@ -10,12 +10,20 @@ extension WorkerShell {
     func export(_ request: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal? {
         guard let store = options.store else { return .noStore }
         let address = WorkerAddress(node: options.node, worker: loop.worker)
+        var source: StateExports.Source?
+        if case .open(_, let start, let barrier?) = request {
+            source = worker.host.exportSource(at: barrier)
+            // A split may have moved the start since the barrier got its index.
+            if source?.state.descriptor.bounds.start != start { source = nil }
+        }
         let isQueued = store.exports.run {
-            [handle = loop.handle, unfinished = unfinishedUpgradeFromRelease6] exports, now in
+            [source, handle = loop.handle, unfinished = unfinishedUpgradeFromRelease6] exports, now
+            in
             let response: BackupResponse
             do throws(StoreError) {
                 response = try request.perform(
-                    on: exports, of: store, at: address, version: unfinished, now: now)
+                    on: exports, of: store, from: source, at: address, version: unfinished, now: now
+                )
             } catch {
                 response = .failed("node \(address.node.rawValue): \(error)")
             }
@@ -40,24 +48,21 @@ extension WorkerShell {
 extension BackupRequest {
     /// `version` replaces that of the exported range.
     fileprivate func perform(
-        on exports: StateExports, of store: NodeStore, at address: WorkerAddress,
-        version: ClusterVersion?, now: Instant
+        on exports: StateExports, of store: NodeStore, from source: StateExports.Source?,
+        at address: WorkerAddress, version: ClusterVersion?, now: Instant
     ) throws(StoreError) -> BackupResponse {
         switch self {
-        case .open(let kind, _, let barrier):
-            guard let barrier, let index = barrier.index else { return .notLeader(nil) }
+        case .open(let kind, _, _):
+            guard let source else { return .notLeader(address) }
             // The number is random, so that a reader cannot continue in an export that was opened
             // after a restart.
             let number = SecureRandom.uint64()
             let keys = kind == .system ? ConfigurationRows.keys : .all
-            switch try exports.open(
-                number, of: barrier.range, through: index, within: keys, now: now)
-            {
+            switch try exports.open(number, of: source, within: keys, now: now) {
             case .tooMany: return .refused(.busy)
-            case .behind:
-                store.requestExportCheckpoint(of: address.worker)
-                return .waiting(address, barrier)
-            case .opened(let state):
+            case .outdated: return .notLeader(address)
+            case .opened:
+                let state = source.state
                 // A restore continues from this time, and that of an idle range is old.
                 let time = max(state.time, store.memory.clock.clusterTime(at: now))
                 return .opened(
