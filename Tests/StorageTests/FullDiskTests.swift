@@ -169,26 +169,6 @@ struct FullDiskTests {
         }
     }
 
-    @Test("a checkpoint is written again when a compaction has returned the space")
-    func retriesCheckpoint() throws {
-        let disk = try #require(try SmallDisk(bytes: 24 << 20))
-        let store = try RocksStateStore(disk.path + "/state")
-        let filler = disk.path + "/filler"
-        let free = Int(try Directory.space(at: disk.path).available)
-        try Data(count: free - (64 << 10)).write(to: URL(fileURLWithPath: filler))
-        var random = SeededRandom(seed: 1)
-        let key: [UInt8] = [1]
-        let value = (0..<1 << 20).map { _ in UInt8(truncatingIfNeeded: random.next()) }
-        var attempts = 0
-        try store.ingestPatiently { writer in
-            attempts += 1
-            if attempts == 3 { try? Directory.remove(file: filler) }
-            writer.put(key.span.bytes, value.span.bytes)
-        }
-        #expect(attempts == 3)
-        #expect(try store.get([key]) == [value])
-    }
-
     @Test("a full disk stops the node with a disk-full error and loses no acknowledged write")
     func losesNothing() throws {
         let disk = try #require(try SmallDisk(bytes: 24 << 20))

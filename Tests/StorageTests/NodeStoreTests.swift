@@ -110,18 +110,18 @@ struct NodeStoreTests {
         #expect(node.responses.allSatisfy { $0 == .applied })
         #expect(node.store.log.status.byteCount > 1 << 20)
         #expect(node.host.metrics.checkpoints == 0)
-        node.store.limitLog()
+        node.store.review(keepsBallast: false)
         while node.store.log.status.byteCount > 1 << 20 { node.turn() }
         #expect(node.host.metrics.checkpoints == 1)
         // Below the limit, no checkpoint is requested.
-        node.store.limitLog()
+        node.store.review(keepsBallast: false)
         for _ in 0..<100 { node.turn() }
         #expect(node.host.metrics.checkpoints == 1)
         node.store.stop()
     }
 
-    @Test("a fast log on a full disk gets one checkpoint for each segment, without a timer")
-    func limitsFastLog() throws {
+    @Test("the log on a full disk gets one checkpoint for each segment")
+    func limitsLogOnFullDisk() throws {
         let directory = try TemporaryDirectory()
         let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
         node.host.layerBytesMax = 1 << 32
@@ -130,8 +130,8 @@ struct NodeStoreTests {
             // A segment has room for a dozen of these entries.
             for number in 0..<12 {
                 node.append([UInt8(number)] + Array(repeating: 7, count: 10_000))
-                node.store.disk.record(freeBytes: 2 << 20, reserveBytes: 1 << 20, isFull: isFull)
-                node.store.limitFastLog()
+                node.store.disk.record(isFull: isFull, reserveBytes: 1 << 20)
+                node.store.review(keepsBallast: false)
                 for _ in 0..<10 { node.turn() }
             }
         }
@@ -150,48 +150,24 @@ struct NodeStoreTests {
         node.store.stop()
     }
 
-    @Test("while compaction is behind on a full disk, the log has an allowance for each second")
-    func pacesLog() throws {
-        let directory = try TemporaryDirectory()
-        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
+    @Test(
+        "a checkpoint without room takes the ballast, or else waits", SmallDisk.isAvailable,
+        arguments: [false, true])
+    func waitsForRoom(hasBallast: Bool) throws {
+        let disk = try #require(try SmallDisk(bytes: 64 << 20))
+        let node = try ManualNode(disk.path + "/data", logBytesMax: 4 << 20)
         while !node.host.isReady { node.turn() }
-        func lastResponse(isFull: Bool, uncompacted: UInt64, key: Int = 10_000) -> ProposalStatus? {
-            node.store.disk.record(freeBytes: 8 << 20, reserveBytes: 1 << 20, isFull: isFull)
-            node.store.disk.record(uncompactedBytes: uncompacted)
-            node.append(Array(repeating: 1, count: key))
-            return node.responses.last
-        }
-        for _ in 0..<10 { node.append(Array(repeating: 7, count: 20_000)) }
-        #expect(lastResponse(isFull: false, uncompacted: 1 << 30) == .applied)
-        #expect(lastResponse(isFull: true, uncompacted: 1_000) == .applied)
-        #expect(lastResponse(isFull: true, uncompacted: 1 << 30, key: 100) == .applied)
-        #expect(lastResponse(isFull: true, uncompacted: 1 << 30) == .busy)
-        #expect(!node.host.isDiskExhausted)
-        node.store.limitLog()
-        #expect(!node.store.storePort(of: ManualNode.home.worker).isLogPaused(for: 20_000))
-        node.store.stop()
-    }
-
-    @Test("a nearly full disk triggers a checkpoint only if it fits and something has changed")
-    func makesRoom() throws {
-        let directory = try TemporaryDirectory()
-        let node = try ManualNode(directory.file("data"), logBytesMax: 1 << 20)
-        while !node.host.isReady { node.turn() }
+        if hasBallast { node.store.directory.ballast.grow(freeBytes: 32 << 20, reserveBytes: 0) }
         node.append([1, 2, 3])
-        node.store.makeRoom(free: 1_000)
-        for _ in 0..<100 { node.turn() }
-        #expect(node.host.metrics.checkpoints == 0)
-        let isCovered = Patience.waits {
-            node.store.makeRoom(free: 20 << 20)
-            node.turn()
-            return node.host.isCovered
+        try disk.fill()
+        let number = node.host.requestCheckpoint()
+        if !hasBallast {
+            for _ in 0..<20 { node.append([4, 5, 6]) }
+            #expect(node.responses.last == .applied && node.host.metrics.checkpoints < number)
+            try Directory.remove(file: disk.filler)
         }
-        #expect(isCovered)
-        let count = node.host.metrics.checkpoints
-        #expect(count > 0)
-        node.store.makeRoom(free: 1 << 30)
-        for _ in 0..<100 { node.turn() }
-        #expect(node.host.metrics.checkpoints == count)
+        while node.host.metrics.checkpoints < number { node.turn() }
+        #expect(node.store.directory.ballast.bytes == 0)
         node.store.stop()
     }
 

@@ -44,6 +44,8 @@ package final class BlockingPool: @unchecked Sendable {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         guard !isStopping, waiting.count - head < queueLimit else { return false }
+        // The process may have been at its limit of threads so far.
+        if threads.isEmpty { startThread() }
         waiting.append(job)
         pthread_cond_signal(wake)
         return true

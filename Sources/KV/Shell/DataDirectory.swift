@@ -12,6 +12,7 @@ import Base
 ///   admin.key  the API key of a node with logins: see `GeneratedKey`
 ///   outdated, forked   see `ConflictMarker`
 ///   synced     see `MarkFile`       memory      see `NodeMemory`
+///   ballast    see `Ballast`
 ///   log/       the entry log        state/      applied state
 /// ```
 /// This object lives as long as the node. Only the directory's owner may access it, since it holds
@@ -37,6 +38,7 @@ package final class DataDirectory: Sendable {
     package let path: String
     package var logPath: String { path + "/log" }
     package var statePath: String { path + "/state" }
+    package var ballast: Ballast { Ballast(in: path) }
     package var identity: Identity { shared.withLock { $0 } }
     private let shared: Guarded<Identity>
     /// The cluster version in the format file.
@@ -54,12 +56,20 @@ package final class DataDirectory: Sendable {
         } catch {
             throw StoreError(error)
         }
-        lock = try Self.takeLock(path, process: process)
+        let lock = try Self.takeLock(path, process: process)
         let format = try Self.checkFormat(path)
         let isNew = format == nil
         try ConflictMarker.check(path)
         // Do this before writing anything, because the leftover files may occupy all free space.
         try RocksStateStore.clearIncoming(path + "/state")
+        Ballast(in: path).makeRoom(for: FullDiskLimits.freeBytesMin)
+        do throws(FileError) {
+            try lock.truncate(to: 0)
+            try lock.write(Array("\(process)\n".utf8), at: 0)
+        } catch {
+            throw StoreError(error)
+        }
+        self.lock = lock
         var identity =
             try isNew && !FileBytes.exists(path + "/identity")
             ? Identity(cluster: .none, node: newNode, epoch: LivenessEpoch(0))
@@ -165,6 +175,7 @@ package final class DataDirectory: Sendable {
         try Self.write(identity, path)
         shared.withLock { $0 = identity }
         try save(nodes)
+        ballast.delete()
         do throws(FileError) {
             for folder in [logPath, statePath] { try Self.removeContents(of: folder) }
             for marker in ["damaged", MarkFile.name, NodeMemory.name].map({ path + "/" + $0 })
@@ -257,8 +268,6 @@ package final class DataDirectory: Sendable {
                 }
                 BlockingPool.pause(ownLockPause)
             }
-            try file.truncate(to: 0)
-            try file.write(Array("\(process)\n".utf8), at: 0)
             return file
         } catch {
             let isHeld = error.problem.hasPrefix("is in use")

@@ -1,7 +1,7 @@
 """Every kind of write that passes on a full disk runs until its bound. The node must stay up, and start again.
 
 Each test has a file system of its own, on which another program has left 16 MiB. A kind that is never refused
-writes more than that.
+writes more than that. The bounds must hold without the ballast, so those tests remove it.
 """
 
 import http.server
@@ -54,6 +54,7 @@ class FullDiskTests(unittest.TestCase):
     def restart_with(self, free: int) -> None:
         """A stopped node has released the space that its log had reserved."""
         self.node.stop()
+        (self.node.data / "ballast").unlink(missing_ok=True)
         self.leave_free(free)
         self.node.launch()
         wait_until(self.node.is_listening)
@@ -186,6 +187,37 @@ class FullDiskTests(unittest.TestCase):
         self.fill_disk()
         self.assertEqual(self.node.ctl("sinks", "resume", "out").returncode, 0)
         wait_until(lambda: len(self.node.api("GET", "/sinks/out/dead-letters").json["items"]) == 50)
+        self.expect_survival()
+
+    def wait_for_ballast(self) -> None:
+        ballast = self.node.data / "ballast"
+        wait_until(lambda: ballast.exists() and ballast.stat().st_blocks * 512 >= 128 << 20, "the ballast is whole")
+
+    def test_a_node_without_a_free_byte_starts_serves_and_frees_space(self) -> None:
+        self.subscribe_and_leave("backend", "images")
+        payloads = [os.urandom(500_000) for _ in range(600)]
+        self.connect().publish_all([Message("images", payload, 1, False, {}) for payload in payloads])
+        self.wait_for_ballast()
+        self.node.kill()
+        self.leave_free(0)
+        self.node.launch()
+        wait_until(lambda: self.node.is_listening() and self.metric("apus_disk_full"))
+        backup = self.disk.parent / "backup"
+        self.assertEqual(self.node.ctl("backup", "create", backup).returncode, 0)
+        self.assertGreater(sum(file.stat().st_size for file in backup.iterdir()), 600 * 500_000)
+        backend = self.connect("backend", clean=False)
+        self.assertTrue([backend.receive().payload for _ in payloads] == payloads)
+        wait_until(lambda: not self.metric("apus_disk_full"), "the space has returned", 120)
+        self.assertEqual(self.connect().publish("images", "new"), 0)
+
+    def test_many_deletions_take_the_ballast(self) -> None:
+        topics = ["/".join(os.urandom(20).hex() for _ in range(6)) for _ in range(60_000)]
+        self.connect().publish_all([Message(topic, "value", 1, True, {}) for topic in topics])
+        self.wait_for_ballast()
+        self.leave_free(0)
+        wait_until(lambda: self.metric("apus_disk_full"))
+        deletions = [Message(topic, "", 1, True, {}) for topic in topics * 5]
+        self.assertLess(max(self.connect().publish_all(deletions)), 0x80)
         self.expect_survival()
 
     def test_a_node_without_any_space_waits_for_it(self) -> None:

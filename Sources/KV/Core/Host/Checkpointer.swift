@@ -75,6 +75,9 @@ struct Checkpointer: ~Copyable {
         case loading
     }
 
+    /// A loop copies this much within a few milliseconds.
+    private static var copiedBytesMax: Int { 4 << 20 }
+
     /// A checkpoint is due when the layers use more memory than this.
     var layerBytesMax = RangeLimits.layerBytesMax {
         didSet {
@@ -136,9 +139,16 @@ struct Checkpointer: ~Copyable {
         openReads = openReads.filter { $0.value.range != range }
     }
 
-    /// Copies the changes to a range that no checkpoint has begun to write.
-    func copyChanges(of range: RangeDescriptor) -> [UInt8] {
-        layers[Int(range.id.store.rawValue) - 1].copyChanges(range.bounds)
+    /// Copies the changes to a range that the store may lack. That takes long if many are not in a
+    /// checkpoint, so this starts one if it can.
+    mutating func copyChanges(of range: RangeDescriptor, among replicas: [RangeReplica])
+        -> UnwrittenChanges
+    {
+        if layerBytes > Self.copiedBytesMax, !isWriting, storePort?.isDiskFull == false {
+            beginCheckpoint(of: replicas)
+        }
+        let layer = layers[Int(range.id.store.rawValue) - 1]
+        return UnwrittenChanges(of: range, in: layer, after: checkpoint)
     }
 
     // MARK: Writing checkpoints
@@ -158,16 +168,13 @@ struct Checkpointer: ~Copyable {
     /// Whether none is being written, and a checkpoint was requested or enough has changed.
     @inline(__always)
     var isCheckpointDue: Bool {
-        hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax && hasRoom)
+        hasStore && !isWriting && (isCheckpointWanted || layerBytes > layerBytesMax)
     }
 
-    /// A checkpoint that does not fit stops the process. Without one, the log's end bounds the
-    /// layers.
-    private var hasRoom: Bool { storePort?.hasRoom(forCheckpoint: layerBytes) == true }
-
-    var isDiskExhausted: Bool { storePort?.isDiskExhausted == true }
-
-    func isLogPaused(for bytes: Int) -> Bool { storePort?.isLogPaused(for: bytes) == true }
+    /// Whether the disk has no room for the log, or for the checkpoint that commands wait for.
+    var isDiskExhausted: Bool {
+        storePort?.isDiskExhausted == true || isBehindDisk && storePort?.isDiskFull == true
+    }
 
     /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
     mutating func requestCheckpoint() -> UInt64 {
@@ -266,8 +273,7 @@ struct Checkpointer: ~Copyable {
         if idle.nextReview <= now, idle.review(layerBytes: heldBytes, now: now) {
             (needsCheckpoint, isIdle) = (true, true)
         }
-        // On a full disk, the node requests checkpoints itself when they fit.
-        if needsCheckpoint, storePort?.isDiskFull == false { isCheckpointWanted = true }
+        if needsCheckpoint { isCheckpointWanted = true }
         if !isWriting { startCompactions() }
     }
 
@@ -314,8 +320,8 @@ struct Checkpointer: ~Copyable {
         replacements.append(Replacement(range: range, kind: .removal))
     }
 
-    /// Whether a replica may start moving to another worker. A move needs checkpoints, and a
-    /// checkpoint that does not fit on the disk stops the process.
+    /// Whether a replica may start moving to another worker. A move needs checkpoints, which
+    /// may have to wait on a full disk.
     var canBeginDeparture: Bool {
         storePort?.isDiskFull == false && replacements.isEmpty && moves.departure == nil
     }

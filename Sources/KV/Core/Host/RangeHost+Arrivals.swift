@@ -135,7 +135,7 @@ extension RangeHost {
         // The node needs `system` to start, and its operator to manage it.
         let isBusy =
             replica.queue.isFull || checkpointer.isBehindDisk
-            || checkpointer.isLogPaused(for: body.byteCount) && envelope.range.store != .system
+            || checkpointer.isDiskExhausted && envelope.range.store != .system
         switch isBusy ? .busy : fault?.arrival() ?? .taken {
         case .taken:
             guard let largeBatch else {

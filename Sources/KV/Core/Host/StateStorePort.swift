@@ -7,7 +7,7 @@ import Base
 package protocol StateStorePort: AnyObject {
     /// Reads the stored values of keys, ignoring the in-memory layers. See `MachineRead`.
     func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64)
-    /// Writes a checkpoint atomically.
+    /// Writes a checkpoint atomically, once the disk has room for it.
     func write(_ checkpoint: Checkpoint)
     /// Frees the layers of a written checkpoint. They are large, so this happens off the loop.
     func release(_ checkpoint: Checkpoint)
@@ -26,19 +26,13 @@ package protocol StateStorePort: AnyObject {
     func discardState(damagedIn range: RangeID)
     /// Whether the disk is so full that no optional checkpoint should be written.
     var isDiskFull: Bool { get }
-    /// Whether the log has so little room that the node cannot serve.
+    /// Whether the log has so little room that the ranges must refuse all commands.
     var isDiskExhausted: Bool { get }
-    /// Whether the ranges must refuse a batch of this size now, as always on an exhausted disk.
-    func isLogPaused(for bytes: Int) -> Bool
-    /// Whether the disk has room for a checkpoint of this size.
-    func hasRoom(forCheckpoint bytes: Int) -> Bool
 }
 
 /// The behaviour of a disk whose free space is not measured.
 extension StateStorePort {
     package var isDiskExhausted: Bool { false }
-    package func isLogPaused(for bytes: Int) -> Bool { isDiskExhausted }
-    package func hasRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 
 /// The changes to one worker's ranges since their last checkpoint, and the applied position of each
@@ -83,7 +77,14 @@ package final class Checkpoint: @unchecked Sendable {
         }
     }
 
-    /// The memory used by the layers.
+    package func write(to writer: any StateWriter) {
+        forEachRow { key, value in
+            guard let value else { return writer.delete(key) }
+            writer.put(key, RawSpan(_unsafeBytes: value))
+        }
+    }
+
+    /// The memory used by the layers. The rows take no more than that on disk.
     package var byteCount: Int { layers.reduce(0) { $0 + $1.layer.byteCount } }
 }
 

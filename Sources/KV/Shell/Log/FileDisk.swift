@@ -65,8 +65,8 @@ package final class FileDisk: LogDisk {
         _ segment: UInt64, beginningWith bytes: [UInt8], reserve: Int
     ) throws(StoreError) {
         try attempt { () throws(FileError) in
-            let file = try OpenFile(path(of: segment), for: .creating)
             let size = affordableSize(reserve)
+            let file = try OpenFile(path(of: segment), for: .creating)
             try file.reserve(max(size, bytes.count))
             let opened = SegmentFile(file, reserved: size, writesDirectly: writesDirectly)
             try bytes.span.withUnsafeBytes { part throws(FileError) in try opened.append([part]) }
@@ -131,6 +131,7 @@ package final class FileDisk: LogDisk {
         if freeBytes / LogLimits.segmentSpaceDivisor >= wanted { return wanted }
         // Deleting the removed segments now may free enough space.
         for path in removedPaths { deleter.deleteNow(path) }
+        gauge?.ballast.makeRoom(for: FullDiskLimits.freeBytesMin)
         return min(wanted, freeBytes / LogLimits.segmentSpaceDivisor)
     }
 

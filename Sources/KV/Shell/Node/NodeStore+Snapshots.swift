@@ -17,7 +17,8 @@ extension NodeStore {
     }
 
     func remove(_ range: RangeID, _ bounds: KeyBounds, for worker: WorkerIndex) {
-        snapshots.run { [responses, compactions] stage throws(StoreError) in
+        snapshots.run { [responses, compactions, directory] stage throws(StoreError) in
+            directory.ballast.makeRoom(for: FullDiskLimits.freeBytesMin)
             try stage.remove(range, bounds)
             let stored = AppliedState.stored(bounds, of: range.store)
             compactions.submit(CompactionRequest(bounds: stored, liveBytes: 0))

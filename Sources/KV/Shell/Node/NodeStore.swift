@@ -78,13 +78,15 @@ package final class NodeStore: RangeSource, Sendable {
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
     /// Whether the job that raises the directory's format is queued. Only loop 0 queues it.
     private let isRaisingFormat = Guarded(false)
-    /// Counts the calls of `makeRoom` that requested a checkpoint (0), and the consecutive calls of
-    /// `limitLog` that found a full segment (1). Has the newest segment at its last request (2).
-    private let requests = AtomicCells(count: 3)
-    /// A full segment is removed after this many calls of `limitLog`, however short the log is.
-    private static let fullSegmentCallsMax: UInt64 = 30
-    /// The last measurement of the free space.
-    package let disk = DiskGauge()
+    /// When `limitLog` last found nothing to free or asked for checkpoints, and the newest segment
+    /// at its last request.
+    private let lastRequest: Guarded<(at: Instant, segment: UInt64)>
+    /// A full segment is removed after this time, however short the log is. On a full disk, deleted
+    /// rows leave the state store as often. Each checkpoint must be compacted, which takes room.
+    private static let requestInterval = Duration.seconds(30)
+    package let disk: DiskGauge
+    private let firstWorker = Guarded<LoopHandle?>(nil)
+    private let isStopping = Guarded(false)
     private let sharedMetrics = Guarded(StoreMetrics())
 
     /// `loops` is the number of loops on the node, including the cluster loop, which is the last.
@@ -101,6 +103,8 @@ package final class NodeStore: RangeSource, Sendable {
         keepsDamagedFiles = repair.keepsDamagedFiles
         let isMarked = try AppliedState.isMarked(state)
         var found = try AppliedState.all(in: state)
+        disk = DiskGauge(directory)
+        lastRequest = Guarded((options.now(), 0))
         let opened = try Self.openLog(options, found, disk, isMarked: isMarked)
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
@@ -191,7 +195,9 @@ package final class NodeStore: RangeSource, Sendable {
     /// Ends the node, and keeps its directory from being started again. Any thread may call this.
     package func retire(after conflict: CopyConflict) {
         guard memory.recordOutdated() else { return }
-        options.retire(ConflictMarker.record(conflict, in: directory.path))
+        snapshots.run { [options] _ in
+            options.retire(ConflictMarker.record(conflict, in: options.directory.path))
+        }
     }
 
     /// Any thread may call this.
@@ -204,6 +210,7 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// Supplies the loops' handles once the loops are running.
     package func connect(_ loops: [LoopHandle]) {
+        firstWorker.withLock { $0 = loops[0] }
         responses.connect(loops)
         written.connect(loops)
         snapshotResponses.connect(loops)
@@ -247,24 +254,28 @@ package final class NodeStore: RangeSource, Sendable {
     }
 
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
-        let isTaken = checkpoints.run { [responses, repair, state, disk] store in
-            do throws(StoreError) {
-                try store.ingestPatiently { writer in
-                    checkpoint.forEachRow { key, value in
-                        if let value {
-                            writer.put(key, RawSpan(_unsafeBytes: value))
-                        } else {
-                            writer.delete(key)
-                        }
-                    }
-                }
-            } catch {
-                repair.fail("a checkpoint cannot be written", error)
+        let isTaken = checkpoints.run { [self] _ in
+            while !write(checkpoint) {
+                if isStopping.withLock({ $0 }) { return }
+                BlockingPool.pause(FullDiskLimits.checkpointRetryDelay)
             }
-            if disk.isFull { disk.record(uncompactedBytes: state.metrics.pendingCompactionBytes) }
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
+    }
+
+    /// Returns false if the disk has no room for the checkpoint and a small segment of the log.
+    private func write(_ checkpoint: Checkpoint) -> Bool {
+        let needed = UInt64(checkpoint.byteCount + LogLimits.segmentBytesMin)
+        guard directory.ballast.makeRoom(for: needed) else { return false }
+        do throws(StoreError) {
+            try state.ingest(checkpoint.write)
+            return true
+        } catch {
+            guard error.kind == .full else { repair.fail("a checkpoint cannot be written", error) }
+            directory.ballast.delete()
+            return false
+        }
     }
 
     func computeChecksum(_ request: ChecksumRequest, for worker: WorkerIndex, ticket: UInt64) {
@@ -338,62 +349,44 @@ package final class NodeStore: RangeSource, Sendable {
         invariant(isTaken, "the checkpoint queue is full")
     }
 
+    /// Call it about once a second, from any thread. It does not block.
+    package func review(keepsBallast: Bool) {
+        disk.measure(growsBallast: keepsBallast, waking: firstWorker.withLock { $0 })
+        compactions.review(freeBytes: disk.freeBytes)
+        exports.closeIdle()
+        limitLog()
+    }
+
+    /// Reviews the disk earlier if the log grows fast. Call it at each tick of the cluster loop.
+    func followLog() {
+        guard disk.hasLogGrown(to: log.metrics.bytes) else { return }
+        disk.measure(growsBallast: false, waking: firstWorker.withLock { $0 })
+        if isDiskFull { limitLog() }
+    }
+
     /// Asks every worker for a checkpoint if the log is larger than `logBytesMax`. Messages that
     /// are consumed quickly fill the log while barely changing the ranges, and an idle range pins
-    /// old segments. On a full disk, each full segment is too much. Call it about once a second,
-    /// from any thread.
-    package func limitLog() {
-        compactions.review()
-        disk.beginSecond(loggedBytes: log.metrics.bytes)
-        let isOld = requests.add(1, 1) >= Self.fullSegmentCallsMax
-        let hasFullSegment = log.status.segmentCount > 1
-        if isOld || !hasFullSegment { requests.publish(1, 0) }
-        let newest = log.syncedMark.segment
-        // On a full disk, a checkpoint every second would need room for many compactions.
-        let isDue = excessLog != nil && (!isDiskFull || newest != requests.load(2))
-        if isDue || isOld && hasFullSegment { requestCheckpoints(newestSegment: newest) }
-    }
-
-    /// Makes the request of `limitLog` early if the log grows fast on a full disk. Otherwise it
-    /// would fill several segments in a second, and their checkpoints would no longer fit. Call it
-    /// after writes to the log, from any thread.
-    package func limitFastLog() {
-        guard isDiskFull else { return }
-        let mark = log.syncedMark
-        let dueBytes = disk.freeBytes / FullDiskLimits.checkpointDelayDivisor
-        guard mark.segment != requests.load(2), mark.size >= dueBytes, excessLog != nil else {
-            return
+    /// old segments. On a full disk, each full segment is too much. A worker whose ranges are
+    /// unchanged writes no checkpoint.
+    private func limitLog() {
+        let (now, newest) = (options.now(), log.syncedMark.segment)
+        let (isExcessive, isFull) = (excessLog != nil, isDiskFull)
+        let mayFree = isFull || log.status.segmentCount > 1
+        let isDue = lastRequest.withLock { last in
+            if !mayFree { last.at = now }
+            // On a full disk, a checkpoint every second would need room for many compactions.
+            let isUrgent = isExcessive && (!isFull || newest != last.segment)
+            guard isUrgent || now >= last.at + Self.requestInterval else { return false }
+            last = (now, newest)
+            return true
         }
-        requestCheckpoints(newestSegment: mark.segment)
-    }
-
-    private func requestCheckpoints(newestSegment: UInt64) {
-        requests.publish(2, newestSegment)
-        disk.forgetClaims()
-        for worker in 0..<workerCount {
+        for worker in 0..<workerCount where isDue {
             responses.put(.checkpointWanted, worker: WorkerIndex(UInt16(worker)), token: 0)
         }
     }
 
-    /// Frees space on a full disk by asking the workers for a checkpoint in turn, as long as one
-    /// fits in the free space. Consumed messages leave the disk only with a checkpoint, and little
-    /// else would trigger one while publishes are rejected. A worker whose ranges are unchanged
-    /// writes none. Any thread may call this.
-    package func makeRoom(free: UInt64) {
-        let worker = requests.add(0, 1) % UInt64(workerCount)
-        responses.put(.roomWanted(freeBytes: free), worker: WorkerIndex(UInt16(worker)), token: 0)
-    }
-
     /// Whether the node considers its disk full. Any thread may read this.
     package var isDiskFull: Bool { disk.isFull }
-
-    /// Whether a batch of this size must not be logged now, because the disk would fill up. Any
-    /// thread may call this.
-    func isLogPaused(for bytes: Int) -> Bool {
-        guard isDiskFull else { return false }
-        return disk.isExhausted
-            || disk.isAheadOfCompaction(loggedBytes: log.metrics.bytes, adding: bytes)
-    }
 
     /// The log's status if it is larger than `logBytesMax`, or has a full segment on a full disk.
     /// Any thread may read this.
@@ -419,10 +412,9 @@ package final class NodeStore: RangeSource, Sendable {
             metrics.replicationLag = lag
             metrics.links = links
         }
-        _ = reader.run { [state, sharedMetrics, repair, keepsDamagedFiles, disk] _ in
+        _ = reader.run { [state, sharedMetrics, repair, keepsDamagedFiles] _ in
             state.ageCache()
             var rocks = state.metrics
-            disk.record(uncompactedBytes: rocks.pendingCompactionBytes)
             rocks.keepsDamagedFiles = keepsDamagedFiles && repair.keepsDamagedFiles
             sharedMetrics.withLock { $0.rocks = rocks }
         }
@@ -430,6 +422,8 @@ package final class NodeStore: RangeSource, Sendable {
 
     /// Flushes the queued writes and releases the directory. Call it after the loops have exited.
     package func stop() {
+        isStopping.withLock { $0 = true }
+        disk.stop()
         log.stop()
         memory.stop()
         snapshots.stop()

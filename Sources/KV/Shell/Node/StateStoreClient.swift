@@ -12,10 +12,8 @@ package final class StateStoreClient: StateStorePort {
     enum Response: Sendable {
         case values([[UInt8]?])
         case checkpointWritten
-        /// Requests a checkpoint however little has changed, because the log is too long.
+        /// Requests a checkpoint however little has changed, to shorten the log or to free space.
         case checkpointWanted
-        /// Requests one for the deletions on a full disk, if there is ample room for it.
-        case roomWanted(freeBytes: UInt64)
         /// See `SnapshotStage.install`.
         case installed(RangeID, AppliedState?)
         case rows(StateRows)
@@ -50,12 +48,6 @@ package final class StateStoreClient: StateStorePort {
 
     package var isDiskExhausted: Bool { store.disk.isExhausted }
 
-    package func isLogPaused(for bytes: Int) -> Bool { store.isLogPaused(for: bytes) }
-
-    package func hasRoom(forCheckpoint bytes: Int) -> Bool {
-        !isDiskFull || store.disk.freeBytes > UInt64(bytes) + FullDiskLimits.lastBytes
-    }
-
     package func write(_ checkpoint: Checkpoint) { store.write(checkpoint, for: worker) }
 
     package func release(_ checkpoint: Checkpoint) { store.release(checkpoint) }
@@ -84,14 +76,7 @@ package final class StateStoreClient: StateStorePort {
             switch response {
             case .values(let values): host.completeRead(ticket, values)
             case .checkpointWritten: host.completeCheckpoint()
-            case .checkpointWanted:
-                if !isDiskFull || store.disk.claim(UInt64(host.layerBytes)) {
-                    host.requestCheckpoint()
-                }
-            case .roomWanted(let free):
-                if free > FullDiskLimits.checkpointBytes(changes: host.layerBytes) {
-                    host.requestCheckpoint()
-                }
+            case .checkpointWanted: host.requestCheckpoint()
             case .installed(let range, let state): host.completeInstall(range, state)
             case .rows(let rows): host.completeLoad(rows)
             case .removed(let range): host.completeRemoval(range)

@@ -30,9 +30,9 @@ final class CompactionThread: @unchecked Sendable {
 
     func submit(_ request: CompactionRequest) { _ = thread.submit { self.perform(request) } }
 
-    /// Call about once a second.
-    func review() {
-        guard needsReview.load(0) > 0 || free < Self.ampleBytes else { return }
+    /// Call about once a second. Does not block.
+    func review(freeBytes: UInt64) {
+        guard needsReview.load(0) > 0 || freeBytes < Self.ampleBytes else { return }
         needsReview.publish(0, 0)
         _ = thread.submit {
             self.chooseSteps()
@@ -48,9 +48,13 @@ final class CompactionThread: @unchecked Sendable {
 
     private var free: UInt64 { (try? directory.space())?.available ?? .max }
 
-    /// A compaction that fills the disk would make the next checkpoint fail.
-    private func hasRoom(for bytes: UInt64) -> Bool {
-        free > bytes + UInt64(LogLimits.segmentBytesMax)
+    /// A compaction must leave room for the next segment of the log. It deletes the ballast only
+    /// if it `freesSpace`, and fits then.
+    private func hasRoom(for bytes: UInt64, freesSpace: Bool = false) -> Bool {
+        let (needed, ballast) = (bytes + UInt64(LogLimits.segmentBytesMax), directory.ballast)
+        let free = free
+        if free >= needed { return true }
+        return freesSpace && free + ballast.bytes >= needed && ballast.makeRoom(for: needed)
     }
 
     private func chooseSteps() {
@@ -71,7 +75,8 @@ final class CompactionThread: @unchecked Sendable {
         let others = max(state.metrics.fileBytes, size) - size
         let step = (hasSmallSteps ? options.withSmallCompactions : options).compactionBytes
         let largestStep = max(state.unmergedBytes, UInt64(step))
-        if hasRoom(for: min(min(request.liveBytes, size) + others, largestStep)) {
+        if hasRoom(for: min(min(request.liveBytes, size) + others, largestStep), freesSpace: true) {
+            chooseSteps()
             state.compact(request.bounds)
         } else if postponed.count < Self.requestsMax {
             postponed.removeAll { $0.bounds == request.bounds }
