@@ -99,7 +99,7 @@ enum Serve {
             logEvent: { log.write($0.level, $0.text, fields: $0.record.logFields) },
             membershipChanged: { handle($0, configuration.dataDirectory, log) })
         environment.externalAccess = { loader.load($0) }
-        environment.restartAfterDamage = { SelfRestart.begin(log, $0) }
+        environment.restartProcess = { SelfRestart.begin(log, $0) }
         return environment
     }
 

@@ -67,10 +67,9 @@ final class ServeControl: @unchecked Sendable {
 
     /// Notifies the systemd watchdog if every loop has completed a turn since it was last woken.
     private func watch() {
-        let now = node.turns
+        let now = node.probeLoops()
         let areAlive = turns.isEmpty || zip(now, turns).allSatisfy { $0 != $1 }
         turns = now
-        node.wake()
         if areAlive { systemd.alive() }
         if Clocks.boot - assembly.certificatesCheckedAt >= .seconds(86_400) {
             assembly.reportExpiringCertificates()

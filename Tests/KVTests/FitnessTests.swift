@@ -74,7 +74,7 @@ import Testing
                 yielding.insert(own.reason)
             }
         }
-        #expect(yielding == [.stopping, .excluded, .hungDisk, .drained])
+        #expect(yielding == [.stopping, .excluded, .hungDisk, .stuckLoop, .drained])
     }
 
     @Test("a short stall moves no range to another unfit node")

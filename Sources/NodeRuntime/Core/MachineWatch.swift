@@ -63,9 +63,7 @@ package struct MachineWatch {
 
     private func disk(_ current: MachineHealth.Status) -> [Line] {
         if current.isDiskHung, !status.isDiskHung {
-            return [
-                (.error, "DISK_HUNG the disk completes no write; this node hands over its ranges")
-            ]
+            return [(.error, "DISK_HUNG the disk completes no write; check it, or replace it")]
         }
         if current.isDiskSlow, !status.isDiskSlow {
             let own = current.syncTime.nanoseconds
@@ -77,7 +75,7 @@ package struct MachineWatch {
         }
         guard status.isDiskHung || status.isDiskSlow, !current.isDiskHung, !current.isDiskSlow
         else { return [] }
-        return [(.notice, "DISK_RECOVERED this node may lead ranges again after a hold-off")]
+        return [(.notice, "DISK_RECOVERED the disk completes its writes in time again")]
     }
 
     /// Takes this node's entry of `ClusterView.unfit`.

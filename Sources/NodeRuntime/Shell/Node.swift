@@ -96,9 +96,9 @@ package struct NodeOptions: Sendable {
     package var hasRecovered: @Sendable () -> Void = {}
     /// Called on any thread when the node must start again, under a new identity or epoch.
     package var mustRejoin: @Sendable (_ reason: String) -> Void = { _ in }
-    /// Restarts the process after the state store was found damaged. Called on any thread. If it is
-    /// nil, the process exits instead.
-    package var restartAfterDamage: (@Sendable (_ reason: String) -> Void)?
+    /// Restarts the process at once. Called on any thread. If it is nil, a damaged state store ends
+    /// the process instead, and a node with a stuck loop stays unfit.
+    package var restartProcess: (@Sendable (_ reason: String) -> Void)?
     /// Called when other files may be written to the data directory, before the node waits for its
     /// cluster. With storage in memory, the directory may not exist.
     package var directoryIsReady: @Sendable () -> Void = {}
@@ -227,6 +227,7 @@ package final class Node {
         options.store?.connect(group.handles)
         access.connect(group.handles)
         gate.connect(group.handles)
+        beats.connect(group.handles)
         options.configurationStore.connect { [handles = group.handles] in
             for handle in handles { _ = handle.post([]) }
         }
@@ -299,9 +300,13 @@ extension NodeOptions {
         _ loop: EventLoop, listeners: [WorkerShell.ListenerTraits], access: AuthDispatcher
     ) -> any LoopHandler {
         if let store, Int(loop.worker.rawValue) == loops.workers {
+            let workers = ConsensusShell.Workers(
+                probe: { [beats, readiness] in readiness?.isComplete == true ? beats?.probe() : nil
+                },
+                restart: restartProcess ?? { _ in })
             return ConsensusShell(
                 loop: loop, node: node, store: store, options: consensus, meter: clusterLoopMeter,
-                cluster: cluster, gossip: gossipPart)
+                workers: workers, cluster: cluster, gossip: gossipPart)
         }
         return WorkerShell(loop: loop, listeners: listeners, access: access, options: self)
     }

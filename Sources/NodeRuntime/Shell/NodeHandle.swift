@@ -40,17 +40,18 @@ package struct NodeHandle: Sendable {
     /// Wakes every loop for a turn.
     package func wake() { for handle in handles { _ = handle.post([]) } }
 
-    /// The number of turns that each loop has completed since it started.
-    package var turns: [UInt64] { beats.all }
+    /// Returns the turns that each worker has completed, and wakes them all for another.
+    package func probeLoops() -> [UInt64] { beats.probe() }
 }
 
-/// Counts the turns of each loop, for the watchdog. Written by the loops and readable from any
-/// thread.
+/// Counts the turns of each worker, for systemd's watchdog and for `LoopWatch`. Written by the
+/// workers and readable from any thread.
 final class LoopHeartbeats: Sendable {
     /// The number of cells per loop: two cache lines, to avoid false sharing.
     private static let stride = 16
 
     private let cells: AtomicCells
+    private let handles = Guarded<[LoopHandle]>([])
     private let workers: Int
 
     init(workers: Int) {
@@ -64,7 +65,13 @@ final class LoopHeartbeats: Sendable {
         cells.publish(index, cells.load(index) &+ 1)
     }
 
-    var all: [UInt64] { (0..<workers).map { cells.acquire($0 * Self.stride) } }
+    func connect(_ loops: [LoopHandle]) { handles.withLock { $0 = Array(loops.prefix(workers)) } }
+
+    /// Returns the turns of each worker, and wakes them all for another.
+    func probe() -> [UInt64] {
+        defer { for handle in handles.withLock({ $0 }) { _ = handle.post([]) } }
+        return (0..<workers).map { cells.acquire($0 * Self.stride) }
+    }
 }
 
 /// Stops the loops of a draining node together, because a loop that still has a client may need

@@ -77,7 +77,7 @@ extension NodeOptions {
         var storage = NodeStoreOptions(directory: directory, now: boot)
         storage.rocks.cacheBytes = min(storage.rocks.cacheBytes, limits.current.cacheBytesMax)
         storage.syncInterval = configuration.syncInterval
-        storage.restart = restartAfterDamage
+        storage.restart = restartProcess
         storage.retire = { [log, isRemoved] reason in
             log(.error, reason)
             isRemoved()

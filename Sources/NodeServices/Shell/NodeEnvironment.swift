@@ -26,8 +26,8 @@ package struct NodeEnvironment: Sendable {
     package let membershipChanged: @Sendable (MembershipChange) -> Void
     /// Loads the JWT and callback methods. If nil, a configuration that uses them is refused.
     package var externalAccess: ExternalAccess.Loader?
-    /// See `NodeOptions.restartAfterDamage`.
-    package var restartAfterDamage: (@Sendable (_ reason: String) -> Void)?
+    /// See `NodeOptions.restartProcess`.
+    package var restartProcess: (@Sendable (_ reason: String) -> Void)?
 
     package init(
         wallTime: @escaping @Sendable () -> WallTime,

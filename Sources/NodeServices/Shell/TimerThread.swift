@@ -32,8 +32,9 @@ package final class TimerThread: Sendable {
 
     /// `name` has at most 15 bytes.
     package init(name: String) {
-        let hasStarted = DetachedThread.start(name: name) { self.runJobs() }
-        invariant(hasStarted, "cannot start the thread '\(name)'; raise the limit of processes")
+        guard DetachedThread.start(name: name, { self.runJobs() }) else {
+            exitProcess(because: "cannot start the thread '\(name)'; raise the limit of processes")
+        }
     }
 
     /// Runs a job as soon as possible, after those that were passed here before.

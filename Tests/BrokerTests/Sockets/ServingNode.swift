@@ -77,8 +77,8 @@ final class ServingNode {
     /// Waits until every loop has checked limits, memory pressure and rules, which it does at the
     /// end of a turn.
     func turn() {
-        let turns = handle.turns
-        while zip(handle.turns, turns).contains(where: { $0 < $1 + 2 }) { handle.wake() }
+        let turns = handle.probeLoops()
+        while zip(handle.probeLoops(), turns).contains(where: { $0 < $1 + 2 }) { handle.wake() }
     }
 
     /// Connects a client and returns it with the response to its CONNECT.

@@ -20,6 +20,20 @@ extension ConsensusMachine {
         pausedReplicas.recordDiskSpace(isFull: isFull, freeBytes: freeBytes, tick: peers.ticks)
     }
 
+    /// Takes the turns of the workers, once a second. Returns a stuck one if the node should die
+    /// for it. That helps only if the other voters of `system` have a fit majority, which then
+    /// takes over. A cause that stalls all nodes must not restart them.
+    package func reviewWorkers(turns: [UInt64]) -> Int? {
+        fitness.loops.review(turns: turns)
+        guard !isShuttingDown, let stuck = fitness.loops.hopelessWorker,
+            let voters = groups[.system]?.members.voters
+        else { return nil }
+        let fit = voters.count {
+            $0 != address.node && peers.mayLead($0, electionTicks: options.electionTicks)
+        }
+        return 2 * fit > voters.count ? stuck : nil
+    }
+
     /// Returns the unfit ones among the running nodes. Called before each heartbeat.
     func reviewFitness(at time: Duration) -> [NodeID: Unfitness] {
         // A broken link explains a stalled owner resync, and the majority must stay able to lead.

@@ -1,7 +1,7 @@
 /// Decides whether this node is fit to lead ranges, and to whom an unfit node hands them over.
 ///
 /// ```
-///   stop, drain, links, disk, crashes -> Fitness -> heartbeats -> transfers, elections
+///   stop, drain, links, disk, loops   -> Fitness -> heartbeats -> transfers, elections
 ///                                                -> ClusterView -> balancer, status
 /// ```
 /// Nothing here affects safety. Owned by a `ConsensusMachine`, whose ticks give all times.
@@ -24,6 +24,7 @@ package struct Fitness {
     private var lastDiskFault: Unfitness.Reason?
     private var isDiskFull = false
     private var peerUnreachableUntil = Duration.zero
+    var loops = LoopWatch()
 
     package init() {}
 
@@ -44,6 +45,8 @@ package struct Fitness {
         if isDiskFull { causes.append(.fullDisk) }
         if time < peerUnreachableUntil { causes.append(.unreachablePeer) }
         causes.sort { $0.rawValue < $1.rawValue }
+        // A stuck node cannot lead, whatever else holds.
+        if loops.hasStuckWorker { causes.insert(.stuckLoop, at: 0) }
         if let fault = causes.first(where: \.isDiskFault) {
             holdOff.recordFault(at: time)
             lastDiskFault = fault

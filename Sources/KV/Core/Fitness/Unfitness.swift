@@ -6,11 +6,12 @@ package struct Unfitness: Equatable, Sendable {
         /// The heartbeat gives no reason, or one that this release does not know.
         case unknown = 1
         case stopping, excluded, hungDisk, unreachablePeer, fullDisk, slowDisk, drained, crashLoop
+        case stuckLoop
 
         /// Whether a node could lead in spite of this, if no node is fit.
         var allowsLeading: Bool {
             switch self {
-            case .stopping, .excluded, .hungDisk: false
+            case .stopping, .excluded, .hungDisk, .stuckLoop: false
             case .unknown, .unreachablePeer, .fullDisk, .slowDisk, .drained, .crashLoop: true
             }
         }
@@ -19,7 +20,9 @@ package struct Unfitness: Equatable, Sendable {
         var isDiskFault: Bool {
             switch self {
             case .hungDisk, .fullDisk, .slowDisk: true
-            case .unknown, .stopping, .excluded, .unreachablePeer, .drained, .crashLoop: false
+            case .unknown, .stopping, .excluded, .unreachablePeer, .drained, .crashLoop,
+                .stuckLoop:
+                false
             }
         }
 
@@ -33,6 +36,7 @@ package struct Unfitness: Equatable, Sendable {
             case .unreachablePeer: "a running node does not respond to it"
             case .fullDisk: "its free disk space fell below limits.diskReserve"
             case .slowDisk: "its disk was far slower than those of the other nodes"
+            case .stuckLoop: "one of its loops is stuck"
             case .drained: "an operator has drained it"
             case .crashLoop:
                 "it has restarted repeatedly, after crashes or after being unresponsive"

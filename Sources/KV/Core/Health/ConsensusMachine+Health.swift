@@ -4,10 +4,11 @@ import Base
 extension ConsensusMachine {
     /// Called before each heartbeat.
     func reviewHealth(at now: Instant) {
+        health.recordHang(isDiskHung)
         guard !peers.nodes.isEmpty else { return }
         let (sample, stall) = takeDiskTimes(at: now)
         health.review(
-            sample: sample, stall: stall, isHung: isDiskHung,
+            sample: sample, stall: stall,
             running: peers.heardDirectly(within: options.electionTicks),
             at: options.tick * peers.ticks)
         let turn = peers.ticks / options.heartbeatTicks

@@ -61,9 +61,11 @@ package final class MachineHealth {
         syncTimes[node] = report.syncTime
     }
 
+    func recordHang(_ isHung: Bool) { status.isDiskHung = isHung }
+
     /// Call once per heartbeat. `stall` is the time since the busy disk last completed a write.
     func review(
-        sample: Duration?, stall: Duration, isHung: Bool, running: [NodeID], at time: Duration
+        sample: Duration?, stall: Duration, running: [NodeID], at time: Duration
     ) {
         let times = running.compactMap { syncTimes[$0] }.sorted()
         let others = times.isEmpty ? nil : times[times.count / 2]
@@ -71,7 +73,6 @@ package final class MachineHealth {
         quorumSyncTime = (times + [disk.syncTime]).sorted()[(times.count + 1) / 2]
         isDiskLate = max(disk.syncTime, sample ?? .zero, stall) >= Self.lateSyncTime
         status.isDiskSlow = disk.isSlow
-        status.isDiskHung = isHung
         status.syncTime = disk.syncTime
         status.peerSyncTime = others ?? .zero
         status.clockSkew = clocks.reviewWallClocks(of: running)

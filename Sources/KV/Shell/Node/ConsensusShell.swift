@@ -9,6 +9,21 @@ import EventLoops
 /// passes batches between the machine and the log writer, and ticks the machine. It holds no
 /// policy.
 package final class ConsensusShell: LoopHandler, LinkOwner {
+    /// How the cluster loop watches the workers of its node.
+    package struct Workers: Sendable {
+        /// Returns the turns of each worker, and wakes them. Nil while the node starts.
+        let probe: @Sendable () -> [UInt64]?
+        let restart: @Sendable (_ reason: String) -> Void
+
+        package init(
+            probe: @escaping @Sendable () -> [UInt64]?,
+            restart: @escaping @Sendable (String) -> Void
+        ) {
+            self.probe = probe
+            self.restart = restart
+        }
+    }
+
     /// The loop owns this shell as its handler, and so outlives it.
     private unowned(unsafe) let loop: EventLoop
     private let node: NodeID
@@ -30,10 +45,12 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// `ConsensusMetrics.leaderCommits` at the end of the last turn.
     private var leaderCommits: UInt64 = 0
     private let meter: ThreadMeter
+    private let workers: Workers
 
     package init(
         loop: EventLoop, node: NodeID, store: NodeStore, options: ConsensusOptions,
-        meter: ThreadMeter, cluster: ClusterLinks? = nil, gossip: GossipPart? = nil
+        meter: ThreadMeter, workers: Workers, cluster: ClusterLinks? = nil,
+        gossip: GossipPart? = nil
     ) {
         self.cluster = cluster
         gossipPart = gossip
@@ -41,6 +58,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.node = node
         self.store = store
         self.meter = meter
+        self.workers = workers
         logPort = LogSubmitter(store, loop: loop)
         stage = SnapshotStageClient(store, worker: loop.worker)
         machine = ConsensusMachine(
@@ -102,7 +120,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
     /// Whether a worker or the disk has no room for an append. The node needs `system` to start.
     private func mustDrop(append body: RawSpan) -> Bool {
         if loop.largestMailBacklog > Self.mailBacklogMax { return true }
-        guard store.isLogPaused(for: body.byteCount) else { return false }
+        guard store.disk.isExhausted else { return false }
         var reader = ByteReader(body)
         return (try? reader.readRangeID(body))?.store != .system
     }
@@ -149,9 +167,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             return
         }
         if gossip?.fired(token) == true { return }
-        if cluster != nil {
-            store.disk.follow(loggedBytes: store.log.metrics.bytes, in: store.directory)
-        }
+        store.followLog()
         machine.recordDiskSpace(isFull: store.isDiskFull, freeBytes: store.disk.freeBytes)
         store.memory.countLateDowntime(isClustered: cluster != nil)
         machine.tick(now: loop.now, wallTime: loop.wallTime)
@@ -165,8 +181,16 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         if loop.now >= nextMetrics {
             publishMetrics()
             if gossip == nil { retryGossip() }
+            if cluster != nil { watchWorkers() }
         }
         scheduleTick()
+    }
+
+    private func watchWorkers() {
+        guard let turns = workers.probe(), let stuck = machine.reviewWorkers(turns: turns) else {
+            return
+        }
+        workers.restart("loop \(stuck) is stuck, and the other nodes can take over")
     }
 
     private func publishMetrics() {
@@ -185,7 +209,6 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     package func turnEnding() {
         logPort.deliver(to: machine)
-        store.limitFastLog()
         stage.deliver(to: machine)
         machine.endTurn(now: loop.now)
         loop.requestTurn(by: machine.nextDeadline)

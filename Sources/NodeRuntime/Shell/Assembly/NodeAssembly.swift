@@ -76,7 +76,7 @@ package final class NodeAssembly {
         options.mustRejoin = { changed(.rejoining(reason: $0)) }
         options.hasLeft = { changed(.left) }
         options.isRemoved = { changed(.removed) }
-        options.restartAfterDamage = environment.restartAfterDamage
+        options.restartProcess = environment.restartProcess
     }
 
     // MARK: Start and stop

@@ -123,7 +123,8 @@ extension WorkerShell {
     }
 
     func takeLargeTurn(size: Int) -> Bool {
-        largeMessages.takeTurn(size: size, options, now: loop.now)
+        largeMessages.takeTurn(
+            size: size, nodes: worker.host.nodeRegistry.servingCount, options, now: loop.now)
     }
 
     func mailInTransit(to address: WorkerAddress) -> Int {

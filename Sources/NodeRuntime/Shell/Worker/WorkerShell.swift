@@ -105,8 +105,6 @@ final class WorkerShell: LoopHandler, WorkerPort {
     private var trimPolicy = MemoryTrimPolicy()
     var largeMessages = LargeMessageMeter()
     private(set) var machine = MachineWatch()
-    /// When a full disk may next reclaim the space of messages that clients have consumed.
-    private var nextDiskReclaim = Instant.zero
     /// When to next log that startup or shutdown is taking long.
     private var nextNotice = Instant.zero
 
@@ -375,6 +373,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
             if bytes.isEmpty {
                 followSeeds()
                 followSinks()
+                if loop.worker.rawValue == 0, let store = options.store { followDisk(store.disk) }
             }
             worker.receiveOutside(bytes)
         } else {
@@ -462,7 +461,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     /// Completes a drain. First waits for other nodes to take over this node's leaderships, so that
     /// their clients need not wait for an election. Then checkpoints the applied state, so that the
     /// next start is fast. It requests only one checkpoint, because ranges that other nodes lead
-    /// keep changing.
+    /// keep changing, and none on a full disk, where that could wait forever.
     private func finishDraining() {
         if options.adminGateway?.connectors.delaysShutdown(now: loop.now) == true
             || options.eventPublisher?.delaysShutdown(of: loop.worker, now: loop.now) == true
@@ -472,7 +471,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         if worker.host.leadsForOthers, loop.now < leadershipTransferDeadline {
             return loop.requestTurn(by: loop.now + .milliseconds(10))
         }
-        if storePort != nil, !worker.host.isCovered {
+        if storePort?.isDiskFull == false, !worker.host.isCovered {
             let last = lastCheckpoint ?? worker.host.requestCheckpoint()
             lastCheckpoint = last
             // Request a turn, because nothing else may wake a loop that has no clients left.
@@ -602,7 +601,11 @@ final class WorkerShell: LoopHandler, WorkerPort {
             trimMemory(used: used)
         }
         if options.cluster != nil { worker.reviewQuorumDisks() }
-        if let store = options.store { measureDisk(store) }
+        if let store = options.store {
+            options.load.isDiskHung = health.isDiskHung
+            followDisk(store.disk)
+            store.review(keepsBallast: !options.isFront)
+        }
         let span = options.load.pressure == .none ? .seconds(1) : WorkerLimits.overloadInterval
         _ = loop.schedule(at: loop.now + span, token: Self.memoryToken)
     }
@@ -618,21 +621,12 @@ final class WorkerShell: LoopHandler, WorkerPort {
         _ = loop.schedule(at: loop.now + WorkerLimits.overloadInterval, token: Self.trimTimer)
     }
 
-    private func measureDisk(_ store: NodeStore) {
-        store.limitLog()
-        store.exports.closeIdle()
-        guard let space = try? store.directory.space() else { return }
-        let free = space.available
+    private func followDisk(_ disk: DiskGauge) {
+        guard let space = disk.space else { return }
         options.load.recordDiskSpace(space)
-        worker.recordFreeDisk(free: free)
-        store.disk.record(
-            freeBytes: free, reserveBytes: options.limits.current.diskReserve,
-            isFull: options.load.isOwnDiskFull)
-        guard options.load.isOwnDiskFull, loop.now >= nextDiskReclaim else { return }
-        // Ask each worker rarely: the store must compact each checkpoint, and compaction needs disk
-        // space too. One checkpoint should also be written before the next is measured.
-        nextDiskReclaim = loop.now + max(.seconds(30) / options.loops.workers, .seconds(5))
-        store.makeRoom(free: free)
+        worker.recordFreeDisk(free: space.available)
+        disk.record(
+            isFull: options.load.isOwnDiskFull, reserveBytes: options.limits.current.diskReserve)
     }
 
     private var missingConfiguration: String? {

@@ -22,6 +22,7 @@ extension AdminHandler {
         health.isDiskFull = services.nodeLoad.isOwnDiskFull && !services.nodeLoad.isDiskFull
         health.isShedding = worker.rebalancer.isShedding
         health.view = services.host.clusterView
+        if services.nodeLoad.isDiskHung { health.view.isDiskHung = true }
         respond(.success(health))
     }
 
