@@ -5,10 +5,9 @@ import Base
 ///
 /// This state is replicated. A topic is remembered for at least `RetainLimits.fanOutSeconds`,
 /// unless `RetainLimits.clearedTopicsMax` others have been cleared since.
-///
-/// An entry of the table is: topic hash u32 | writer u32.
-struct ClearedTopics {
-    private var writers = RecentTable<UInt32, RetainWriter>()
+struct ClearedTopics: WireRecord {
+    /// By the hash of the topic.
+    private var writers = GenerationTable<UInt32, RetainWriter>()
 
     var isEmpty: Bool { writers.isEmpty }
 
@@ -35,18 +34,6 @@ struct ClearedTopics {
         writers[Self.hash(tenant, topic)] = writer
     }
 
-    func encode(into bytes: inout ByteWriter) {
-        writers.encode(into: &bytes) { hash, writer, bytes in
-            bytes.append(bigEndian: hash)
-            writer.encode(into: &bytes)
-        }
-    }
-
-    init() {}
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        writers = try RecentTable(bytes, &reader) { bytes, reader throws(ByteShortage) in
-            (try reader.readUInt32(bytes), try RetainWriter(bytes, &reader))
-        }
-    }
+    static var blank: Self { Self() }
+    mutating func code(_ wire: inout Wire) { wire.field(&writers) }
 }

@@ -9,10 +9,21 @@ import RangeAPI
 ///
 /// This state is replicated. A mark is kept for at least `RetainLimits.marksSeconds`, unless
 /// more than `RetainLimits.marksMax` other outboxes have retained a message since.
-///
-/// An entry of the table is: identity u64 | origin u64 | sequence u64.
-struct OutboxMarks {
-    private var marks = RecentTable<UInt64, (origin: UInt64, sequence: UInt64)>()
+struct OutboxMarks: WireRecord {
+    private struct Mark: WireRecord {
+        var origin: UInt64 = 0
+        var sequence: UInt64 = 0
+
+        static var blank: Self { Self() }
+
+        mutating func code(_ wire: inout Wire) {
+            wire.field(&origin)
+            wire.field(&sequence)
+        }
+    }
+
+    /// By the identity of the outbox.
+    private var marks = GenerationTable<UInt64, Mark>()
 
     /// Whether marks may have been evicted before their time.
     var hasOverflowed: Bool { marks.olderCount >= RetainLimits.marksMax }
@@ -20,7 +31,7 @@ struct OutboxMarks {
     /// Whether this very message is the outbox's latest.
     func isLatest(_ source: OutboxSource) -> Bool {
         guard let last = marks[source.identity] else { return false }
-        return (source.origin, source.sequence) == last
+        return (source.origin, source.sequence) == (last.origin, last.sequence)
     }
 
     /// Returns true if a later message of the same outbox has already been applied. Otherwise
@@ -28,28 +39,17 @@ struct OutboxMarks {
     mutating func isSuperseded(_ source: OutboxSource, at time: WallTime) -> Bool {
         marks.advance(
             to: time, periodSeconds: RetainLimits.marksSeconds, countMax: RetainLimits.marksMax)
-        if let last = marks[source.identity], (source.origin, source.sequence) < last {
+        if let last = marks[source.identity],
+            (source.origin, source.sequence) < (last.origin, last.sequence)
+        {
             return true
         }
-        marks[source.identity] = (source.origin, source.sequence)
+        marks[source.identity] = Mark(origin: source.origin, sequence: source.sequence)
         return false
     }
 
     var isEmpty: Bool { marks.isEmpty }
 
-    func encode(into writer: inout ByteWriter) {
-        marks.encode(into: &writer) { identity, last, writer in
-            OutboxSource(identity: identity, origin: last.origin, sequence: last.sequence)
-                .encode(into: &writer)
-        }
-    }
-
-    init() {}
-
-    init(_ bytes: RawSpan, _ reader: inout ByteReader) throws(ByteShortage) {
-        marks = try RecentTable(bytes, &reader) { bytes, reader throws(ByteShortage) in
-            let source = try OutboxSource(bytes, &reader)
-            return (source.identity, (source.origin, source.sequence))
-        }
-    }
+    static var blank: Self { Self() }
+    mutating func code(_ wire: inout Wire) { wire.field(&marks) }
 }

@@ -589,8 +589,8 @@ package final class RetainMachine: RangeMachine {
     package func load(summary: RawSpan) {
         var reader = ByteReader(summary)
         lastVersion = max(lastVersion, (try? reader.readUInt64(summary)) ?? 0)
-        marks = (try? OutboxMarks(summary, &reader)) ?? OutboxMarks()
-        cleared = (try? ClearedTopics(summary, &reader)) ?? ClearedTopics()
+        marks = (try? OutboxMarks(summary, reader: &reader)) ?? OutboxMarks()
+        cleared = (try? ClearedTopics(summary, reader: &reader)) ?? ClearedTopics()
     }
 
     package func load(key: RawSpan, value: RawSpan) {

@@ -59,3 +59,8 @@ package struct RetainWriter: Equatable, Sendable, BitwiseCopyable {
         value.patch(bigEndian: UInt16(truncatingIfNeeded: rawValue), at: start + Self.lowOffset)
     }
 }
+
+extension RetainWriter: WireValue {
+    package static func read(from wire: inout Wire) -> Self { wire.read(or: .unknown, Self.init) }
+    package func write(to wire: inout Wire) { wire.write(encode) }
+}
