@@ -8,8 +8,8 @@ struct BallastTests {
     private static let mebibyte: UInt64 = 1 << 20
 
     @Test(
-        "it takes at most half of the space above the reserve, however often it grows",
-        arguments: [(10, 0), (80, 32), (400, 128)] as [(Int, UInt64)])
+        "it takes at most a fifth of the space above the reserve, however often it grows",
+        arguments: [(10, 0), (96, 16), (700, 128)] as [(Int, UInt64)])
     func grows(diskMebibytes: Int, expected: UInt64) throws {
         let disk = try #require(try SmallDisk(bytes: diskMebibytes << 20))
         let ballast = Ballast(in: disk.path)
@@ -24,7 +24,7 @@ struct BallastTests {
     func makesRoom() throws {
         let disk = try #require(try SmallDisk(bytes: 16 << 20))
         let ballast = Ballast(in: disk.path)
-        ballast.grow(freeBytes: 16 * Self.mebibyte, reserveBytes: 0)
+        ballast.grow(freeBytes: 40 * Self.mebibyte, reserveBytes: 0)
         #expect(ballast.makeRoom(for: 8 * Self.mebibyte) && ballast.bytes > 0)
         #expect(ballast.makeRoom(for: 9 * Self.mebibyte) && ballast.bytes == 0)
         #expect(!ballast.makeRoom(for: 17 * Self.mebibyte))
@@ -35,7 +35,7 @@ struct BallastTests {
         let disk = try #require(try SmallDisk(bytes: 32 << 20))
         let path = disk.path + "/data"
         var first: DataDirectory? = try DataDirectory(path, newNode: NodeID(1), process: 1)
-        first?.ballast.grow(freeBytes: 24 * Self.mebibyte, reserveBytes: 0)
+        first?.ballast.grow(freeBytes: 60 * Self.mebibyte, reserveBytes: 0)
         try disk.fill()
         #expect(throws: StoreError.self) { try DataDirectory(path, newNode: NodeID(1), process: 2) }
         #expect(first?.ballast.bytes == 12 * Self.mebibyte)

@@ -157,7 +157,7 @@ struct NodeStoreTests {
         let disk = try #require(try SmallDisk(bytes: 64 << 20))
         let node = try ManualNode(disk.path + "/data", logBytesMax: 4 << 20)
         while !node.host.isReady { node.turn() }
-        if hasBallast { node.store.directory.ballast.grow(freeBytes: 32 << 20, reserveBytes: 0) }
+        if hasBallast { node.store.directory.ballast.grow(freeBytes: 80 << 20, reserveBytes: 0) }
         node.append([1, 2, 3])
         try disk.fill()
         let number = node.host.requestCheckpoint()

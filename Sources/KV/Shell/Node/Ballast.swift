@@ -18,11 +18,12 @@ package struct Ballast: Sendable {
 
     private var freeBytes: UInt64 { (try? Directory.space(at: directory))?.available ?? .max }
 
-    /// Creates or enlarges the file. It takes at most half of the space above the reserve.
+    /// Creates or enlarges the file. It takes at most a fifth of the space above the reserve,
+    /// because the log of a busy node needs nearly all of that on a small disk.
     package func grow(freeBytes: UInt64, reserveBytes: UInt64) {
         guard freeBytes > reserveBytes else { return }
         let present = bytes
-        let wanted = min((freeBytes - reserveBytes + present) / 2, Self.bytesMax)
+        let wanted = min((freeBytes - reserveBytes + present) / 5, Self.bytesMax)
         if wanted > present { try? OpenFile(path, for: .locking).reserve(Int(wanted)) }
     }
 
