@@ -99,6 +99,53 @@ struct ReplacedMemberTests {
         #expect(leased() == before)
     }
 
+    @Test("QoS 2 from persistent sessions keeps its order when its member expires")
+    func outboxes() throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        let old = rig.connect("old", expiry: 4)
+        let members = ["a", "b"].map { rig.connect($0, expiry: 600) }
+        for member in [old] + members { #expect(rig.subscribe(member, "$oshare/g/q") == "0x2") }
+        rig.end(old)
+        let publishers = (0..<12).map { rig.connect("\($0)", expiry: 600) }
+        let rounds = 300
+        var arrivals: [String] = []
+        var counts = [0, 0]
+        for round in 0..<rounds + 100 {
+            for one in publishers where round < rounds {
+                one.publish("q", "\(one.clientID) \(round)", qos: .exactlyOnce)
+            }
+            for _ in 0..<20 {
+                rig.pass(1)
+                for (at, member) in members.enumerated() {
+                    arrivals += member.payloads[counts[at]...]
+                    counts[at] = member.payloads.count
+                }
+            }
+        }
+        for one in publishers {
+            let own = arrivals.filter { $0.hasPrefix(one.clientID + " ") }
+            #expect(own == (0..<rounds).map { "\(one.clientID) \($0)" })
+        }
+    }
+
+    @Test("a client that subscribes again gets its route back from a stalled hand-over")
+    func stalledHandOver() throws {
+        let rig = try SettingRig { $0.versions = [.supported] }
+        for member in ["old", "stalled"].map({ rig.connect($0, expiry: 600) }) {
+            #expect(rig.subscribe(member, "$oshare/g/q") == "0x2")
+            member.acknowledges = false
+        }
+        let publishers = (0..<12).map { rig.connect("\($0)") }
+        for publisher in publishers { #expect(rig.publish(publisher, "q") == "0x0") }
+        let new = rig.connect("old", expiry: 600) { $0.cleanStart = true }
+        rig.pass(500)
+        #expect(rig.subscribe(new, "$oshare/g/q") == "0x2")
+        rig.pass(5_000)
+        for publisher in publishers { _ = rig.publish(publisher, "q", "live", qos: .atMostOnce) }
+        rig.pass(100)
+        #expect(new.payloads.contains("live"))
+    }
+
     @Test("QoS 0 goes to another member during a hand-over")
     func unstoredMessages() throws {
         let rig = try SettingRig { $0.versions = [.supported] }

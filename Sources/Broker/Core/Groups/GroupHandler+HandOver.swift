@@ -11,7 +11,8 @@ extension GroupHandler {
         let step = HandOverStep(command)
         for group in command.groupsToLeave {
             let name = SessionName(tenant: command.session.tenant, clientID: group)
-            command.isFirstStep ? leave(group, for: step) : awaitDelivery(by: name, for: step)
+            command.isFirstStep
+                ? leave(group, for: step) : awaitDelivery(by: name, DeliveryWait(), for: step)
         }
         for message in command.messages {
             let record = message.record.withUnsafeBytes(SharedBlock.copy(of:))
@@ -41,26 +42,29 @@ extension GroupHandler {
         if !isAccepted { retry() }
     }
 
-    /// Waits until a group has delivered its messages up to `target`, by default all that it has.
-    /// Its members may be offline for long, so the pauses grow with the `attempt`.
-    private func awaitDelivery(
-        by group: SessionName, through target: UInt64? = nil, attempt: Int = 0,
-        for step: HandOverStep
-    ) {
+    /// Waits until a group has delivered all messages that it has now.
+    private func awaitDelivery(by group: SessionName, _ wait: DeliveryWait, for step: HandOverStep)
+    {
         // The next leader of the session's range repeats the step.
         guard !services.isDraining else { return }
-        let retry = { [self] (target: UInt64?) in
-            services.retryLater(skipping: min(attempt / 4, WorkerLimits.refusedPauseMax)) {
-                [self] in
-                awaitDelivery(by: group, through: target, attempt: attempt + 1, for: step)
+        let finish = { [services] in
+            if let completion = step.finishOne() { services.propose(completion) }
+        }
+        let retry = { [self] in
+            services.retryLater(skipping: wait.nextPause()) { [self] in
+                awaitDelivery(by: group, wait, for: step)
             }
         }
         let isSent = router.queryProgress(group) { [services] progress in
-            guard let progress else { return retry(target) }
-            let target = target ?? progress.newestSequence
-            guard progress.oldestSequence > target else { return retry(target) }
-            if let completion = step.finishOne() { services.propose(completion) }
+            guard let progress else { return retry() }
+            if wait.isOver(progress, now: services.now) { return finish() }
+            guard wait.isStalled(now: services.now) else { return retry() }
+            // A stalled member must not keep the route from a client that has subscribed again.
+            let isSent = services.query(.show(step.session), about: step.session) {
+                $0.flatMap(SessionSummary.decode)?.subscriptionCount ?? 0 > 0 ? finish() : retry()
+            }
+            if !isSent { retry() }
         }
-        if !isSent { retry(target) }
+        if !isSent { retry() }
     }
 }

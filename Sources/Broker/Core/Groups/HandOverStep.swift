@@ -14,6 +14,8 @@ final class HandOverStep {
         openCount = command.messages.count + command.groupsToLeave.count
     }
 
+    var session: SessionName { command.session }
+
     func leaveCommand(for group: [UInt8]) -> GroupLeaveCommand {
         GroupLeaveCommand(
             group: SessionName(tenant: command.session.tenant, clientID: group),

@@ -5,7 +5,8 @@ import RangeAPI
 ///
 /// Its publishers would otherwise choose another member at once, and overtake their older messages.
 /// The route is marked as ended, and stays even if the client subscribes again: that session gets
-/// messages from the group's queue meanwhile. From `ClusterVersion.keepsRoutesOfHandOvers` on.
+/// messages from the group's queue meanwhile, until that stalls. From
+/// `ClusterVersion.keepsRoutesOfHandOvers` on.
 extension InboxMachine {
     /// The incarnation whose route for this filter a hand-over keeps, if any.
     func keptRoute(for filter: [UInt8], of index: Int32) -> UInt64? {

@@ -58,6 +58,10 @@ final class GroupLeases {
                 && !isIsolating
                 && refused.count < InboxLimits.groupRefusalsPerMember ? credit - held.count : 0
         }
+
+        /// How long the first of `held` has been the first. A renewal may have come at once.
+        var waitedSeconds: Int { (renewals - 1) * InboxLimits.groupCreditSeconds }
+        var isStuck: Bool { waitedSeconds >= InboxLimits.groupStuckSeconds }
     }
 
     /// Who can accept an entry now.
@@ -102,6 +106,8 @@ final class GroupLeases {
     private var absent: Set<MemberTag>?
     /// Whether an entry was passed over because its member is not online.
     private var hasPassedAbsent = false
+    /// The member that gets the entries of members that have left, and the newest of these.
+    private var successor: (name: [UInt8], through: UInt64)?
     private var keys = GroupKeys()
     /// The newest of the `DeclaredGroup.barriers` before which all entries are done.
     private var passedBarrier: UInt64 = 0
@@ -366,14 +372,37 @@ final class GroupLeases {
             return member(forKeyOf: entry).map { candidate($0, for: entry) } ?? .skip
         }
         guard let at = members.firstIndex(where: { $0.tag == entry.member }) else {
-            guard let names = awaited(), isAbsent(entry.member, among: names) else {
-                return candidate(for: entry.sequence)
-            }
+            guard let names = awaited() else { return candidate(for: entry.sequence) }
+            guard isAbsent(entry.member, among: names) else { return candidate(forOrphan: entry) }
             hasPassedAbsent = true
             return .skip
         }
         guard mayRead(entry, at) else { return candidate(for: entry.sequence) }
+        // Its publisher may have been that of a member that has left.
+        if let busy = busySuccessor(), busy != at { return .wait }
         return candidate(at, for: entry)
+    }
+
+    /// Entries name no publisher, so those of a member that has left go to one member at a time.
+    private func candidate(forOrphan entry: SessionQueue.Entry) -> Candidate {
+        var chosen = candidate(for: entry.sequence)
+        if let at = busySuccessor(), mayRead(entry, at) {
+            chosen = members[at].room > 0 ? .member(at) : .wait
+        }
+        if case .member(let at) = chosen { successor = (members[at].name, entry.sequence) }
+        return chosen
+    }
+
+    /// The position of the `successor` while it works on such entries.
+    private func busySuccessor() -> Int? {
+        guard let (name, through) = successor else { return nil }
+        if let at = position(of: name), !members[at].isStuck,
+            members[at].held.contains(where: { $0 <= through })
+        {
+            return at
+        }
+        successor = nil
+        return nil
     }
 
     /// Nil if all members have refused the entry, or if its key waits.
@@ -529,14 +558,11 @@ final class GroupLeases {
     func blocker(isQueued: (UInt64) -> Bool) -> GroupState.Message? {
         if let returning = failures.mostReturned(isQueued: isQueued) { return returning }
         let held = members.compactMap { member -> GroupState.Message? in
-            // The first renewal may have come at once.
-            let seconds = (member.renewals - 1) * InboxLimits.groupCreditSeconds
-            guard seconds >= InboxLimits.groupStuckSeconds,
-                let first = member.held.first, isQueued(first)
+            guard member.isStuck, let first = member.held.first, isQueued(first)
             else { return nil }
             let deliveries = failures.returnCount(of: first) + 1
             return GroupState.Message(
-                first, .unacknowledged, deliveries: deliveries, seconds: seconds)
+                first, .unacknowledged, deliveries: deliveries, seconds: member.waitedSeconds)
         }
         return held.max { ($0.seconds, $1.sequence) < ($1.seconds, $0.sequence) }
     }
