@@ -1,3 +1,4 @@
+import Base
 import CLinux
 
 /// Access for a handler that tunes its own connections.
@@ -11,6 +12,20 @@ extension EventLoop {
     package func kernelOutputCount(_ connection: ConnectionID) -> Int {
         guard let descriptor = socketDescriptor(of: connection) else { return 0 }
         return max(Int(apus_unacknowledged_bytes(descriptor)), 0)
+    }
+
+    /// How long the peer has sent nothing, including the time in the kernel's accept queue. Nil if
+    /// it has input waiting, and for a Unix socket.
+    package func silence(of connection: ConnectionID) -> Duration? {
+        guard let descriptor = table.find(connection)?.pointee.descriptor,
+            !System.hasInput(descriptor)
+        else { return nil }
+        var info = tcp_info()
+        var size = socklen_t(MemoryLayout<tcp_info>.size)
+        guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &info, &size) == 0 else {
+            return nil
+        }
+        return .milliseconds(info.tcpi_last_data_recv)
     }
 
     /// Sets `TCP_NOTSENT_LOWAT`. A Unix socket has no such option, and stays as it is.

@@ -139,6 +139,24 @@ struct HostileTests {
         #expect(rig.request("GET", "/healthz")?.status == 200)
     }
 
+    @Test(
+        "unused and finished connections give way without a long silence", arguments: [false, true])
+    func expendable(isUsed: Bool) throws {
+        var limits = RequestLimits()
+        limits.loanBytesMax = 0
+        let rig = try AdminRig(requestLimits: limits) {
+            $0.reservedConnections = 4
+            $0.evictionSilence = .seconds(20)
+            $0.headTime = .seconds(3_600)
+        }
+        let held = (0..<200).map { _ in HTTPConnection(port: rig.httpPort) }
+        for connection in held where isUsed {
+            connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        }
+        #expect(rig.request("GET", "/healthz")?.status == 200)
+        withExtendedLifetime(held) {}
+    }
+
     @Test("without room in the table, a response tells its client to close")
     func fullTable() throws {
         var limits = RequestLimits()

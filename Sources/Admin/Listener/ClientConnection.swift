@@ -70,6 +70,8 @@ final class ClientConnection {
     /// Its value when the last response ended.
     private var earlierByteCount = 0
     private var isInputEnded = false
+    /// Whether the request was refused at its head, and its body may still be arriving.
+    private var skipsBody = false
 
     private var loop: EventLoop { context.loop }
     private var options: AdminOptions { context.admission.options }
@@ -152,6 +154,7 @@ final class ClientConnection {
         guard let response = admit(head, inputCount: inputCount) else { return }
         decoder = RequestDecoder(Self.decoderLimits)
         guard head.hasBody else { return respond(response) }
+        skipsBody = true
         form.keepsConnection = false
         asksForBody ? enter(.refusing(response), for: AdminLimits.refusalDelay) : respond(response)
     }
@@ -273,7 +276,13 @@ final class ClientConnection {
         waiting?.respond(isWritten: true)
         _ = context.connections.lend(to: id, holding: 0)
         earlierByteCount = consumedByteCount
-        guard form.keepsConnection, !isInputEnded else { return close(afterFlush: true) }
+        guard form.keepsConnection, !isInputEnded else {
+            // Only a client that is still sending could lose the response to a reset.
+            if !skipsBody, !decoder.isInsideRequest {
+                context.connections.markExpendable(id, after: .zero, now: loop.now)
+            }
+            return close(afterFlush: true)
+        }
         enter(.idle, for: waiting == nil ? options.idleTime : AdminLimits.parkedIdleTime)
         loop.resumeReading(id)
     }

@@ -31,6 +31,9 @@ final class OpenConnections {
     }
 
     private static let logInterval = Duration.seconds(10)
+    /// A turn frees this fraction of the reserve. One connection a turn would keep a long accept
+    /// queue waiting for seconds.
+    private static let batches = 8
 
     private let options: AdminOptions
     private let admin: AdminState
@@ -95,6 +98,14 @@ final class OpenConnections {
     /// Records progress on a connection that may be closed once it is silent.
     func markIdle(_ id: ConnectionID, now: Instant) { setLastUse(of: id, to: now) }
 
+    func isReserved(_ id: ConnectionID) -> Bool { reserved[id] != nil }
+
+    /// Shortens the silence after which a reserved connection may be closed.
+    func markExpendable(_ id: ConnectionID, after time: Duration, now: Instant) {
+        let rest = min(max(time, .nanoseconds(1)), options.evictionSilence)
+        reserved[id]?.lastUse = now + (rest - options.evictionSilence)
+    }
+
     private func setLastUse(of id: ConnectionID, to time: Instant?) {
         lent[id]?.lastUse = time
         reserved[id]?.lastUse = time
@@ -155,7 +166,7 @@ final class OpenConnections {
         let urgent = excess - AdminLimits.connectionsExcessMax
         let silence = urgent > 0 ? .nanoseconds(1) : options.evictionSilence
         let chosen = Self.rankIdle(reserved, usedBy: now + (.zero - silence))
-            .prefix(urgent > 0 ? urgent : excess + 1)
+            .prefix(urgent > 0 ? urgent : excess + 1 + options.reservedConnections / Self.batches)
         guard let first = chosen.first.flatMap({ reserved[$0] }) else { return [] }
         for id in chosen { reserved[id] = nil }
         admin.countEvictedConnections(chosen.count)
