@@ -127,6 +127,14 @@ class EnvironmentTests(unittest.TestCase):
         wait_until(lambda: "is stuck" in stuck.log)
         stuck.wait_ready()
 
+    def test_a_front_node_with_stuck_workers_restarts(self):
+        self.cluster.start(1, harness.UNTIMED)
+        front = self.cluster.join(harness.UNTIMED | {"cluster.role": "front"})
+        front.forget_listeners()
+        self.stop_workers(front)
+        wait_until(lambda: "is stuck" in front.log)
+        front.wait_ready()
+
     def test_stuck_workers_restart_no_node_that_the_others_need(self):
         stuck, healthy, dead = self.cluster.start(3, harness.UNTIMED)
         dead.stop(signal.SIGKILL)

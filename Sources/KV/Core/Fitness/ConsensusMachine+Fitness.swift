@@ -22,12 +22,13 @@ extension ConsensusMachine {
 
     /// Takes the turns of the workers, once a second. Returns a stuck one if the node should die
     /// for it. That helps only if the other voters of `system` have a fit majority, which then
-    /// takes over. A cause that stalls all nodes must not restart them.
+    /// takes over. A cause that stalls all nodes must not restart them. No majority needs a front
+    /// node.
     package func reviewWorkers(turns: [UInt64]) -> Int? {
         fitness.loops.review(turns: turns)
-        guard !isShuttingDown, let stuck = fitness.loops.hopelessWorker,
-            let voters = groups[.system]?.members.voters
-        else { return nil }
+        guard !isShuttingDown, let stuck = fitness.loops.hopelessWorker else { return nil }
+        if options.isFront { return stuck }
+        guard let voters = groups[.system]?.members.voters else { return nil }
         let fit = voters.count {
             $0 != address.node && peers.mayLead($0, electionTicks: options.electionTicks)
         }
