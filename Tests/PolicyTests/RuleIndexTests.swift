@@ -11,7 +11,9 @@ struct RuleIndexTests {
         arguments: [AccessFormat.apus, .mosquitto])
     func count(format: AccessFormat) {
         let rule = format == .apus ? "allow publish a\n" : " topic read a\n"
-        let text = "nonsense\n# allow\n" + String(repeating: rule, count: AccessTable.rulesMax + 1)
+        let text =
+            "nonsense\n# allow\n"
+            + String(repeating: "\u{A0}" + rule, count: AccessTable.rulesMax + 1)
         let problem = StoredRules(tenant: nil, format: format, text: text).problem
         #expect(problem?.contains("exceeds the limit of 100000 rules") == true, "\(problem ?? "")")
     }

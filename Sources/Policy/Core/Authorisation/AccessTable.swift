@@ -37,7 +37,7 @@ package struct AccessTable: Equatable, Sendable {
         let keywords = ["allow", "deny", "topic", "pattern", "default allow l"].map(\.utf8)
         var count = 0
         for (index, line) in TextFile.eachLine(of: TextFile.utf8(text)).enumerated() {
-            let entry = line.content.drop { $0 <= UInt8(ascii: " ") }
+            let entry = String(decoding: line.content, as: UTF8.self).trimmed.utf8
             if keywords.contains(where: { entry.starts(with: $0) }) { count += 1 }
             guard count > rulesMax else { continue }
             throw PolicyFileError(
