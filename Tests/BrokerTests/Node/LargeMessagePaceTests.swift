@@ -39,6 +39,12 @@ final class LargeMessagePaceTests {
         #expect(verdicts == [.hasTurn, .mustWait, .hasTurn])
     }
 
+    @Test("over the limit, only a single node stops pacing")
+    func overLimit() {
+        #expect(ask(usedMB: 110, at: 0, .over) == .unpaced)
+        #expect([0, 1].map { ask(usedMB: 110, at: $0, .over, nodes: 3) } == [.hasTurn, .mustWait])
+    }
+
     @Test("a message that never fits is taken after a pause")
     func progress() {
         #expect([0, 219, 220].map { ask(usedMB: 79, at: $0) } == [.hasTurn, .mustWait, .hasTurn])

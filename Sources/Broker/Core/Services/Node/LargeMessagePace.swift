@@ -14,7 +14,7 @@ import Base
 package final class LargeMessagePace: Sendable {
     /// Whether a message may start now.
     package enum Verdict: Sendable {
-        /// Memory is ample, or so short that the tenants' shares decide.
+        /// Memory is ample, or so short on a single node that the tenants' shares decide.
         case unpaced
         case hasTurn, mustWait
     }
@@ -63,7 +63,9 @@ package final class LargeMessagePace: Sendable {
         // Under pressure, the aim is to stay well below the limit, where publishes are refused.
         let ceiling = pressure == .none ? high : (high + limits.memory) / 2
         let (room, needed) = (ceiling - used, Self.copies * size)
-        guard pressure != .over, room < needed * min(workers, Self.concurrentMax) else {
+        // A replica cannot refuse what other nodes start, so a cluster stays paced over the limit.
+        guard pressure != .over || nodes > 1, room < needed * min(workers, Self.concurrentMax)
+        else {
             return .unpaced
         }
         var next: Int?
