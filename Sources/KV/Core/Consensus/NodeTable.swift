@@ -167,6 +167,9 @@ extension ConsensusMachine {
     ) throws(ByteShortage) {
         let standing = NodeTable.Standing(
             epoch: LivenessEpoch(try reader.readUInt64(body)), retired: try reader.readUInt64(body))
+        // A node that has lost its `system` replica knows only the members of its other ranges. The
+        // rest would exclude it for its silence, and it would never get a new replica.
+        if connectivity.links.nodeRegistry.version == 0, !peers.nodes.isEmpty { peers.add(node) }
         peers.note(
             fitnessByte: try reader.readUInt8(body), of: node, in: standing.epoch,
             at: options.tick * peers.ticks)
