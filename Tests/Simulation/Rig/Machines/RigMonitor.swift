@@ -24,6 +24,8 @@ final class RigMonitor {
 
     private(set) var processes: [Int: Process] = [:]
     private var due = Instant.zero
+    /// The nodes whose measurement fell into a pause. Their timers fire as soon as they run again.
+    private var overdue: [Int] = []
     /// The last step in which each node refused to store messages because of full disks.
     private var lackedSpaceAt: [Int: Instant] = [:]
 
@@ -46,8 +48,13 @@ final class RigMonitor {
         for (node, process) in processes where process.load.isDiskFull {
             lackedSpaceAt[node] = rig.now
         }
+        for node in overdue where !rig.paused.contains(node) && !rig.dead.contains(node) {
+            measure(node, rig)
+        }
+        overdue.removeAll { !rig.paused.contains($0) }
         guard rig.now >= due else { return }
         due = rig.now + Self.interval
+        overdue = rig.disks.indices.filter(rig.paused.contains)
         let running = rig.disks.indices.filter {
             !rig.dead.contains($0) && !rig.paused.contains($0)
         }
