@@ -90,7 +90,7 @@ package final class EntryLog {
     /// group needs more than that one write.
     package func stage(_ batches: [LogBatch]) -> DirectWrite? {
         let length = batches.reduce(0) { $0 + $1.finish() }
-        guard length > 0, !isDirty, !needsSegment(for: length) else { return nil }
+        guard length > 0, !isDirty, size + length <= capacity else { return nil }
         let parts = group(batches, length)
         guard let write = disk.stage(parts) else { return nil }
         for batch in batches { note(batch.bytes) }
@@ -191,6 +191,7 @@ package final class EntryLog {
             try disk.trim()
             try beginSegment()
         }
+        if size + length > capacity { disk.makeRoom(for: length) }
         for batch in batches { note(batch.bytes) }
         return group(batches, length)
     }

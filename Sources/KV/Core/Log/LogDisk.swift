@@ -23,6 +23,9 @@ package protocol LogDisk: AnyObject {
     /// How large the newest segment may become, if the disk had no room for the whole `reserve`.
     var shortSegmentBytes: Int? { get }
 
+    /// Frees what it can if the disk lacks room for a write beyond the segment's reserved size.
+    func makeRoom(for bytes: Int)
+
     /// Appends all parts to the newest segment in one write.
     func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError)
 
@@ -69,4 +72,6 @@ extension LogDisk {
     package func trim() throws(StoreError) {}
 
     package var shortSegmentBytes: Int? { nil }
+
+    package func makeRoom(for bytes: Int) {}
 }

@@ -78,6 +78,10 @@ package final class FileDisk: LogDisk {
         }
     }
 
+    package func makeRoom(for bytes: Int) {
+        gauge?.ballast.makeRoom(for: UInt64(bytes) + FullDiskLimits.freeBytesMin)
+    }
+
     package func append(_ parts: [UnsafeRawBufferPointer]) throws(StoreError) {
         try attempt { () throws(FileError) in try newest?.append(parts) }
     }
@@ -131,7 +135,7 @@ package final class FileDisk: LogDisk {
         if freeBytes / LogLimits.segmentSpaceDivisor >= wanted { return wanted }
         // Deleting the removed segments now may free enough space.
         for path in removedPaths { deleter.deleteNow(path) }
-        gauge?.ballast.makeRoom(for: FullDiskLimits.freeBytesMin)
+        makeRoom(for: 0)
         return min(wanted, freeBytes / LogLimits.segmentSpaceDivisor)
     }
 

@@ -176,7 +176,9 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         }
         if let links { machine.noteStalledPeers(links.awaitsHandshake) }
         if let log = store.excessLog {
-            machine.moveTails(of: log.pinningRanges, logBytes: log.byteCount)
+            // The copies must also fit into a fraction of the free space.
+            let bytes = min(log.byteCount, Int(clamping: store.disk.freeBytes / 2))
+            machine.moveTails(of: log.pinningRanges, logBytes: bytes)
         }
         if loop.now >= nextMetrics {
             publishMetrics()
