@@ -128,8 +128,7 @@ class EnvironmentTests(unittest.TestCase):
         stuck.wait_ready()
 
     def test_a_front_node_with_stuck_workers_restarts(self):
-        self.cluster.start(1, harness.UNTIMED)
-        front = self.cluster.join(harness.UNTIMED | {"cluster.role": "front"})
+        _, front = self.cluster.start_with_front(harness.UNTIMED)
         front.forget_listeners()
         self.stop_workers(front)
         wait_until(lambda: "is stuck" in front.log)
