@@ -210,6 +210,24 @@ class FullDiskTests(unittest.TestCase):
         wait_until(lambda: not self.metric("apus_disk_full"), "the space has returned", 120)
         self.assertEqual(self.connect().publish("images", "new"), 0)
 
+    def test_a_backlog_in_the_log_is_consumed_although_no_checkpoint_has_room(self) -> None:
+        names = [f"backend-{number}" for number in range(8)]
+        for name in names:
+            self.subscribe_and_leave(name, name)
+        self.wait_for_ballast()
+        publisher = self.connect()
+        for name in names:
+            publisher.publish_all([Message(name, os.urandom(20_000), 1, False, {}) for _ in range(350)])
+        self.node.kill()
+        (self.node.data / "ballast").unlink()
+        self.leave_free(20 << 20)
+        self.node.launch()
+        wait_until(lambda: self.node.is_listening() and self.metric("apus_disk_full"))
+        for name in names:
+            backend = self.connect(name, clean=False)
+            self.assertEqual(len([backend.receive() for _ in range(350)]), 350)
+        wait_until(lambda: shutil.disk_usage(self.disk).free > 40 << 20, "the space has returned", 120)
+
     def test_many_deletions_take_the_ballast(self) -> None:
         topics = ["/".join(os.urandom(20).hex() for _ in range(6)) for _ in range(60_000)]
         self.connect().publish_all([Message(topic, "value", 1, True, {}) for topic in topics])

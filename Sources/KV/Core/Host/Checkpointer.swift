@@ -190,13 +190,16 @@ struct Checkpointer: ~Copyable {
         // The copying that a replica does after a split is not in its log, so it must have
         // finished.
         guard replicas.allSatisfy({ $0.machine.isWhole }) else { return }
+        // Consumed messages leave the layers only until these are frozen.
+        let hasChanges = replicas.contains { $0.isChanged && !$0.isFrozen }
+        if hasChanges, storePort?.claimRoom(forCheckpoint: layerBytes) == false { return }
         isCheckpointWanted = false
+        guard hasChanges else { return }
         let changed = replicas.filter { $0.isChanged && !$0.isFrozen }
             .sorted {
                 AppliedState.key($0.descriptor.id).lexicographicallyPrecedes(
                     AppliedState.key($1.descriptor.id))
             }
-        guard !changed.isEmpty else { return }
         let started = Checkpoint(
             layers: layers.enumerated().compactMap { index, engine in
                 StoreKind(rawValue: UInt8(index + 1)).map { ($0, engine.freeze()) }

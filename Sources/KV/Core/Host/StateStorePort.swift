@@ -7,7 +7,9 @@ import Base
 package protocol StateStorePort: AnyObject {
     /// Reads the stored values of keys, ignoring the in-memory layers. See `MachineRead`.
     func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64)
-    /// Writes a checkpoint atomically, once the disk has room for it.
+    /// Sets room aside for a checkpoint, which must follow. Returns false if the disk has none.
+    func claimRoom(forCheckpoint bytes: Int) -> Bool
+    /// Writes a checkpoint atomically. It waits if another program has taken its room.
     func write(_ checkpoint: Checkpoint)
     /// Frees the layers of a written checkpoint. They are large, so this happens off the loop.
     func release(_ checkpoint: Checkpoint)
@@ -33,6 +35,7 @@ package protocol StateStorePort: AnyObject {
 /// The behaviour of a disk whose free space is not measured.
 extension StateStorePort {
     package var isDiskExhausted: Bool { false }
+    package func claimRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 
 /// The changes to one worker's ranges since their last checkpoint, and the applied position of each

@@ -7,7 +7,9 @@ import EventLoops
 /// the `Ballast`. Invariant: only the first worker decides `isFull`.
 package final class DiskGauge: Sendable {
     private enum Cell: Int, CaseIterable {
-        case isFull, freeBytes, totalBytes, reserveBytes
+        case isFull, freeBytes, totalBytes, reserveBytes, ballastBytes
+        /// The checkpoints that have begun, and are not written yet.
+        case claimedBytes
         /// The bytes that the log had written when `hasLogGrown` last held.
         case loggedBytes
         /// 1 if the log's newest segment has left less than `FullDiskLimits.lastBytes`.
@@ -52,6 +54,21 @@ package final class DiskGauge: Sendable {
         self[.isOnLastSegment] = freeBytes < FullDiskLimits.lastBytes ? 1 : 0
     }
 
+    /// Counts a checkpoint until `endClaim`. Returns false if it would leave no room for the log.
+    func claim(_ bytes: Int) -> Bool {
+        let claimed = cells.add(Cell.claimedBytes.rawValue, UInt64(bytes)) + UInt64(bytes)
+        let needed = claimed + UInt64(LogLimits.segmentBytesMin)
+        if needed <= freeBytes || needed - freeBytes <= self[.ballastBytes] { return true }
+        cells.subtract(Cell.claimedBytes.rawValue, UInt64(bytes))
+        return false
+    }
+
+    /// Measures on the calling thread.
+    func endClaim(_ bytes: Int) {
+        update()
+        cells.subtract(Cell.claimedBytes.rawValue, UInt64(bytes))
+    }
+
     /// Starts a measurement, unless one is waiting. Wakes `worker` if the result is below the
     /// reserve, and `isFull` does not hold yet.
     func measure(growsBallast: Bool, waking worker: LoopHandle?) {
@@ -76,6 +93,7 @@ package final class DiskGauge: Sendable {
         let space = try? directory.space()
         self[.freeBytes] = space?.available ?? .max
         self[.totalBytes] = space?.total ?? .max
+        self[.ballastBytes] = ballast.bytes
     }
 
     private subscript(cell: Cell) -> UInt64 {

@@ -259,6 +259,7 @@ package final class NodeStore: RangeSource, Sendable {
                 if isStopping.withLock({ $0 }) { return }
                 BlockingPool.pause(FullDiskLimits.checkpointRetryDelay)
             }
+            disk.endClaim(checkpoint.byteCount)
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
