@@ -12,8 +12,6 @@ package enum AdminLimits {
     static let acceptsPerTurn = 16
     /// A connection is closed to make room for another only after this long without progress.
     package static let evictionSilence = Duration.seconds(3)
-    /// The same for a connection that has sent nothing yet. It is below a probe's usual timeout.
-    static let firstByteTime = Duration.milliseconds(500)
     /// What a connection is charged in the table, and the longest head that this covers. With TLS,
     /// it is also charged for its handshake and a whole record.
     static let connectionBytes = 8 << 10

@@ -140,13 +140,14 @@ struct HostileTests {
     }
 
     @Test(
-        "unused and finished connections give way without a long silence", arguments: [false, true])
+        "a long accept queue does not wait for a silence for each reserve",
+        arguments: [false, true])
     func expendable(isUsed: Bool) throws {
         var limits = RequestLimits()
         limits.loanBytesMax = 0
         let rig = try AdminRig(requestLimits: limits) {
             $0.reservedConnections = 4
-            $0.evictionSilence = .seconds(20)
+            $0.evictionSilence = .seconds(2)
             $0.headTime = .seconds(3_600)
         }
         let held = (0..<200).map { _ in HTTPConnection(port: rig.httpPort) }

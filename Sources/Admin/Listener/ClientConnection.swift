@@ -279,7 +279,7 @@ final class ClientConnection {
         guard form.keepsConnection, !isInputEnded else {
             // Only a client that is still sending could lose the response to a reset.
             if !skipsBody, !decoder.isInsideRequest {
-                context.connections.markExpendable(id, after: .zero, now: loop.now)
+                context.connections.countSilence(options.evictionSilence, of: id, now: loop.now)
             }
             return close(afterFlush: true)
         }

@@ -33,10 +33,9 @@ final class HTTPListener: LoopHandler {
 
     func arrived(_ connection: ConnectionID, listener: Int, peer: PeerAddress) -> Bool {
         context.connections.add(connection, peer: peer.ip, now: loop.now)
-        // Health checks would otherwise wait in the accept queue behind unused connections.
+        // A long accept queue would otherwise move by only one reserve in each `evictionSilence`.
         if context.connections.isReserved(connection), let silence = loop.silence(of: connection) {
-            context.connections.markExpendable(
-                connection, after: AdminLimits.firstByteTime - silence, now: loop.now)
+            context.connections.countSilence(silence, of: connection, now: loop.now)
         }
         pauseIfFull(listener)
         return true

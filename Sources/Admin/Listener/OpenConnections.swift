@@ -100,10 +100,10 @@ final class OpenConnections {
 
     func isReserved(_ id: ConnectionID) -> Bool { reserved[id] != nil }
 
-    /// Shortens the silence after which a reserved connection may be closed.
-    func markExpendable(_ id: ConnectionID, after time: Duration, now: Instant) {
-        let rest = min(max(time, .nanoseconds(1)), options.evictionSilence)
-        reserved[id]?.lastUse = now + (rest - options.evictionSilence)
+    /// Treats a reserved connection as silent for this long. It still lasts until the next turn.
+    func countSilence(_ silence: Duration, of id: ConnectionID, now: Instant) {
+        let counted = min(silence, options.evictionSilence - .nanoseconds(1))
+        reserved[id]?.lastUse = now + (.zero - counted)
     }
 
     private func setLastUse(of id: ConnectionID, to time: Instant?) {
