@@ -43,6 +43,18 @@ struct DiskReserveTests {
         }
     }
 
+    @Test("wills beyond a tenant's share have an allowance for each hour")
+    func earlyWills() {
+        let reserve = DiskReserve()
+        var limits = NodeLimits()
+        limits.diskReserve = 256 << 20
+        for (reviews, expected) in [(1, 16_000..<16_800), (3_000, 0..<1), (600, 16_000..<16_800)] {
+            for _ in 0..<reviews { reserve.review(areDisksFull: false, freeBytes: nil, limits) }
+            let count = (0..<20_000).count { _ in reserve.takeEarlyWillSpace(1_000) }
+            #expect(expected.contains(count))
+        }
+    }
+
     @Test("clean sessions with wills and long IDs count while they are connected")
     func countsConnectedClients() {
         let reserve = DiskReserve()

@@ -189,6 +189,21 @@ class FullDiskTests(unittest.TestCase):
         wait_until(lambda: len(self.node.api("GET", "/sinks/out/dead-letters").json["items"]) == 50)
         self.expect_survival()
 
+    def test_a_will_is_queued_for_a_tenant_at_its_share(self) -> None:
+        self.subscribe_and_leave("backend", "images")
+        self.subscribe_and_leave("monitor", "status")
+        device = self.connect("device", will=("status", "gone"), will_qos=1)
+        camera = self.connect()
+        camera.publish_all([Message("images", os.urandom(500_000), 1, False, {}) for _ in range(200)])
+
+        def is_refused() -> bool:
+            self.leave_free(260 << 20)
+            return camera.publish("images", "one more") >= 0x80 and not self.metric("apus_disk_full")
+        wait_until(is_refused)
+        device.close()
+        wait_until(lambda: self.node.request("GET", "/api/v1/sessions/device").status == 404)
+        self.assertEqual(self.connect("monitor", clean=False).receive().payload, b"gone")
+
     def wait_for_ballast(self) -> None:
         ballast = self.node.data / "ballast"
         wait_until(lambda: ballast.exists() and ballast.stat().st_blocks * 512 >= 128 << 20, "the ballast is whole")

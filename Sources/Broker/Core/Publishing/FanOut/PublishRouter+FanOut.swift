@@ -33,6 +33,8 @@ extension PublishRouter {
         if isDiskFull {
             if refusesToStore(&message, plan, origin) { return }
             progress.reserve = services.takeReserve(for: message, plan, origin)
+        } else if mayStore, origin.isWill {
+            progress.reserve = services.takeReserve(forEarlyWill: message, plan)
         }
         let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
         if isBroadcast, refusesBroadcast(&message, plan, &progress) { return }

@@ -8,6 +8,7 @@ import Base
 /// | a will, or a message from an outbox | the data has grown by half of it |
 /// | a will for a tenant without room | a sixteenth of the reserve in total |
 /// | a retained QoS 0 message that replaces another | another sixteenth in total |
+/// | a will for a tenant without room, before the disks are full | a sixteenth in each hour |
 ///
 /// The growth is what this node has admitted, but at most what the cluster's data has really grown
 /// since it was smallest. Clients that come and go therefore use nothing up. Writes that add no
@@ -21,6 +22,8 @@ package final class DiskReserve: Sendable {
         /// The cluster's data, and its least size since the disks are full.
         case dataBytes, leastDataBytes
         case growth, willBytes, replacementBytes
+        /// What wills have taken beyond their tenants' shares, and the reviews since that was zero.
+        case earlyWillBytes, reviews
         /// The cluster's sessions and subscriptions, and the fewest since `nameBytes` was zero.
         case rows, leastRows
         /// The same for the memory of this node's replicas.
@@ -44,6 +47,7 @@ package final class DiskReserve: Sendable {
     private static var shareDivisor: Int { 64 }
     /// A tiny reserve still lets a few clients connect.
     private static var spaceMin: Int { 16 << 20 }
+    private static var reviewsPerHour: Int { 3_600 }
 
     private let cells = AtomicCells(count: Cell.allCases.count)
 
@@ -62,6 +66,8 @@ package final class DiskReserve: Sendable {
         self[.leastDataBytes] = isUnused ? data : min(self[.leastDataBytes], data)
         self[.growth] = min(self[.growth] + self[.presumedGrowth], data - self[.leastDataBytes])
         self[.presumedGrowth] = 0
+        self[.reviews] = (self[.reviews] + 1) % Self.reviewsPerHour
+        if self[.reviews] == 0 { self[.earlyWillBytes] = 0 }
         guard !areDisksFull else { return }
         self[.willBytes] = 0
         self[.replacementBytes] = 0
@@ -129,6 +135,10 @@ package final class DiskReserve: Sendable {
     }
 
     func takeWillSpace(_ bytes: Int) -> Bool { take(bytes, .willBytes, Self.allowanceDivisor) }
+
+    package func takeEarlyWillSpace(_ bytes: Int) -> Bool {
+        take(bytes, .earlyWillBytes, Self.allowanceDivisor)
+    }
 
     func takeReplacementSpace(_ bytes: Int) -> Bool {
         take(bytes, .replacementBytes, Self.allowanceDivisor)

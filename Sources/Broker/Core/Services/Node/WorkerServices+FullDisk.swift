@@ -45,6 +45,15 @@ extension WorkerServices {
         }
     }
 
+    /// A tenant reaches its share shortly before the disks are full. Its wills must not fare worse
+    /// in that time than afterwards.
+    @inline(never)
+    func takeReserve(forEarlyWill message: borrowing Message, _ plan: RoutePlan) -> ReserveUse {
+        guard !backlogAllowance(message.tenant).hasDiskSpace else { return .unused }
+        let bytes = (plan.stored.count + plan.groups.count) * message.recordSize
+        return nodeLoad.reserve.takeEarlyWillSpace(bytes) ? .granted : .unused
+    }
+
     /// Whether a retained message may be committed. Sets `RetainTask.isOnFullDisk` if it may only
     /// replace another.
     @inline(never)
