@@ -194,10 +194,11 @@ class FullDiskTests(unittest.TestCase):
         self.subscribe_and_leave("monitor", "status")
         device = self.connect("device", will=("status", "gone"), will_qos=1)
         camera = self.connect()
-        camera.publish_all([Message("images", os.urandom(500_000), 1, False, {}) for _ in range(200)])
+        camera.publish_all([Message("images", os.urandom(500_000), 1, False, {}) for _ in range(400)])
+        self.wait_for_ballast()
 
         def is_refused() -> bool:
-            self.leave_free(260 << 20)
+            self.leave_free(292 << 20)
             return camera.publish("images", "one more") >= 0x80 and not self.metric("apus_disk_full")
         wait_until(is_refused)
         device.close()
@@ -242,6 +243,17 @@ class FullDiskTests(unittest.TestCase):
             backend = self.connect(name, clean=False)
             self.assertEqual(len([backend.receive() for _ in range(350)]), 350)
         wait_until(lambda: shutil.disk_usage(self.disk).free > 40 << 20, "the space has returned", 120)
+
+    def test_consumed_queues_are_compacted_with_less_room_than_a_segment(self) -> None:
+        names = [f"backend-{number}" for number in range(8)]
+        for name in names:
+            self.subscribe_and_leave(name, name)
+            self.connect().publish_all([Message(name, os.urandom(100_000), 1, False, {}) for _ in range(100)])
+        self.restart_with(30 << 20)
+        for name in names:
+            backend = self.connect(name, clean=False)
+            self.assertEqual(len([backend.receive() for _ in range(100)]), 100)
+        wait_until(lambda: shutil.disk_usage(self.disk).free > 70 << 20, "the space has returned", 120)
 
     def test_many_deletions_take_the_ballast(self) -> None:
         topics = ["/".join(os.urandom(20).hex() for _ in range(6)) for _ in range(60_000)]

@@ -16,8 +16,8 @@ final class CompactionThread: @unchecked Sendable {
     private let directory: DataDirectory
     private let thread = BlockingPool(threadCount: 1, queueLimit: requestsMax)
     private let options: RocksOptions
-    /// The requests for which the disk had no room.
-    private var postponed: [CompactionRequest] = []
+    /// The requests for which the disk had no room, and the deleted bytes within their bounds.
+    private var postponed: [(request: CompactionRequest, deadBytes: UInt64)] = []
     private var hasSmallSteps = false
     /// Not zero while `review` has work on a disk with ample room. Other threads read it.
     private let needsReview = AtomicCells(count: 1)
@@ -36,7 +36,7 @@ final class CompactionThread: @unchecked Sendable {
         needsReview.publish(0, 0)
         _ = thread.submit {
             self.chooseSteps()
-            for request in exchange(&self.postponed, with: []) { self.perform(request) }
+            for (request, _) in exchange(&self.postponed, with: []) { self.perform(request) }
         }
     }
 
@@ -48,10 +48,13 @@ final class CompactionThread: @unchecked Sendable {
 
     private var free: UInt64 { (try? directory.space())?.available ?? .max }
 
-    /// A compaction must leave room for the next segment of the log. It deletes the ballast only
-    /// if it `freesSpace`, and fits then.
+    /// A compaction must leave room for the next segment of the log, which takes at most a quarter
+    /// of the free space. It deletes the ballast only if it `freesSpace`, and fits then.
     private func hasRoom(for bytes: UInt64, freesSpace: Bool = false) -> Bool {
-        let (needed, ballast) = (bytes + UInt64(LogLimits.segmentBytesMax), directory.ballast)
+        let segment =
+            bytes / UInt64(LogLimits.segmentSpaceDivisor - 1) + FullDiskLimits.freeBytesMin
+        let needed = bytes + min(segment, UInt64(LogLimits.segmentBytesMax))
+        let ballast = directory.ballast
         let free = free
         if free >= needed { return true }
         return freesSpace && free + ballast.bytes >= needed && ballast.makeRoom(for: needed)
@@ -72,15 +75,18 @@ final class CompactionThread: @unchecked Sendable {
         let size = UInt64(state.approximateSize(of: request.bounds))
         guard size >= request.diskBytesMin else { return }
         chooseSteps()
-        let others = max(state.metrics.fileBytes, size) - size
+        postponed.removeAll { $0.request.bounds == request.bounds }
+        // The files that it rewrites also hold other ranges, whose deleted rows it drops too.
+        let deadBytes = size - min(request.liveBytes, size)
+        let dropped = postponed.reduce(deadBytes) { $0 + $1.deadBytes }
+        let output = max(state.metrics.fileBytes, dropped) - dropped
         let step = (hasSmallSteps ? options.withSmallCompactions : options).compactionBytes
         let largestStep = max(state.unmergedBytes, UInt64(step))
-        if hasRoom(for: min(min(request.liveBytes, size) + others, largestStep), freesSpace: true) {
+        if hasRoom(for: min(output, largestStep), freesSpace: true) {
             chooseSteps()
             state.compact(request.bounds)
         } else if postponed.count < Self.requestsMax {
-            postponed.removeAll { $0.bounds == request.bounds }
-            postponed.append(request)
+            postponed.append((request, deadBytes))
             needsReview.publish(0, 1)
         }
     }
