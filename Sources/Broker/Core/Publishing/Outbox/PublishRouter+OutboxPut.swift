@@ -29,7 +29,7 @@ extension PublishRouter {
         let accepted = services.propose(
             .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)
         ) { InboxCommand.outboxPut(command).encode(into: &$0) }
-        if !accepted { finishPublish(serial, .refused(.quotaExceeded), session) }
+        if !accepted { finishPublish(serial, .refused(.implementationSpecificError), session) }
     }
 
     func outboxPutDone(_ serial: UInt32, _ result: OutboxPutResult?, _ session: SessionHandle) {
