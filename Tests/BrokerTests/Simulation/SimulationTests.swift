@@ -33,11 +33,13 @@ struct SimulationTests {
         "the excuses leave enough deliveries owed",
         arguments: [
             ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
-            ("sinks", 85), ("order", 80), ("sessions", 45), ("fleet", 40), ("streams", 27),
+            ("sinks", 85), ("order", 80), ("sessions", 50), ("fleet", 40), ("streams", 27),
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()
-        for seed in 1...UInt64(12) {
+        // A few runs have most deliveries of `sessions`, so a small sample moves by ten points.
+        let count: UInt64 = workload == "sessions" ? 48 : 12
+        for seed in 1...count {
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: [workload])).run().owed)
         }
         #expect(owed.percent(of: workload) >= percentMin, "\(owed)")
