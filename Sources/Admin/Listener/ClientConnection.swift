@@ -256,7 +256,7 @@ final class ClientConnection {
     func respond(_ response: APIResponse) {
         if case .closed = phase { return }
         let heldBytes = response.body.count + loop.bufferedInputCount(id)
-        // A client that is told to close loses no request, unlike one whose connection is evicted.
+        // `Connection: close` loses no request, unlike the eviction of a connection.
         if !context.connections.lend(to: id, holding: heldBytes) || response.endsConnection {
             form.keepsConnection = false
         }
