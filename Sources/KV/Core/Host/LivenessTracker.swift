@@ -51,7 +51,8 @@ struct LivenessTracker: ~Copyable {
         aliveAt = [:]
         // The estimate must not be late: a dead node's clients may have published elsewhere since.
         // The previous leader may have granted the lease just before it would have fenced a node.
-        var (end, span) = (lease.until, RangeLimits.leaseTime + RangeLimits.silenceMax)
+        // That takes longest if the node has restarted, and its new process cannot register.
+        var (end, span) = (lease.until, RangeLimits.leaseTime + RangeLimits.workerStallMax)
         if lease.until == .zero {
             // This host has just started, and its peers may have served through several elections.
             (end, span) = (now, view == nil ? .zero : RangeLimits.workerStallMax)

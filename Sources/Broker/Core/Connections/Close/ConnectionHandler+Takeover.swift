@@ -47,9 +47,9 @@ extension ConnectionHandler {
             session.pointee.cold?.handshake.deferEviction(message)
         } else if let session, isOwner {
             evict(session, message.reason)
-        } else if !router.isDeparting(ref) {
+        } else if !router.isDeparting(ref), services.host.isKnown {
             // The connection has already closed. Send the release again, in case the first one was
-            // lost.
+            // lost. One of an earlier process is released by the fence, behind its messages.
             services.release(message.session, message.ownerEpoch, at: leader)
         }
     }

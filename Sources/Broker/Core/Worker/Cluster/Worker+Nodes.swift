@@ -78,6 +78,9 @@ extension Worker {
         }
         guard services.cluster.accept(wanted, client, now: now) else { return }
         host.renewNodeRegistry(for: wanted)
+        // The response releases the client IDs of this node's earlier process, whose messages may
+        // be in flight until its fence. The leader repeats its request.
+        guard host.isKnown else { return }
         // A response from the previous leader may have arrived in the same mail. Process it first,
         // so that any connection that it made an owner is announced too.
         drainCompletions()

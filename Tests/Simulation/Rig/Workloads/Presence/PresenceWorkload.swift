@@ -88,9 +88,12 @@ final class PresenceWorkload: Workload {
             for watcher in watchers { checkOrder(of: device, at: watcher.actor, &journal) }
             let received = watchers[0].client.received.filter { $0.topic == device.topic }
             for will in device.requiredWills {
-                let count = received.count { $0.payload == will }
-                if count == 0 || count > 1 && device.qos == .exactlyOnce {
-                    journal.fail("the will '\(will)' of \(device.description) came \(count) times")
+                let copies = received.filter { $0.payload == will }
+                // A replay of retained messages can repeat after a crash, but no publish can.
+                let isRepeated = copies.count { !$0.isRetained } > 1 && device.qos == .exactlyOnce
+                if copies.isEmpty || isRepeated {
+                    journal.fail(
+                        "the will '\(will)' of \(device.description) came \(copies.count) times")
                 }
             }
         }
