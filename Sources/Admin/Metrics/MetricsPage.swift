@@ -44,10 +44,11 @@ struct MetricsPage {
                 add(
                     row.family,
                     node.loops.map { (["\($0.worker.rawValue)"], Double($0[row.metric]) / 1e9) })
-            case .memory: break
+            case .memory, .handedBack: break
             }
         }
         add(.memory, MetricTable.memoryRows.map { ([$0.name], node[$0.metric]) })
+        add(.handedBack, MetricTable.handBackRows.map { ([$0.name], node[$0.metric]) })
         for id in LatencyID.allCases { add(id.family, histogram: node[latency: id]) }
     }
 

@@ -19,6 +19,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case outboxAwaitsVersion, waitingMessageReturned
     case publishOutcomeUnknown, waitingPublishCancelled, deliveryLost, earlierWillAwaited
     case tenantWindowExpired
+    case directHandedBack, directCopyBound, directCopyResent, directLegLost
 
     // Services
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkSkipsCopy

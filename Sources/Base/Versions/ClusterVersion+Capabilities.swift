@@ -24,6 +24,8 @@ extension ClusterVersion {
     @inlinable package var keepsRoutesOfHandOvers: Bool { self >= .purges }
     /// The will of a lost connection has the time at which its node's epoch was fenced.
     @inlinable package var timesFencedWills: Bool { self >= .purges }
+    /// A message may bypass its queue, and an entry may have a `DirectMark`.
+    @inlinable package var deliversDirectly: Bool { self >= .purges }
 }
 
 extension ClusterVersion {

@@ -67,6 +67,7 @@ package struct NodeOptions: Sendable {
     /// The number of ranges per store at the first start.
     package var rangeCounts = RangeCounts(each: 4)
     package var fanOut = FanOutLimits()
+    package var direct = DirectLimits()
     package var wakeUps = WakeUpOptions()
     /// The balancer and its `SplitPolicy`. Nil also stops the measuring and reporting of load.
     package var balancer: BalancerOptions? = BalancerOptions()
@@ -384,6 +385,7 @@ extension NodeOptions {
             wantedEvents: wantedEvents, limits: limits, load: load)
         options.routePatches = routePatches.member(Int(index.rawValue))
         options.fanOut = fanOut
+        options.direct = direct
         options.wakeUps = wakeUps
         // In a cluster, `gatherEvents: true` means its fixed interval alone.
         if isClustered, wakeUps.interval > .zero { options.wakeUps.isAutomatic = false }

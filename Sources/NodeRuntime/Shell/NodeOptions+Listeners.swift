@@ -32,6 +32,7 @@ extension NodeOptions {
         consensus.closeAfter = configuration.cluster.closeClientsAfter
         name = configuration.nodeName
         if name.isEmpty { name = NodeName.derived(fromHost: HostLookup.hostName) }
+        direct.isEnabled = configuration.directDelivery
         wakeUps = WakeUpOptions(configuration.gatherEvents)
         loops.carrier = CarrierMode(configuration.carryLoops)
         loops.handshakeTime = served.map(\.connectTimeout).max() ?? loops.handshakeTime

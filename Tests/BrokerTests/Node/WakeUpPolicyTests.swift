@@ -32,7 +32,7 @@ struct WakeUpPolicyTests {
                 for _ in 0..<due {
                     next = (next + 1) % devices
                     policy.recordRead(from: next)
-                    policy.recordPublishes(1, from: next, isDirect: false, at: now)
+                    policy.recordPublishes(1, from: next, isWritten: false, at: now)
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
                 if policy.isReviewDue(at: now),
@@ -82,7 +82,7 @@ struct WakeUpPolicyTests {
         let interval = fleet.run { _, millisecond, now in
             for device in 0..<5 {
                 let index = Int32(millisecond * 5 + device)
-                other.recordPublishes(1, from: index, isDirect: false, at: now)
+                other.recordPublishes(1, from: index, isWritten: false, at: now)
             }
             if other.isReviewDue(at: now) { other.review(at: now, load) }
         }
@@ -98,7 +98,7 @@ struct WakeUpPolicyTests {
         let interval = fleet.run(perSecond: rate) { policy, millisecond, now in
             guard millisecond % 2 == 0 else { return }
             for _ in 1...window {
-                policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+                policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
             }
         }
         #expect(interval == .zero)
@@ -112,7 +112,7 @@ struct WakeUpPolicyTests {
             _ = fleet.run { policy, millisecond, now in
                 if policy.interval > .zero { slowed += 1 }
                 guard policy.interval == .zero || millisecond % 2 == 0 else { return }
-                policy.recordPublishes(1 + millisecond % 3, from: 5_000, isDirect: false, at: now)
+                policy.recordPublishes(1 + millisecond % 3, from: 5_000, isWritten: false, at: now)
             }
         }
         #expect((1...750).contains(slowed))
@@ -126,7 +126,7 @@ struct WakeUpPolicyTests {
                 policy.recordRead(from: Int32(millisecond))
                 guard policy.interval == .zero || millisecond % 2 == 0 else { return }
                 let count = policy.interval == .zero ? 1 : millisecond % 20 == 0 ? 3 : 2
-                policy.recordPublishes(count, from: 5_000, isDirect: false, at: now)
+                policy.recordPublishes(count, from: 5_000, isWritten: false, at: now)
             }
             #expect(interval == automatic)
         }
@@ -140,7 +140,7 @@ struct WakeUpPolicyTests {
             fleet.run { policy, _, now in
                 for _ in 0..<3 {
                     let backend = Int32.random(in: 5_000..<5_006, using: &random)
-                    policy.recordPublishes(1, from: backend, isDirect: false, at: now)
+                    policy.recordPublishes(1, from: backend, isWritten: false, at: now)
                 }
             }
         }
@@ -153,9 +153,9 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         let interval = fleet.run { policy, millisecond, now in
             let count = 2 + millisecond % 3
-            policy.recordPublishes(count, from: 5_000, isDirect: false, at: now)
+            policy.recordPublishes(count, from: 5_000, isWritten: false, at: now)
             guard policy.interval == .zero || millisecond % 2 == 0 else { return }
-            policy.recordPublishes(1, from: Int32(index), isDirect: false, at: now)
+            policy.recordPublishes(1, from: Int32(index), isWritten: false, at: now)
         }
         #expect(interval == .zero)
     }
@@ -166,7 +166,7 @@ struct WakeUpPolicyTests {
         var quiet = Fleet(load: busy.load)
         #expect(busy.run() == automatic)
         _ = quiet.run(perSecond: 0) { policy, _, now in
-            policy.recordPublishes(1, from: 7, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 7, isWritten: false, at: now)
         }
         #expect(busy.run() == .zero)
     }
@@ -198,7 +198,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         let interval = fleet.run { policy, millisecond, now in
             guard millisecond % 100 < 10 else { return }
-            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
         #expect(interval == automatic)
     }
@@ -209,7 +209,7 @@ struct WakeUpPolicyTests {
         var second = Fleet(load: first.load)
         let interval = first.run { policy, millisecond, now in
             if millisecond == 10 {
-                policy.recordPublishes(1, from: 7, isDirect: true, at: now)
+                policy.recordPublishes(1, from: 7, isWritten: true, at: now)
             }
         }
         #expect(interval == .zero)
@@ -224,7 +224,7 @@ struct WakeUpPolicyTests {
         #expect(fleet.run() == automatic)
         let interval = fleet.run { policy, millisecond, now in
             guard millisecond % 45 < 20, millisecond % 45 % 2 == 0 else { return }
-            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
         #expect(interval == .zero)
     }
@@ -234,7 +234,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         func publish(_ policy: inout WakeUpPolicy, _ millisecond: Int, _ now: Instant) {
             guard millisecond % 2 == 0 else { return }
-            policy.recordPublishes(1, from: 5_000, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
         _ = fleet.run(perSecond: 0, other: publish)
         #expect(fleet.run(other: publish) > .zero)
@@ -264,7 +264,7 @@ struct WakeUpPolicyTests {
                 if millisecond % 20 < 3 {
                     let client = Int32((millisecond / 20 * 3 + millisecond % 20) % 16)
                     policies[worker].recordRead(from: client)
-                    policies[worker].recordPublishes(1, from: client, isDirect: false, at: now)
+                    policies[worker].recordPublishes(1, from: client, isWritten: false, at: now)
                 }
                 if policies[worker].isReviewDue(at: now) { policies[worker].review(at: now, load) }
             }
@@ -287,7 +287,7 @@ struct WakeUpPolicyTests {
         #expect(quiet.policy.receive(.gathers, at: quiet.now, quiet.load) == nil)
         _ = quiet.idle(for: .zero)
         _ = quiet.run(perSecond: 0) { policy, _, now in
-            policy.recordPublishes(1, from: 7, isDirect: false, at: now)
+            policy.recordPublishes(1, from: 7, isWritten: false, at: now)
         }
         #expect(quiet.notices == [.needsLowLatency])
         _ = busy.policy.receive(.needsLowLatency, at: busy.now, busy.load)
@@ -309,7 +309,7 @@ struct WakeUpPolicyTests {
         var fleet = Fleet(WakeUpOptions(interval: .milliseconds(2)))
         #expect(fleet.run(devices: 20) == .zero)
         let interval = fleet.run(perSecond: 200) { policy, _, now in
-            policy.recordPublishes(1, from: 5_000, isDirect: true, at: now)
+            policy.recordPublishes(1, from: 5_000, isWritten: true, at: now)
         }
         #expect(interval == .milliseconds(2))
     }

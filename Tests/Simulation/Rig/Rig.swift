@@ -146,6 +146,7 @@ package final class Rig {
         node.limits = options.limits
         node.load = options.load
         node.fanOut = options.fanOut
+        node.direct = options.direct
         node.balancer = options.balancer
         node.verifyInterval = options.verifyInterval
         if options.matchVisits > 0 { node.matchVisits = options.matchVisits }

@@ -62,6 +62,7 @@ package struct RigOptions: Sendable {
     /// The longest time for which a block, and those behind it, are held up now and then.
     var mailDelayMilliseconds = 0
     package var fanOut = FanOutLimits()
+    package var direct = DirectLimits()
     /// If nil, no load is measured, and ranges change only when the test changes them.
     package var balancer: BalancerOptions?
     /// How often each range is verified, or zero. Needs a disk.

@@ -16,6 +16,7 @@ final class Deliverer {
     let client: RangeClient
     let nodeLoad: NodeLoad
 
+    let direct: DirectDeliverer
     var frames = FrameCache()
     /// The current message has several receivers, so its encoded frames are worth sharing.
     var isFanOut = false
@@ -32,6 +33,8 @@ final class Deliverer {
         sendBuffer = services.sendBuffer
         client = services.client
         nodeLoad = services.nodeLoad
+        direct = DirectDeliverer(services, accessChecker)
+        direct.owner = self
     }
 
     /// Called before a message is delivered. The frames of the previous one are of no use then.
@@ -49,5 +52,6 @@ final class Deliverer {
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(downloads.count, "downloads")
+        direct.findLeftovers(&findings)
     }
 }

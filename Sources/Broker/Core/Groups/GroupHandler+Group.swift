@@ -100,11 +100,12 @@ extension GroupHandler {
         guard let share = session.pointee.cold?.share,
             let membership = share.membership(filter: filter)
         else { return }
+        deliverer.direct.withdrawInvitation(session, .closed)
         share.beginLeaving(membership)
         membership.hasUnsubscribedWithWindow = share.window.size(session) != nil
         router.announceRoom(share)
         router.announce(.backlogEnded, to: share.backlog.takeNotified())
-        if !membership.held.isEmpty { grantGroupCredit(membership, session) }
+        if membership.hasUnfinishedMessages { grantGroupCredit(membership, session) }
         leaveWhenSettled(membership)
     }
 
@@ -117,7 +118,7 @@ extension GroupHandler {
         if let share = shareState(of: membership),
             share.membership(group: membership.group) === membership
         {
-            guard membership.held.isEmpty else { return }
+            guard !membership.hasUnfinishedMessages else { return }
             share.finishLeaving(membership)
         }
         membership.hasLeft = true
@@ -155,7 +156,8 @@ extension GroupHandler {
         // A persistent session with unfinished leases stays a member. If it is the last one, its
         // leave would end the group and drop them.
         if session.pointee.windows.isStored, sendBuffer.versions.active.keepsLeasesOfLeavers {
-            for membership in share.leaving where share.oldestLease(of: membership) != nil {
+            for membership in share.leaving
+            where share.oldestLease(of: membership) != nil || membership.handedBackCount > 0 {
                 membership.isLeaving = false
             }
         }
@@ -246,7 +248,7 @@ extension GroupHandler {
                     session.pointee.cold?.share?.window.timerFired(session)
                 }
                 for membership in session.pointee.cold?.share?.all ?? []
-                where membership.isGranted || !membership.held.isEmpty {
+                where membership.isGranted || membership.hasUnfinishedMessages {
                     if isTimer { membership.adjustCreditToRate() }
                     _ = raiseCreditToWindow(membership, session)
                     membership.restriction.parsedFilter = nil
@@ -469,14 +471,13 @@ extension GroupHandler {
         _ share: ShareState, _ session: SessionHandle
     ) {
         var delivery = delivery
-        if session.pointee.windows.isStored {
-            let packetID = share.nextLeasedID()
-            delivery.packetID = packetID
+        if let stored = session.pointee.stored {
+            delivery.packetID = session.pointee.openLeased(stored)
             guard deliverer.write(&message, delivery, to: session) else {
+                session.pointee.finishLeased(delivery.packetID, stored)
                 return services.groupAcknowledgements.finish(flight)
             }
-            share.leased[packetID] = flight
-            session.pointee.windows.leasedCount += 1
+            share.leased[delivery.packetID] = flight
             share.markFullIfOutOfIDs(session)
             return
         }
@@ -513,13 +514,12 @@ extension GroupHandler {
     }
 
     /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
-    /// the PUBACK is for the session's own queue.
+    /// the PUBACK is for no such message.
     func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool {
-        guard InboxLimits.leasedPacketIDs.contains(packetID),
-            let share = session.pointee.cold?.share,
+        guard let share = session.pointee.cold?.share, let stored = session.pointee.stored,
             let flight = share.leased.removeValue(forKey: packetID)
         else { return false }
-        session.pointee.windows.leasedCount -= 1
+        session.pointee.finishLeased(packetID, stored)
         share.finishedLeaseCount &+= 1
         session.pointee.windows.recordFinished(1, now: services.now)
         flight.membership.finishedCount += 1

@@ -81,6 +81,12 @@ extension GroupHandler {
         _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
         _ share: ShareState, _ session: SessionHandle
     ) {
+        membership.newestPushed = max(membership.newestPushed, entry.sequence)
+        if let mark = DirectMark(identifiers: entry.subscriptionIDs),
+            deliverer.direct.takeCopy(mark, lease: entry.sequence, membership, session)
+        {
+            return
+        }
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
         if !membership.isGranted || session.pointee.flags.contains(.checksDelivery),

@@ -28,6 +28,10 @@ final class GroupMembership {
     var subscriptionID: UInt32
     /// The sequences of the group's inbox that are leased to this member. Bounded by its credit.
     var held: Set<UInt64> = []
+    /// The newest sequence that has been pushed to it.
+    var newestPushed: UInt64 = 0
+    /// Its direct messages that were handed back, and that the client has not acknowledged.
+    var handedBackCount = 0
     /// The number of leases that the member may hold, further limited by the client's Receive
     /// Maximum.
     private(set) var creditMax = WorkerLimits.groupCreditMessages
@@ -84,6 +88,9 @@ final class GroupMembership {
         self.options = options
         self.subscriptionID = subscriptionID
     }
+
+    /// Whether the group's queue has messages that wait for this member, or will have them.
+    var hasUnfinishedMessages: Bool { !held.isEmpty || handedBackCount > 0 }
 
     /// Whether the group is declared with a strategy that keeps each key at one member.
     func hasKeys(_ options: WorkerOptions) -> Bool {
@@ -365,7 +372,6 @@ final class ShareState {
     /// A persistent session's group messages that are sent but not complete, keyed by packet ID.
     /// They are not part of the session's own queue and do not outlive the connection.
     var leased: [UInt16: SharedInFlightMessage] = [:]
-    private var lastLeased = InboxLimits.leasedPacketIDs.lowerBound
     /// Group messages that are waiting in the session's queue, keyed by the number from
     /// `addWaiting`.
     var waiting: [UInt32: SharedInFlightMessage] = [:]
@@ -522,19 +528,6 @@ final class ShareState {
         return runs[runHead...]
     }
 
-    /// Whether one of the packet IDs reserved for leases is free.
-    var hasLeasedID: Bool { leased.count < InboxLimits.leasedPacketIDs.count }
-
-    /// Returns a free packet ID from those reserved for leases.
-    func nextLeasedID() -> UInt16 {
-        let ids = InboxLimits.leasedPacketIDs
-        invariant(hasLeasedID, "all \(leased.count) packet IDs for leases are in use")
-        repeat {
-            lastLeased = ids.contains(lastLeased &+ 1) ? lastLeased + 1 : ids.lowerBound
-        } while leased[lastLeased] != nil
-        return lastLeased
-    }
-
     /// Stores a queued group message and returns the number by which the session's queue refers to
     /// it.
     func addWaiting(_ flight: SharedInFlightMessage) -> UInt32 {
@@ -552,7 +545,7 @@ final class ShareState {
     /// Called after a lease has taken a packet ID.
     @inline(__always)
     func markFullIfOutOfIDs(_ session: SessionHandle) {
-        if !hasLeasedID { session.pointee.flags.insert(.sharesFull) }
+        if session.pointee.freeLeasedIDs == 0 { session.pointee.flags.insert(.sharesFull) }
     }
 
     /// Updates the session's flag `sharesFull`. The member gets nothing more from its groups while
@@ -563,6 +556,7 @@ final class ShareState {
         if runBytes >= bytesMax {
             endRuns(unless: { session.pointee.windows.outbound.phase(of: $0) != .finished })
         }
-        session.pointee.flags.set(.sharesFull, to: runBytes >= bytesMax || !hasLeasedID)
+        session.pointee.flags.set(
+            .sharesFull, to: runBytes >= bytesMax || session.pointee.freeLeasedIDs == 0)
     }
 }

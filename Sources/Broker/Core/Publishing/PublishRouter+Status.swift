@@ -32,6 +32,7 @@ extension PublishRouter {
         findings.expectNone(trackers.count, "tracked publishes")
         findings.expectNone(fanOuts.count, "fan-out queues")
         departures.findLeftovers(&findings)
+        direct.findLeftovers(&findings)
         lines.findLeftovers(&findings)
         retained.findLeftovers(&findings)
         fanOuts.stored.findLeftovers(&findings)

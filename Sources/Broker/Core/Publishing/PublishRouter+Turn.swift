@@ -20,6 +20,7 @@ extension PublishRouter {
     /// Inlined into the worker, it would retain `client`.
     @inline(never)
     func endTurn() {
+        if direct.hasResults { direct.endTurn() }
         let ordersRetained = awaitsWorkers && advanceWaitsForWorkers()
         if groupOrder.hasFreedOutboxes { advanceFreedOutboxes() }
         if services.cleanBackpressure.hasDue { sendDueAcknowledgements() }
@@ -53,6 +54,7 @@ extension PublishRouter {
             || pausedPublishers.waitForRanges
                 && pausedPublishers.hasRangeWithRoom(in: client)
             || groupOrder.hasFreedOutboxes || awaitsWorkers && retained.order.hasResults
+            || direct.hasResults
     }
 
     @inline(__always)

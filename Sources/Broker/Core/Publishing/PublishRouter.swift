@@ -69,6 +69,7 @@ final class PublishRouter {
     var groupOrder: GroupOrder
     var groupReturns = GroupReturnTable()
     private(set) lazy var handOvers = HandOverLines(self)
+    let direct: DirectRouter
 
     init(_ services: WorkerServices, _ accessChecker: AccessChecker, _ deliverer: Deliverer) {
         self.services = services
@@ -92,6 +93,8 @@ final class PublishRouter {
         seenSources = SeenSources(generationMax: options.fanOut.deduplication.seenSourcesKept)
         survey = SourceSurvey(services)
         outboxQueues = OutboxDispatchQueues(keptMax: options.fanOut.deduplication.outboxQueuesKept)
+        direct = DirectRouter(services, deliverer.direct)
+        direct.router = self
         client.splitter = self
     }
 }

@@ -57,4 +57,6 @@ enum TimerKind: UInt32 {
     case streams = 46
     /// See `ReplicaMemory`.
     case idleMemory
+    /// The next query of a `Shortcut`, and the end of an unused invitation.
+    case shortcut, invitation
 }

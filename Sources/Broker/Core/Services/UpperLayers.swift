@@ -13,7 +13,11 @@ protocol UpperLayers: AnyObject {
     func returnIfDenied(
         _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
     ) -> Bool
+    func mayRead(
+        _ message: inout Message, through membership: GroupMembership, _ session: SessionHandle
+    ) -> Bool
     func flushAcknowledgements(of membership: GroupMembership)
+    func leaveWhenSettled(_ membership: GroupMembership)
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask)
 
     // Of `RetainedReplayer`.

@@ -18,6 +18,7 @@ package struct WorkerOptions: Sendable {
     /// This worker's access to the route changes of its node's replicas.
     package var routePatches = BroadcastLog(members: 1).member(0)
     package var fanOut = FanOutLimits()
+    package var direct = DirectLimits()
     package var wakeUps = WakeUpOptions()
     package var balancer: BalancerOptions?
     package var throttler: any Throttler = OpenThrottler()

@@ -21,7 +21,7 @@ enum FencedMail {
             self = reader.isAtEnd ? .ignored : .lost
         } else {
             // A node that was cut off must not end a rebalance that the others have continued.
-            self = kind == .rebalance ? .ignored : .handled
+            self = kind == .rebalance || kind == .direct ? .ignored : .handled
         }
     }
 }

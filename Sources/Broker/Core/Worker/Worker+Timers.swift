@@ -67,6 +67,11 @@ extension Worker {
         case .sourceSurvey: router.surveyTimerFired()
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
+        case .shortcut: router.direct.shortcutTimerFired(due.token)
+        case .invitation:
+            services.withSession(SessionRef(token: due.token)) {
+                deliverer.direct.invitationTimerFired($0)
+            }
         case .streams: subscriptionHandler.streams?.tick()
         case .sharedReplays: replayer.storeSharedReplays()
         case .readAhead: router.resumeBlockedSubscribers()

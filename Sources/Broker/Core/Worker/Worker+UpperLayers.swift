@@ -15,6 +15,14 @@ extension Worker: UpperLayers {
         groupHandler.flushAcknowledgements(of: membership)
     }
 
+    func mayRead(
+        _ message: inout Message, through membership: GroupMembership, _ session: SessionHandle
+    ) -> Bool { groupHandler.mayRead(message, .atLeastOnce, membership, session) }
+
+    func leaveWhenSettled(_ membership: GroupMembership) {
+        groupHandler.leaveWhenSettled(membership)
+    }
+
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
         groupHandler.transferred(lease, outcome, task)
     }

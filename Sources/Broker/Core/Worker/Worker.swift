@@ -105,7 +105,7 @@ package final class Worker {
         client.tick(now: now, completions: completions)
         drainCompletions()
         let isReplaying = resumeWaitingWork()
-        flushTurn()
+        flushTurn(hasRead: hasRead)
         return hasBackgroundWork || hasReplicaWork || isReplaying || router.needsTurn
             || connectionHandler.needsTurn
     }
@@ -146,7 +146,9 @@ package final class Worker {
 
     /// Sends what the turn has collected: commands, mail, and the clients' output.
     @inline(__always)
-    private func flushTurn() {
+    private func flushTurn(hasRead: Bool) {
+        // A direct message may need older acknowledgements to be committed.
+        if deliverer.direct.hasFlights { deliverer.direct.endTurn(hasRead: hasRead) }
         deliverer.flushAcknowledgements()
         if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
         // Held acknowledgements go with other commands to their range, those above included.
@@ -170,7 +172,7 @@ package final class Worker {
     /// The time at which `endTurn` must be called even if no event occurs.
     package var nextDeadline: Instant {
         min(
-            min(services.nextDeadline, router.nextDeadline),
+            min(services.nextDeadline, router.nextDeadline, deliverer.direct.nextDeadline),
             min(replayer.nextDeadline, connectionHandler.nextDeadline),
             min(
                 client.nextDeadline,

@@ -56,6 +56,8 @@ package enum InboxQuery: Equatable, Sendable {
     case streamEnd(SessionName)
     /// Returns `Session.hasDroppedRetained`.
     case droppedRetained(SessionName)
+    /// Returns a `ShortcutResponse`.
+    case shortcut(ShortcutQuery)
 
     enum Kind: UInt8 {
         case backlogs = 40
@@ -63,7 +65,7 @@ package enum InboxQuery: Equatable, Sendable {
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
         case groupState
-        case streamReaders = 41, streamEnd, droppedRetained
+        case streamReaders = 41, streamEnd, droppedRetained, shortcut
     }
 
     private var kind: Kind {
@@ -95,6 +97,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .streamReaders: .streamReaders
         case .streamEnd: .streamEnd
         case .droppedRetained: .droppedRetained
+        case .shortcut: .shortcut
         }
     }
 
@@ -135,6 +138,7 @@ package enum InboxQuery: Equatable, Sendable {
             session.encode(into: &writer)
             writer.append(bigEndian: skip)
         case .progress(let query): query.encode(into: &writer)
+        case .shortcut(let query): query.encode(into: &writer)
         case .outboxOutcome(let session, let packetID):
             session.encode(into: &writer)
             writer.append(bigEndian: packetID)
@@ -175,6 +179,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .streamReaders: .streamReaders(ListQuery(&fields))
             case .streamEnd: .streamEnd(SessionName(&fields))
             case .droppedRetained: .droppedRetained(SessionName(&fields))
+            case .shortcut: .shortcut(ShortcutQuery(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(

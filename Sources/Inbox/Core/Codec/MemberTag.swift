@@ -43,8 +43,10 @@ extension MemberTag {
         self = name.first == 1 ? MemberTag(storedClientID: Array(name.dropFirst(9))) : .none
     }
 
-    /// Reads the subscription IDs of a group's entry.
+    /// Reads the subscription IDs of a group's entry. The tag may follow a `DirectMark`.
     init(subscriptionIDs ids: UnsafeRawBufferPointer) {
-        rawValue = ids.count == 4 ? UInt32(bigEndian: ids.loadUnaligned(as: UInt32.self)) : 0
+        let hasTag = ids.count == 4 || ids.count == 4 * (DirectMark.wordCount + 1)
+        let word = hasTag ? ids.loadUnaligned(fromByteOffset: ids.count - 4, as: UInt32.self) : 0
+        rawValue = UInt32(bigEndian: word)
     }
 }

@@ -44,7 +44,8 @@ package struct GroupState: Equatable, Sendable, InboxResponse {
     package var incarnation: UInt64 = 0
     package var messages: UInt32 = 0
     package var bytes: UInt64 = 0
-    /// The number of messages that have left the queue since it was created.
+    /// The number of messages that have left the queue since it was created, and of those that
+    /// have bypassed it under this leader.
     package var consumed: UInt64 = 0
     package var members: UInt32 = 0
     package var onlineMembers: UInt32 = 0

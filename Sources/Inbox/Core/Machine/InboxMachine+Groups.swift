@@ -334,8 +334,8 @@ extension InboxMachine {
     /// Leases a new entry without reading it from the store, if every earlier entry has been sent
     /// and a member has free credit. The push is then sent before the insert's result.
     func leaseAtApply(
-        _ index: Int32, _ entry: SessionQueue.Entry, _ record: UnsafeRawBufferPointer,
-        _ output: MachineOutput
+        _ index: Int32, _ entry: SessionQueue.Entry, _ ids: UnsafeRawBufferPointer,
+        _ record: UnsafeRawBufferPointer, _ output: MachineOutput
     ) -> Bool {
         sessions[index].pointee.leases?.advanceRuns(to: time)
         guard mayLease(index), let leases = sessions[index].pointee.leases, !leases.isReading,
@@ -353,8 +353,10 @@ extension InboxMachine {
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
             writer.append(entry.flags & 7)
-            // A group's entry has no subscription identifiers.
-            writer.append(UInt8(0))
+            // Of an entry's identifiers, the member needs only a `DirectMark`.
+            let hasMark = ids.count >= 4 * DirectMark.wordCount
+            writer.append(UInt8(hasMark ? ids.count / 4 : 0))
+            if hasMark { writer.append(ids) }
             writer.append(bytes32: record)
         }
         return true

@@ -288,9 +288,15 @@ extension InboxMachine {
     ) {
         let own = insertion.expiresAt
         insertion.expiresAt = declaration.expiry(own, storedAt: time)
-        withUnsafeBytes(of: declaration.tag(of: insertion.head.record).rawValue.bigEndian) {
+        // The group may have been declared while a message was on its way directly.
+        let markBytes = 4 * DirectMark.wordCount
+        let kept = receiver.subscriptionIDs.count == markBytes ? markBytes : 0
+        let tag = declaration.tag(of: insertion.head.record).rawValue.bigEndian
+        withUnsafeTemporaryAllocation(byteCount: kept + 4, alignment: 4) { identifiers in
+            identifiers.copyBytes(from: receiver.subscriptionIDs.prefix(kept))
+            identifiers.storeBytes(of: tag, toByteOffset: kept, as: UInt32.self)
             var keyed = receiver
-            keyed.subscriptionIDs = $0
+            keyed.subscriptionIDs = UnsafeRawBufferPointer(identifiers)
             enqueue(index, queue, keyed, &insertion, output)
         }
         insertion.expiresAt = own
@@ -328,6 +334,9 @@ extension InboxMachine {
         append(entry, to: queue, of: index, placement, output)
         if mayPark, park(index) { putCounters(index, output) }
         guard insertion.isLeader else { return }
+        if receiver.subscriptionIDs.count >= 4 * DirectMark.wordCount {
+            claimIfMarked(entry.sequence, receiver.subscriptionIDs, in: index)
+        }
         if placement == .resident {
             pushAtApply(index, entry, receiver.subscriptionIDs, record, output)
         } else {

@@ -33,7 +33,7 @@ extension InboxMachine {
     ) {
         let session = sessions[index]
         if session.pointee.kind == .group {
-            if !leaseAtApply(index, entry, record, output) { dispatchGroup(index, output) }
+            if !leaseAtApply(index, entry, ids, record, output) { dispatchGroup(index, output) }
             return
         }
         guard let pusher = pusher(of: index), pusher.pointee.push != .reading,

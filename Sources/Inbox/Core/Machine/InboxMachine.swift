@@ -231,6 +231,7 @@ package final class InboxMachine: RangeMachine {
             case .streamReaders(let list): streamReaders(list, ticket, output)
             case .streamEnd(let partition): streamEnd(partition, ticket, output)
             case .droppedRetained(let session): showDroppedRetained(session, ticket, output)
+            case .shortcut(let query): shortcut(query, ticket, output)
             case .login(let session): showLogin(session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
@@ -285,7 +286,7 @@ package final class InboxMachine: RangeMachine {
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
                 .isolation, .rebalance, .flapping, .gathering, .largeProposal, .retainedOrder,
-                .willSearch:
+                .willSearch, .direct, .directResponse, .invitation:
                 break
             }
         }

@@ -87,6 +87,8 @@ final class GroupLeases {
     /// them.
     var nextUnleased: UInt64 = 0
     var isReading = false
+    /// The messages that publishers' workers have delivered directly, as far as they have told.
+    var directCount: UInt64 = 0
     /// The round-robin position for messages that are not stored.
     private var turn = 0
     /// The position after the member that got the latest lease.

@@ -68,6 +68,7 @@ package struct MetricFamily: Sendable {
                     quotaLimit, tenantBuffered, tenantMemory, tenantDisk, tenantDelayed,
                 ]
             ),
+            ("Direct delivery", [handedBack]),
             ("By listener", [listenerConnections, listenerBytesIn, listenerBytesOut]),
             ("By range", [rangeLeader, rangeBytes, rangeKeys, rangeMessages, rangeLag]),
             (
@@ -147,6 +148,10 @@ package struct MetricFamily: Sendable {
         "process_resident_memory_bytes", .gauge, [], "Resident memory of the process.")
     package static let memory = Self(
         "memory_bytes", .gauge, ["owner"], "Memory used by all loops, by owner.")
+    package static let handedBack = Self(
+        "deliveries_handed_back_total", .counter, ["cause"],
+        "Messages that were on their way to a persistent subscriber directly, and had to be stored."
+    )
     package static let processorTime = Self(
         "process_cpu_seconds_total", .counter, [], "User and system CPU time of the process.")
     package static let openDescriptors = Self(
@@ -175,6 +180,7 @@ extension MetricDescriptor {
         case .gauge, .common: MetricFamily(name, .gauge, [], help)
         case .loopTime: MetricFamily(name, .gauge, ["loop"], help)
         case .memory: .memory
+        case .handedBack: .handedBack
         }
     }
 }

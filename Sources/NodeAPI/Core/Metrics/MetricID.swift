@@ -66,6 +66,9 @@ package enum MetricID: UInt8, CaseIterable, Sendable {
     case nodeUnfit
     // The carrier.
     case loopsCarried, carrierChanges
+    // Direct delivery.
+    case deliveriesDirect, handedBackSlow, handedBackBusy, handedBackRefused, handedBackClosed
+    case handedBackUninvited, handedBackNodeLost
 }
 
 /// The name, help text and aggregation rule of a metric.
@@ -83,6 +86,8 @@ package struct MetricDescriptor: Sendable {
         /// Bytes, summed over the loops. Reported in the single metric `memory_bytes`, with the
         /// name as its `owner` label.
         case memory
+        /// Like `memory`, for the counter `deliveries_handed_back_total` and its label `cause`.
+        case handedBack
     }
 
     package let metric: MetricID
@@ -101,7 +106,8 @@ package struct MetricDescriptor: Sendable {
 
 /// The descriptors of the loops' metrics, one each. A test checks the table against the enum.
 package enum MetricTable {
-    package static let rows: [MetricDescriptor] = sections.flatMap(\.rows) + memoryRows
+    package static let rows: [MetricDescriptor] =
+        sections.flatMap(\.rows) + memoryRows + handBackRows
 
     static let sections: [(title: String, rows: [MetricDescriptor])] = [
         ("Clients", clientRows), ("Messages", messageRows), ("Ranges", rangeRows),
@@ -184,6 +190,10 @@ package enum MetricTable {
             .deliveriesLost, "deliveries_lost", .counter,
             "Messages sent to a node that died before acknowledging them, and QoS 0 messages "
                 + "dropped because newer messages overtook them after a leader change."),
+        MetricDescriptor(
+            .deliveriesDirect, "deliveries_direct", .counter,
+            "Messages that a persistent subscriber acknowledged before they were stored. The "
+                + "publisher's node counts them."),
         MetricDescriptor(
             .publishesStale, "publishes_stale", .counter,
             "QoS 0 messages routed while this node was isolated from the route ranges' leaders."),
@@ -429,6 +439,23 @@ package enum MetricTable {
 
     /// Memory use by owner. Not included: code, stacks, the loops' scratch buffers, allocator
     /// rounding, and free memory that the allocator keeps.
+    package static let handBackRows = [
+        MetricDescriptor(
+            .handedBackSlow, "slow", .handedBack, "The subscriber did not acknowledge in time."),
+        MetricDescriptor(
+            .handedBackBusy, "busy", .handedBack,
+            "Its window or its socket was full, or older messages were still on their way."),
+        MetricDescriptor(
+            .handedBackRefused, "refused", .handedBack,
+            "It may not read the message, or the message has expired or is too large for it."),
+        MetricDescriptor(
+            .handedBackClosed, "closed", .handedBack, "It has disconnected or unsubscribed."),
+        MetricDescriptor(
+            .handedBackUninvited, "uninvited", .handedBack,
+            "An earlier message to it was handed back."),
+        MetricDescriptor(.handedBackNodeLost, "nodeLost", .handedBack, "Its node has died."),
+    ]
+
     package static let memoryRows = [
         MetricDescriptor(
             .memorySessions, "sessions", .memory, "Session slots, in use or not."),

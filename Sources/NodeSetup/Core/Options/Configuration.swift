@@ -79,6 +79,7 @@ package struct Configuration: Equatable, Sendable {
     package var pinsLoops = true
     package var carryLoops = LoopCarrying.auto
     package var gatherEvents = EventGathering.auto
+    package var directDelivery = true
     package var poller = Poller.auto
     package var fsync = Fsync()
     package var syncInterval = Duration.zero

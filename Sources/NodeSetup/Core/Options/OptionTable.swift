@@ -37,6 +37,11 @@ package enum OptionTable {
                 + "and disk syncs, and adds latency. `auto` uses 1 to 2 ms on a busy node, unless "
                 + "a publish goes to a clean session or the interval limits a client's rate. "
                 + "`true` is like `auto`, but uses 250 us in those cases and in a cluster."),
+        .flag(
+            "directDelivery", \.directDelivery, .restart,
+            "Send a QoS 1 message straight to a persistent subscriber that is online, and store it "
+                + "only if the subscriber does not acknowledge it quickly. With `false`, every "
+                + "such message is stored first."),
         .choice(
             "poller", \.poller, .restart,
             "Kernel interface for socket I/O. `auto` chooses one and logs the choice."),

@@ -189,6 +189,10 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case retainedOrder = 170
     /// Worker to worker: a `WillSearch`.
     case willSearch = 171
+    /// Worker to worker: a `DirectFrame`, its `DirectResponse`, and an `InvitationMessage`.
+    case direct = 172
+    case directResponse = 173
+    case invitation = 174
 
     /// Whether only the leader handles this kind. Any other replica forwards it.
     @inlinable

@@ -89,7 +89,12 @@ package final class RigClient {
     package var acknowledges = true
     /// PUBACK and PUBREC wait for `sendDeferred`, as those of a slow consumer do.
     package var defersAcknowledgements = false
-    private var deferred: [(type: PacketType, packetID: UInt16)] = []
+    private var deferred: [(type: PacketType, packetID: UInt16, payload: String)] = []
+    /// The payloads for which the client has sent PUBACK or PUBREC.
+    private(set) var confirmed: Set<String> = []
+
+    /// The messages of this connection that the client has yet to acknowledge.
+    var deferredCount: Int { deferred.count }
 
     package init(
         _ rig: Rig, in tenant: TenantName = .standard, _ clientID: String,
@@ -352,10 +357,10 @@ package final class RigClient {
         case .atMostOnce: received.append(message)
         case .atLeastOnce:
             received.append(message)
-            respond(.puback, packet.packetID)
+            respond(.puback, packet.packetID, to: message.payload)
         case .exactlyOnce:
             if unreleased.insert(packet.packetID).inserted { received.append(message) }
-            respond(.pubrec, packet.packetID)
+            respond(.pubrec, packet.packetID, to: message.payload)
         }
     }
 
@@ -386,17 +391,24 @@ package final class RigClient {
         }
     }
 
-    private func respond(_ type: PacketType, _ packetID: UInt16) {
+    private func respond(_ type: PacketType, _ packetID: UInt16, to payload: String) {
         if defersAcknowledgements || !deferred.isEmpty {
-            deferred.append((type, packetID))
+            if deferred.contains(where: { $0.packetID == packetID }) {
+                complaints.append("\(clientID): packet ID \(packetID) is in use")
+            }
+            deferred.append((type, packetID, payload))
         } else if acknowledges {
+            confirmed.insert(payload)
             acknowledge(type, packetID)
         }
     }
 
     /// Sends the oldest deferred acknowledgements.
     package func sendDeferred(_ count: Int = .max) {
-        for one in deferred.prefix(count) { acknowledge(one.type, one.packetID) }
+        for one in deferred.prefix(count) {
+            confirmed.insert(one.payload)
+            acknowledge(one.type, one.packetID)
+        }
         deferred.removeFirst(min(count, deferred.count))
     }
 

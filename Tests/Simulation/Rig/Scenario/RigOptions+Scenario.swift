@@ -60,6 +60,9 @@ extension RigOptions {
             fanOut.storedSlice = scenario[.storedSlice]
             fanOut.storedWindow = 16 * fanOut.storedSlice
         }
+        if scenario.has(.directDeadline) {
+            direct = .eager(deadline: .milliseconds(scenario[.directDeadline]))
+        }
         if scenario.has(.tinyDeduplication) { fanOut.deduplication = .tiny }
     }
 

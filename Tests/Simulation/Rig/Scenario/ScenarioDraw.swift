@@ -57,8 +57,11 @@ package struct ScenarioDraw {
         case 14..<17: drawInMemory()
         case 17..<18: drawFullDisks()
         case 18..<21: drawHandOver()
-        default: drawOverlappingFaults()
+        default:
+            drawOverlappingFaults()
+            if random.chance(percent: 30) { addDirectWorkload() }
         }
+        draw(.directDeadline, [2, 5, 25, 25, 400], percent: 65)
         scenario.faults.sort { $0.start < $1.start }
     }
 
@@ -92,6 +95,19 @@ package struct ScenarioDraw {
         guard random.chance(percent: 88) else { return }
         drawFaults(2 + random.below(scenario[.loadMilliseconds] / 700))
         drawOperation()
+    }
+
+    private mutating func addDirectWorkload() {
+        scenario.workloads.append(.direct)
+        for choice in WorkloadKind.direct.choices {
+            draw(choice.setting, choice.values, percent: choice.percent)
+        }
+        guard scenario.faults.contains(where: \.kind.strikesNodes), random.chance(percent: 40)
+        else { return }
+        add(random.pick([.crash, .powerLoss, .pause]))
+        scenario.faults[scenario.faults.count - 1].mark = random.pick([
+            .directHandedBack, .directCopyBound,
+        ])
     }
 
     private mutating func drawInMemory() {

@@ -237,8 +237,17 @@ final class ScenarioRun {
             acknowledgedCount += journal.acknowledgedCount
             owed.add(journal.deliveries, to: slot.kind.rawValue)
             for failure in journal.failures { world.fail("\(slot.kind): \(failure)") }
+            if slot.kind == .direct { recordDirectShare(of: journal.deliveries.all) }
         }
         reasons.checkDrops()
+    }
+
+    /// The checks say little about direct delivery unless many messages take that path.
+    private func recordDirectShare(of deliveries: Int) {
+        let direct = world.rig.rigWorkers.reduce(0) {
+            $0 + Int($1.worker.metrics[.deliveriesDirect])
+        }
+        owed.add(OwedShares.Count(owed: min(direct, deliveries), all: deliveries), to: "bypassing")
     }
 
     private func leave() {

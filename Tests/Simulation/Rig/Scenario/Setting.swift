@@ -31,6 +31,8 @@ enum Setting: Int, CaseIterable {
     case checkpointBytes, fanOutSlice, storedSlice, matchVisits, tinyDeduplication, memoryMiB
     /// `SessionInboxSize` for the workloads `fleet` and `streams`, and its policy.
     case queueLength, dropsOldest
+    /// The deadline in milliseconds of `DirectLimits.eager`, which then replace the usual limits.
+    case directDeadline
 
     // MARK: Workloads
 
@@ -55,6 +57,9 @@ enum Setting: Int, CaseIterable {
     /// For `groups`.
     case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
     case balancedGroup, membersUnsubscribe
+    /// For `direct`, which also takes `memberWindow` and `membersUnsubscribe`: how often a subscriber
+    /// is not quick for a while, and how often a client reconnects, each for one step.
+    case slowPerMille, reconnectPerMille
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,

@@ -5,6 +5,8 @@ import Policy
 enum WorkloadKind: String, CaseIterable {
     case quiet, sessions, wills, resubscribers, expiry, fresh, users, order, presence, delayed
     case flood, fleet, sinks, sources, streams, groups, definitions, retained
+    /// A draw adds this one to the others.
+    case direct
     /// These need scenarios of their own.
     case meters, handovers
     /// These check the deadlines of a single fault.
@@ -27,11 +29,13 @@ enum WorkloadKind: String, CaseIterable {
     var hasDeadlines: Bool { self == .outages || self == .machines || self == .comparison }
 
     /// Whether a draw may combine it with any other workload and fault.
-    var isGeneral: Bool { !hasDeadlines && self != .meters && self != .handovers }
+    var isGeneral: Bool { !hasDeadlines && ![.meters, .handovers, .direct].contains(self) }
 
     var interval: Int {
         switch self {
-        case .sessions, .wills, .resubscribers, .fresh, .presence, .outages, .comparison: 0
+        case .sessions, .wills, .resubscribers, .fresh, .presence, .outages, .comparison,
+            .direct:
+            0
         default: Self.pace
         }
     }
@@ -78,6 +82,11 @@ enum WorkloadKind: String, CaseIterable {
                 (.batchMilliseconds, [300], 40), (.memberWindow, [1, 4], 40),
                 (.balancedGroup, [1], 25), (.membersUnsubscribe, [1], 50),
             ]
+        case .direct:
+            [
+                (.slowPerMille, [1, 5], 80), (.reconnectPerMille, [1, 3], 70),
+                (.memberWindow, [1, 2, 8], 35), (.membersUnsubscribe, [1], 40),
+            ]
         default: []
         }
     }
@@ -102,6 +111,7 @@ enum WorkloadKind: String, CaseIterable {
         case .groups: KeyedGroupWorkload(world)
         case .definitions: DefinitionWorkload(world)
         case .retained: RetainedWorkload(world)
+        case .direct: DirectWorkload(world)
         case .meters: MeterWorkload(world)
         case .handovers: HandOverWorkload(world)
         case .outages: ServiceChecker(world)

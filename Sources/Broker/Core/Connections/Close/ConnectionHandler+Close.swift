@@ -152,6 +152,7 @@ extension ConnectionHandler {
         services.timers.cancel(session.pointee.timer)
         session.pointee.timer = .none
         accessChecker.leave(session)
+        deliverer.direct.withdrawInvitation(session, .closed)
         // This may add an acknowledgement, which `detachCommand` proposes.
         deliverer.abandonDownload(session)
         readProgress.remove(session.ref)

@@ -1,4 +1,5 @@
 import Base
+import Inbox
 import MQTT
 import Policy
 
@@ -19,7 +20,7 @@ extension ConnectionHandler {
             return
         }
         if type == .puback, session.pointee.windows.isStored,
-            groupHandler.finishLeased(packetID, isRefused: packet.reasonCode.isFailure, session)
+            finishLeased(packetID, isRefused: packet.reasonCode.isFailure, session)
         {
             sendQueued(session)
             return
@@ -68,6 +69,18 @@ extension ConnectionHandler {
                 session, .protocolError,
                 .disconnect(.protocolViolation(statement: "\(type) does not match the QoS")))
         }
+    }
+
+    /// Returns false if the PUBACK is for an entry of the session's own queue.
+    private func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool
+    {
+        guard InboxLimits.leasedPacketIDs.contains(packetID), let stored = session.pointee.stored
+        else { return false }
+        if groupHandler.finishLeased(packetID, isRefused: isRefused, session) { return true }
+        guard deliverer.direct.acknowledge(packetID, stored, session) else { return false }
+        services.recordConfirmed(.puback, packetID, isRefused: isRefused, session)
+        if isRefused { services.countRefused(.atLeastOnce, nil, session) }
+        return true
     }
 
     private func handlePubrel(_ packetID: UInt16, _ session: SessionHandle) {

@@ -29,16 +29,44 @@ extension ConnectionHandler {
         _ type: PacketType, _ start: Int, _ bytes: RawSpan, _ session: SessionHandle
     ) -> Int? {
         guard session.pointee.phase == .live, !services.tenants.isAnyDebugged,
-            !session.pointee.windows.isStored || type == .puback && !session.pointee.usesGroups,
-            !session.pointee.flags.contains(.metersInput), !holdsLeases(session)
+            !session.pointee.flags.contains(.metersInput)
         else { return nil }
-        recordWindow(session)
         let count = bytes.withUnsafeBytes { buffer -> Int in
-            let packets = run(of: type, UnsafeRawBufferPointer(rebasing: buffer[start...]))
+            let rest = UnsafeRawBufferPointer(rebasing: buffer[start...])
+            if session.pointee.windows.leasedCount > 0, type == .puback,
+                case let count = takeDirect(rest, session), count > 0
+            {
+                return count
+            }
+            guard
+                !session.pointee.windows.isStored || type == .puback && !session.pointee.usesGroups,
+                !holdsLeases(session)
+            else { return 0 }
+            recordWindow(session)
+            let packets = run(of: type, rest)
             return packets.isEmpty ? 0 : take(type, packets, session)
         }
         services.metrics[.packetsIn] &+= UInt64(count)
         return count == 0 ? nil : start &+ count &* AckEncoding.plainSize
+    }
+
+    /// Processes the leading PUBACKs that are for direct messages, and returns their number.
+    @inline(never)
+    private func takeDirect(_ packets: UnsafeRawBufferPointer, _ session: SessionHandle) -> Int {
+        guard let stored = session.pointee.stored, stored.direct != nil else { return 0 }
+        recordWindow(session)
+        let (size, prefix) = (AckEncoding.plainSize, AckEncoding.plainPrefix(.puback))
+        var count = 0
+        while (count + 1) * size <= packets.count,
+            packets.loadUnaligned(fromByteOffset: count * size, as: UInt16.self) == prefix,
+            deliverer.direct.acknowledge(
+                UInt16(bigEndian: packetID(packets, count)), stored, session)
+        {
+            count += 1
+        }
+        services.events.count(.qos1Confirmed, session.pointee.tenant, by: count)
+        if count > 0 { sendQueued(session) }
+        return count
     }
 
     /// Whether the session holds leases, in which case each acknowledgement must be reported to a

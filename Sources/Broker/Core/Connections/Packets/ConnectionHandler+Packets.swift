@@ -16,7 +16,7 @@ extension ConnectionHandler {
         let isTraced = services.output.tracer != nil
         if isTraced { services.traceInput(bytes, session) }
         let publishesBefore = services.metrics.load(.publishesIn)
-        let directBefore = services.metrics.directDeliveries
+        let writtenBefore = services.metrics.unqueuedDeliveries
         let consumed = handlePackets(bytes, session)
         services.input.wakeUps.recordRead(from: index)
         if services.metrics.load(.publishesIn) != publishesBefore,
@@ -25,7 +25,7 @@ extension ConnectionHandler {
             services.input.wakeUps.recordPublishes(
                 Int(truncatingIfNeeded: services.metrics.load(.publishesIn) &- publishesBefore),
                 from: index,
-                isDirect: services.metrics.directDeliveries != directBefore, at: services.now)
+                isWritten: services.metrics.unqueuedDeliveries != writtenBefore, at: services.now)
         }
         if isTraced { services.output.tracer?.consumed(consumed, session) }
         services.input.endReading()

@@ -121,6 +121,11 @@ extension Deliverer {
                     return true
                 }
                 guard stored.take(entry) else { return true }
+                if let mark = DirectMark(identifiers: entry.subscriptionIDs),
+                    direct.takeCopy(mark, entry, stored, session)
+                {
+                    return true
+                }
                 if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session)
                 {
                     return session.pointee.phase == .live || session.pointee.phase == .subscribing
@@ -205,6 +210,10 @@ extension Deliverer {
         let record = entry.record
         var identifiers = entry.subscriptionIDs
         let mark = OrderedGroupMark.remove(from: &identifiers)
+        // An earlier connection has got such a message directly.
+        let earlier = DirectMark(identifiers: identifiers)
+        if earlier != nil { identifiers = .init(rebasing: identifiers[DirectMark.wordCount...]) }
+        let leasedID = earlier.flatMap { direct.reuseID(of: $0, stored, session) }
         var message = Message(record: record, tenant: session.pointee.tenant, block: block)
         // Replayed messages, which have no version, were already counted when they were
         // proposed.
@@ -214,10 +223,10 @@ extension Deliverer {
         let options = Delivery(
             qos: qos, retain: entry.flags.retain,
             subscriptionIDs: SubscriptionIDs(identifiers),
-            dup: qos != .atMostOnce && entry.flags.isRedelivery,
-            packetID: OutboundWindow.packetID(of: sequence))
+            dup: qos != .atMostOnce && entry.flags.isRedelivery || earlier != nil,
+            packetID: leasedID ?? OutboundWindow.packetID(of: sequence))
         defer { options.subscriptionIDs.free() }
-        if qos != .atMostOnce {
+        if qos != .atMostOnce, leasedID == nil {
             session.pointee.windows.openOutbound(
                 sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
         }
@@ -237,6 +246,7 @@ extension Deliverer {
                 services.hash.hash(message.topicName), version: message.retainVersion)
         }
         stored.sentThrough = max(stored.sentThrough, sequence)
+        if let leasedID { direct.recordResent(leasedID, sequence, isSent: isSent, stored, session) }
         if qos == .atMostOnce || !isSent {
             session.pointee.windows.finishOutbound(sequence)
             finishStored(sequence, size: record.count, session)

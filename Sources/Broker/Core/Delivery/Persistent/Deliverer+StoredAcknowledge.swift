@@ -175,6 +175,7 @@ extension Deliverer {
         ) { InboxCommand.acknowledge(command).encode(into: &$0) }
         if accepted {
             stored.finished = FinishedEntries()
+            stored.commands.proposed &+= 1
             stored.marks.remove(.urgent)
         } else {
             // The range accepts no commands right now, so keep the acknowledgements for the next
@@ -201,6 +202,7 @@ extension Deliverer {
         }
         guard let stored = session.pointee.stored else { return }
         defer { stored.compact() }
+        stored.commands.committed &+= 1
         stored.depthEstimate.finish(finished)
         services.callUp { $0.resumeReplays(session) }
         // Responses may arrive out of order, but PUBREL must keep the order of PUBREC

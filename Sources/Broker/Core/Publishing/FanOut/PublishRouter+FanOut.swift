@@ -10,6 +10,15 @@ import Policy
 /// turn's mail, and persistent sessions get one command per range.
 extension PublishRouter {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
+        let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
+        var directPublisher: SessionRef?
+        if mayStore, case .session(let ref, let serial) = origin {
+            switch direct.choose(&message, plan, ref, serial: serial) {
+            case .store: break
+            case .direct: directPublisher = ref
+            case .wait: return waitInLine(&message, plan, origin)
+            }
+        }
         services.recordDisted(&message, plan)
         guard !plan.isEmpty else {
             if !ReservedTopics.isBrokerStatistic(message.topicName) {
@@ -28,29 +37,12 @@ extension PublishRouter {
             services.isolation.plans.observe(message, plan, now: services.now)
             progress.topicHash = BucketHash.hash(message.topicName)
         }
-        let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
-        let isDiskFull = mayStore && nodeLoad.isDiskFull
-        if isDiskFull {
-            if refusesToStore(&message, plan, origin) { return }
-            progress.reserve = services.takeReserve(for: message, plan, origin)
-        } else if mayStore, origin.isWill {
-            progress.reserve = services.takeReserve(forEarlyWill: message, plan)
-        }
-        let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
-        if isBroadcast, refusesBroadcast(&message, plan, &progress) { return }
         var isQueued = false
-        if !plan.stored.isEmpty, isDiskFull, services.isDroppedOnFullDisk(message, progress) {
-            dropBeforeReceivers(.diskFull, message, 1)
-        } else if !plan.stored.isEmpty {
-            var receivers = StoredReceivers(
-                plan, publisherHash: message.publisherHash,
-                tenant: services.tenants.nameBytes(of: message.tenant)
-            )
-            isQueued =
-                (plan.stored.count > fanOuts.stored.queueAbove
-                    || message.payload.count > LargePacketGate.smallBytesMax)
-                && queuesStored(&message, plan, receivers, &progress)
-            if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
+        if let directPublisher {
+            direct.send(&message, from: directPublisher, &progress)
+        } else if mayStore {
+            guard let isWaiting = storeForSessions(&message, plan, &progress) else { return }
+            isQueued = isWaiting
         }
         for address in plan.addresses { send(&message, plan, to: address, &progress) }
         if !plan.ownTokens.isEmpty, seenSources.take(origin),
@@ -58,7 +50,7 @@ extension PublishRouter {
         {
             endNewestFanOut(.publish(track(&progress)))
         }
-        if !plan.groups.isEmpty {
+        if !plan.groups.isEmpty, directPublisher == nil {
             if plan.groups.count > fanOuts.stored.groupsAbove,
                 queuesGroups(&message, plan, &progress)
             {
@@ -72,6 +64,37 @@ extension PublishRouter {
         if case .outbox(let task) = origin {
             releaseOrHoldLane(task, plan, isQueued: isQueued, isTracked: progress.tracker != nil)
         }
+    }
+
+    /// Admits a message to the disk, and hands it to the plan's persistent sessions. Returns whether
+    /// it has been queued for slices, or nil if the publish has been refused.
+    @inline(__always)
+    private func storeForSessions(
+        _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
+    ) -> Bool? {
+        let isDiskFull = nodeLoad.isDiskFull
+        if isDiskFull {
+            if refusesToStore(&message, plan, progress.origin) { return nil }
+            progress.reserve = services.takeReserve(for: message, plan, progress.origin)
+        } else if progress.origin.isWill {
+            progress.reserve = services.takeReserve(forEarlyWill: message, plan)
+        }
+        guard !plan.stored.isEmpty else { return false }
+        let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
+        if isBroadcast, refusesBroadcast(&message, plan, &progress) { return nil }
+        if isDiskFull, services.isDroppedOnFullDisk(message, progress) {
+            dropBeforeReceivers(.diskFull, message, 1)
+            return false
+        }
+        var receivers = StoredReceivers(
+            plan, publisherHash: message.publisherHash,
+            tenant: services.tenants.nameBytes(of: message.tenant))
+        let isQueued =
+            (plan.stored.count > fanOuts.stored.queueAbove
+                || message.payload.count > LargePacketGate.smallBytesMax)
+            && queuesStored(&message, plan, receivers, &progress)
+        if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
+        return isQueued
     }
 
     /// Hands the message to the plan's groups from `first` on, at most `most` of them. Returns the
@@ -433,6 +456,7 @@ extension PublishRouter {
         {
             _ = charge(full.key, clientID: full.clientID, hasBudget: false)
         }
+        if !direct.shortcuts.isEmpty { direct.recordOutcome(of: done) }
         finish(done.origin, done.outcome)
     }
 
@@ -466,6 +490,7 @@ extension PublishRouter {
         client.unlogged.forget(node, now: services.now)
         groupOrder.forgetMembers(of: node)
         retained.forgetWriters(of: node)
+        direct.forgetLegs(to: node)
         for one in lost {
             if let message = one.message { returnToGroup(message, of: one.tracker) }
             fanOutLegDone(one.tracker)

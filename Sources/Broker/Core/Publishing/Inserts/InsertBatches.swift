@@ -125,6 +125,8 @@ final class InsertBatches {
     /// The messages that follow the current one to its only receiver; see
     /// `PublishRouter+StoreBatch`.
     var following: StoredPublishBatch?
+    /// Set while a direct message is being stored: the words of its `DirectMark`, if it has one.
+    var handedBack: [UInt32]?
     private var tenant: [UInt8] = []
     private var source: OutboxSource?
     private var expiry: UInt32?
@@ -161,7 +163,8 @@ final class InsertBatches {
         let batch = open(Self.range(of: bucket, client), bucket, message)
         batch.encoder.addReceiver(
             clientID: receiver.clientID, incarnation: receiver.incarnation, options: options,
-            subscriptionIDs: receiver.subscriptionIDs)
+            subscriptionIDs: handedBack.map { $0 + receiver.subscriptionIDs }
+                ?? receiver.subscriptionIDs)
         batch.receivers.append(receiver.clientID)
         guard var packets = following.take() else { return ObjectIdentifier(batch) }
         batch.encoder.repeatMessage(count: packets.count) {

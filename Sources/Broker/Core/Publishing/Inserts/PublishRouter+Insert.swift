@@ -100,7 +100,7 @@ extension PublishRouter {
         // An outbox or a source has a window, and would repeat a refused insert behind later ones.
         let isBounded =
             services.input.reading != nil || progress.origin.outboxSource != nil
-            || progress.origin.isConnector
+            || progress.origin.isConnector || inserts.handedBack != nil
         guard propose(batch, task, mayExceedLimits: isBounded, writeRecord: writeRecord) else {
             // Fail the insert later, because other receiver groups of the same publish are still
             // being counted.

@@ -38,6 +38,9 @@ extension PublishRouter {
         return charge
     }
 
+    @inline(__always)
+    func releaseStored(_ charge: inout WindowCharge) { fanOuts.stored.windows.release(&charge) }
+
     func handleInsertResponse(
         _ task: InsertTask, _ status: CompletionStatus, _ result: RawSpan
     ) {

@@ -13,7 +13,7 @@ final class DepartureTask {
     enum Step: UInt8 {
         /// There is no will that would have to wait.
         case earlyDetach
-        /// Publishes wait for routes, for a retain range or for their slices.
+        /// Publishes wait for routes, for a retain range, for their slices or for subscribers.
         case routing
         /// A retained message with an unknown outcome may still be committed.
         case abandoned

@@ -32,7 +32,7 @@ final class PublishLine {
 }
 
 /// Keeps each publisher's messages in order across its topics. Once a publish has to wait, for a
-/// commit or for routes, all later ones of its publisher wait behind it.
+/// commit, for routes or for direct messages, all later ones of its publisher wait behind it.
 ///
 /// Owned by one worker. A publisher has a line only while it has a publish here. Its connection is
 /// paused at `WorkerLimits.lineMax` or `lineBytesMax`. Retained messages load a range too, so they
@@ -83,6 +83,8 @@ struct PublishLines: ~Copyable {
 
     @inline(never)
     private func hasLine(_ key: UInt64) -> Bool { recentKey == key || lines.keys.contains(key) }
+
+    subscript(key: UInt64) -> PublishLine? { isEmpty ? nil : lines[key] }
 
     mutating func append(_ message: inout Message, _ origin: PublishOrigin) -> WaitingPublish {
         let key = Self.key(message.orderKey, origin)

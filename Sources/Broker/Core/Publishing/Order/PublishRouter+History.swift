@@ -29,7 +29,10 @@ extension PublishRouter {
         while let step = task.step {
             switch step {
             case .routing:
-                if hasUnroutedPublishes(task.publisher) { return departures.waitForRoutes(task) }
+                let connection = SessionRef(token: task.owner.connectionToken)
+                if hasUnroutedPublishes(task.publisher) || direct.hasLegs(of: connection) {
+                    return departures.waitForRoutes(task)
+                }
             case .abandoned:
                 if client.hasAbandonedCommands(.retain) {
                     return departures.waitForAbandoned(task)

@@ -53,6 +53,13 @@ extension PublishRouter {
         advanceFreedLines()
     }
 
+    /// Continues with a publisher's line or its departure, after a wait for direct messages.
+    func resumeLine(of publisher: UInt64) {
+        guard let line = lines[publisher] else { return publishesRouted(of: publisher) }
+        advance(line)
+        advanceFreedLines()
+    }
+
     func advanceFreedLines() {
         while let line = retained.order.takeFreed() { advance(line) }
     }
@@ -97,6 +104,7 @@ extension PublishRouter {
             } else {
                 fanOut(&message, found, publish.origin)
             }
+            if case .routed = publish.state { return false }
             // A refused insert must stop its publisher before the next message overtakes it.
             if !services.operations.refusedInserts.isEmpty { failRefusedInserts() }
             return true

@@ -38,6 +38,7 @@ extension PublishRouter {
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
             return copyBatch(start, bytes, plan, session)
         }
+        guard !direct.hasLegs(of: session.ref) else { return nil }
         if plan.stored.count == 1 { return storeBatch(start, bytes, plan, session) }
         guard plan.isSingleLocalGroup, !fanOuts.stored.hasGroupFanOuts else { return nil }
         let turn = plan.groups[0].turn

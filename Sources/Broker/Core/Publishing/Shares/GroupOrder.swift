@@ -2,6 +2,7 @@ import Base
 import Dist
 import Inbox
 import KV
+import MQTT
 import Policy
 
 /// Decides which messages for shared groups must avoid the direct path, so that each member gets
@@ -217,6 +218,17 @@ extension RoutePlan {
                 .contains { $0.address == member.address }
         }
         return count > 1
+    }
+
+    /// The own queue of a persistent member of the ordered group whose inbox has this ID.
+    func receiver(_ member: PlanMember, inbox: [UInt8]) -> StoredReceiver {
+        let options = SubscriptionOptions(rawValue: member.options)
+        var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
+        identifiers.append(OrderedGroupMark.of(inbox))
+        return StoredReceiver(
+            clientID: string(member.clientID), incarnation: member.incarnation,
+            maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
+            subscriptionIDs: identifiers)
     }
 
     func tag(of member: PlanMember) -> MemberTag {

@@ -90,7 +90,7 @@ extension PublishRouter {
         return nextMember(message.qos, message.tenant, plan, index)
     }
 
-    private func storeForGroup(
+    func storeForGroup(
         _ message: inout Message, _ plan: RoutePlan, _ group: PlanGroup,
         _ progress: inout FanOutProgress
     ) {
@@ -249,7 +249,7 @@ extension PublishRouter {
     /// Stores a message for one persistent member of an ordered group. The session may also belong
     /// to other groups or have its own subscription. The source identity therefore includes the
     /// group; otherwise this copy would be dropped as a duplicate.
-    private func storeForMember(
+    func storeForMember(
         _ message: inout Message, _ member: PlanMember, of group: PlanGroup, _ plan: RoutePlan,
         _ origin: PublishOrigin, _ progress: inout FanOutProgress
     ) {
@@ -264,14 +264,8 @@ extension PublishRouter {
                     tenant: services.tenants.name(of: message.tenant), clientID: name),
                 record: message.record())
         returned?.memberIncarnation = member.incarnation
-        let options = SubscriptionOptions(rawValue: member.options)
-        var identifiers = member.subscriptionID == 0 ? [] : [member.subscriptionID]
-        identifiers.append(OrderedGroupMark.of(name))
-        let receiver = StoredReceiver(
-            clientID: plan.string(member.clientID), incarnation: member.incarnation,
-            maximumQoS: options.maximumQoS, retainAsPublished: options.retainAsPublished,
-            subscriptionIDs: identifiers)
-        storeShared(&message, receiver, source, &progress, returning: returned)
+        storeShared(
+            &message, plan.receiver(member, inbox: name), source, &progress, returning: returned)
     }
 
     private func storeShared(

@@ -26,6 +26,8 @@ package struct WakeUpOptions: Sendable {
 ///   subscribes in quick succession, or the HTTP API publishes so.
 /// - The node has `BriefConnections` in quick succession.
 ///
+/// A publish that bypasses its queues shares no sync. It neither starts the interval nor ends it.
+///
 /// Owned by one worker's `InputScheduler`. Its size is constant.
 package struct WakeUpPolicy {
 
@@ -70,6 +72,8 @@ package struct WakeUpPolicy {
     private var isDelayed = false
     /// Whether this window had a sign that a client needs low latency.
     private var hasUrgentClient = false
+    /// Whether the current read had a publish that has bypassed its queues.
+    private var hasBypass = false
     private var publishers = QuickPublishers()
     /// Apart from `publishers`, in which a large fleet would hide them.
     private var roundTrips = QuickSeries()
@@ -84,15 +88,23 @@ package struct WakeUpPolicy {
         senders |= 1 &<< UInt64(truncatingIfNeeded: index)
     }
 
-    /// Records a read with `count` publishes. `isDirect` tells whether one went to a clean session.
+    /// Records a read with `count` publishes. `isWritten` tells whether one has reached a session.
     @inline(__always)
     package mutating func recordPublishes(
-        _ count: Int, from index: Int32, isDirect: Bool, at now: Instant
+        _ count: Int, from index: Int32, isWritten: Bool, at now: Instant
     ) {
-        guard !isDirect else { return recordUrgentClient() }
-        arrivals &+= isDelayed ? Int64(count) : 1
+        if hasBypass {
+            hasBypass = false
+        } else {
+            guard !isWritten else { return recordUrgentClient() }
+            arrivals &+= isDelayed ? Int64(count) : 1
+        }
         if publishers.record(count, from: index, at: now), isDelayed { recordUrgentClient() }
     }
+
+    /// Call it before `recordPublishes`, for a publish that goes only to persistent subscribers, and
+    /// to them directly.
+    package mutating func recordBypass() { hasBypass = true }
 
     /// Also ends the window if an interval is delaying the client.
     @inline(__always)

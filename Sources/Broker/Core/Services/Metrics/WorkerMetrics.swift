@@ -45,5 +45,5 @@ package struct WorkerMetrics: Sendable {
     /// Message copies for sessions of all kinds. Used to measure the work done in a turn.
     var deliveriesCaused: UInt64 { mutating get { load(.publishesOut) &+ storedOut } }
     /// While input is handled, this grows only for messages that pass through no queue in a range.
-    var directDeliveries: UInt64 { mutating get { load(.publishesOut) &+ load(.deliveriesSent) } }
+    var unqueuedDeliveries: UInt64 { mutating get { load(.publishesOut) &+ load(.deliveriesSent) } }
 }

@@ -226,8 +226,10 @@ struct PublishTracker {
     var delayedPlan: UInt32 = 0
     /// Nil if the message was not routed by its topic. The tracker holds a reference to the plan.
     var source: PublishSource?
-    /// Whether a stored queue has taken the message.
+    /// Whether a stored queue has taken the message, or its subscriber has acknowledged it.
     var isStored = false
+    /// Whether the message has bypassed its queues, and none has handed it back.
+    var isDirect = false
     /// Whether the full queue of a subscriber that is not essential has dropped it.
     var isMissed = false
     /// The number of shared groups that have no copy of it for that reason.

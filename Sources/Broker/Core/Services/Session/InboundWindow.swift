@@ -47,6 +47,14 @@ package struct InboundWindow: ~Copyable {
     /// The waiting publish at `position`; 0 is the oldest.
     package func waiting(at position: Int) -> Entry { entries[position] }
 
+    /// The number of waiting publishes before the one with this serial.
+    func position(of serial: UInt32) -> Int { Int(serial &- base) }
+
+    /// When a publish that has not been acknowledged was read.
+    func readAt(of serial: UInt32) -> UInt32? {
+        position(of: serial) < entries.count ? entries[position(of: serial)].readAt : nil
+    }
+
     /// The packet id of a publish that has not been acknowledged.
     package func packetID(of serial: UInt32) -> UInt16? {
         let position = Int(serial &- base)

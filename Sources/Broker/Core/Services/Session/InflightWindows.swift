@@ -21,7 +21,7 @@ package struct InflightWindows: ~Copyable {
     /// The maximum number of QoS 1 and 2 messages in flight to the client, as limited by the client
     /// [MQTT-3.3.4-7] and by its tenant.
     package var receiveMaximum: UInt16
-    /// The number of in-flight messages that a persistent session holds for shared groups.
+    /// The number of a persistent session's in-flight messages that have `LeasedPacketIDs`.
     package var leasedCount: Int16 = 0
     package private(set) var inbound = InboundWindow()
     package private(set) var outbound = OutboundWindow()

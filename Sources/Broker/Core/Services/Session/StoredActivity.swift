@@ -41,6 +41,10 @@ struct StoredActivity {
     var refused: [GroupLease] = []
     /// The number of retries to skip before the next attempt.
     var refusedPause = 0
+    var leasedIDs: LeasedPacketIDs?
+    var direct: DirectFlights?
+    /// The acknowledge commands that have been proposed, and those of them that are committed.
+    var commands = (proposed: UInt32(0), committed: UInt32(0))
 
     /// Whether a new value could replace this one.
     var isUnused: Bool {
@@ -48,8 +52,9 @@ struct StoredActivity {
             return false
         }
         let hasQoS2 = !unreleased.isEmpty || !resumedIDs.isEmpty || !outcomes.isUnused
-        let hasLeases = !transferred.isEmpty || !refused.isEmpty
+        let hasLeases = !transferred.isEmpty || !refused.isEmpty || leasedIDs?.count ?? 0 > 0
         return !hasQoS2 && !hasLeases && depthEstimate.messages == 0 && replayed.isEmpty
+            && direct == nil && commands.proposed == commands.committed
     }
 
     /// Whether so many unstored QoS 0 messages are waiting that further ones are dropped.

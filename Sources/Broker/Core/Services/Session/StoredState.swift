@@ -216,4 +216,24 @@ extension StoredState {
         get { activity?.pointee.refusedPause ?? 0 }
         _modify { yield &active.pointee.refusedPause }
     }
+
+    @inline(__always)
+    var direct: DirectFlights? {
+        get { activity?.pointee.direct }
+        set { active.pointee.direct = newValue }
+    }
+
+    @inline(__always)
+    var commands: (proposed: UInt32, committed: UInt32) {
+        get { activity?.pointee.commands ?? (0, 0) }
+        _modify { yield &active.pointee.commands }
+    }
+
+    /// Allocated on first use.
+    var leasedIDs: LeasedPacketIDs {
+        if let known = activity?.pointee.leasedIDs { return known }
+        let created = LeasedPacketIDs()
+        active.pointee.leasedIDs = created
+        return created
+    }
 }

@@ -1,0 +1,279 @@
+import Base
+import Dist
+import Inbox
+import KV
+import MQTT
+import Policy
+
+/// Sends a QoS 1 message straight to its persistent subscribers, and stores it only for those that
+/// do not acknowledge it quickly. This is the publisher's side; `DirectDeliverer` is the other.
+///
+/// ```
+///  publisher      this worker            queue's leader     subscriber's worker   subscriber
+///      |---m1------->|-------insert---------->|-------push-------->|------m1------->|
+///      |<--PUBACK----|<------result-----------|                    |<----PUBACK-----|
+///      |             |<--query: connections-->|                    |                |
+///      |             |<-----------------invitation---------------->|                |
+///      |---m2------->|--------------------direct------------------>|------m2------->|
+///      |<--PUBACK----|<--------------------done--------------------|<----PUBACK-----|
+///      |---m3------->|--------------------direct------------------>|------m3------->|
+///      |             |<-----------------handed back----------------| (deadline)     |
+///      |             |-----insert, mark------>|-----push, mark---->| (not resent)   |
+///      |<--PUBACK----|<------result-----------|<----acknowledge----|<----PUBACK-----|
+/// ```
+/// These rules keep a publisher's messages in order:
+/// - A message goes directly only if all earlier open publishes of its connection have.
+/// - The shortcut's query must follow the connection's last stored publish, and there must be one.
+///   The message then waits at the subscriber for the entries that the query has found.
+/// - Open messages to one queue take one way. Any other message for a queue waits in its
+///   `PublishLine` until they have their responses, and so does the connection's departure.
+///
+/// Owned by a `PublishRouter`. Bounded by its parts.
+final class DirectRouter {
+    enum Verdict {
+        case store
+        /// The caller must call `send`.
+        case direct
+        /// The message must wait in its line, which is resumed later.
+        case wait
+    }
+
+    /// A queue of the current message, and the way to it.
+    private struct Choice {
+        let shortcut: Shortcut
+        let place: PlanPlace
+        let subscriptionIDs: [UInt32]
+        var way: Shortcut.Way
+    }
+
+    let services: WorkerServices
+    let deliverer: DirectDeliverer
+    private let sendBuffer: SendBuffer
+    private let limits: DirectLimits
+    unowned(unsafe) var router: PublishRouter!
+
+    let shortcuts: ShortcutTable
+    var legs: DirectLegs
+    /// How long this worker's stored publishes take.
+    private var storeTime = AverageTime()
+    /// From `choose` to `send`.
+    private var choices: [Choice] = []
+
+    init(_ services: WorkerServices, _ deliverer: DirectDeliverer) {
+        self.services = services
+        self.deliverer = deliverer
+        sendBuffer = services.sendBuffer
+        limits = services.options.direct
+        shortcuts = ShortcutTable(services)
+        legs = DirectLegs(seed: services.hash.hash(services.epoch.rawValue))
+    }
+
+    func hasLegs(of publisher: SessionRef) -> Bool { legs[publisher]?.hasLegs == true }
+
+    // MARK: Choosing
+
+    /// Chooses for a client's QoS 1 or 2 publish whose plan has queues.
+    @inline(never)
+    func choose(_ message: inout Message, _ plan: RoutePlan, _ ref: SessionRef, serial: UInt32)
+        -> Verdict
+    {
+        choices.removeAll(keepingCapacity: true)
+        let known = legs[ref]
+        let otherwise: Verdict = known?.hasLegs == true ? .wait : .store
+        guard mayBypassQueues(&message, plan), let session = services.find(ref),
+            session.pointee.phase == .live
+        else { return otherwise }
+        let earlier = session.pointee.windows.inbound.position(of: serial)
+        guard earlier == Int(known?.openCount ?? 0) else {
+            legs.change(ref) { $0.staleCount = 0 }
+            return otherwise
+        }
+        guard findShortcuts(&message, plan), let publisher = known else { return otherwise }
+        if publisher.openCount > 0 { return continueRun(of: publisher, ref) ? .direct : otherwise }
+        let pause = LatencyMetrics.stamp(services.now) &- publisher.idleSince
+        guard
+            choices.allSatisfy({
+                $0.shortcut.pace.suits(pause: pause, storeTime: storeTime, limits)
+            })
+        else { return otherwise }
+        guard let stale = staleShortcut(for: publisher) else {
+            return areResponsive() ? .direct : otherwise
+        }
+        guard publisher.staleCount < limits.storedBeforeHold || publisher.storedAtQuery == .max
+        else {
+            shortcuts.hold(line: message.publisherHash, for: stale)
+            return .wait
+        }
+        legs.change(ref) { $0.staleCount &+= 1 }
+        for choice in choices { shortcuts.refreshSoon(choice.shortcut) }
+        return otherwise
+    }
+
+    /// False if a check or a limit applies on the way into a queue.
+    private func mayBypassQueues(_ message: inout Message, _ plan: RoutePlan) -> Bool {
+        let count = plan.stored.count + plan.groups.count
+        guard message.qos == .atLeastOnce, !message.retain, count <= DirectLimits.queuesMax,
+            limits.isEnabled, sendBuffer.versions.active.deliversDirectly,
+            !services.nodeLoad.isDiskFull, !services.isolation.plans.isObserving
+        else { return false }
+        let size = message.appendedSize
+        let tenant = services.tenants[message.tenant]
+        return size < DirectLimits.recordBytesMax && message.expirySeconds != 0
+            && tenant.pointee.settings.totalPersistentFanOutBytesPerSecond == 0
+            && plan.groups.count <= tenant.pointee.settings.groupFanoutMax
+            && plan.stored.count <= tenant.pointee.settings.persistentFanoutMax
+            && plan.stored.count * size <= tenant.pointee.settings.persistentFanoutBytesMax
+    }
+
+    /// Fills `choices`. Returns whether every queue of the plan has an open shortcut.
+    private func findShortcuts(_ message: inout Message, _ plan: RoutePlan) -> Bool {
+        var isComplete = true
+        func add(_ name: QueueName, _ place: PlanPlace, _ identifiers: [UInt32]) {
+            guard let shortcut = shortcuts.open(name) else { return isComplete = false }
+            choices.append(
+                Choice(
+                    shortcut: shortcut, place: place, subscriptionIDs: identifiers,
+                    way: shortcut.nextWay))
+        }
+        func add(_ receiver: StoredReceiver, _ place: PlanPlace) -> Bool {
+            guard receiver.maximumQoS != .atMostOnce, QueueRole(receiver.clientID).isClient else {
+                return false
+            }
+            let name = QueueName(
+                message.tenant, clientID: receiver.clientID, incarnation: receiver.incarnation)
+            add(name, place, receiver.subscriptionIDs)
+            return true
+        }
+        var receivers = StoredReceivers(
+            plan, publisherHash: message.publisherHash, tenant: message.tenantName)
+        var position: UInt8 = 0
+        while let receiver = receivers.next() {
+            guard add(receiver, .session(position)) else { return false }
+            position += 1
+        }
+        for index in plan.groups.indices where plan.groups[index].memberCount > 0 {
+            let (group, place) = (plan.groups[index], PlanPlace.group(UInt8(index)))
+            guard !group.isDeclared else { return false }
+            if group.isOrdered {
+                guard let member = router.settledMember(for: &message, of: group, plan),
+                    add(plan.receiver(member, inbox: plan.inboxID(of: group)), place)
+                else { return false }
+            } else {
+                guard group.transientCount == 0 else { return false }
+                add(QueueName(message.tenant, group, plan), place, [])
+            }
+        }
+        return isComplete && !choices.isEmpty
+    }
+
+    private func staleShortcut(for publisher: DirectPublisher) -> Shortcut? {
+        choices.first { $0.shortcut.queryNumber <= publisher.storedAtQuery }?.shortcut
+    }
+
+    /// Chooses the ways for a publisher with open direct messages. Returns false if there are none.
+    private func continueRun(of publisher: DirectPublisher, _ ref: SessionRef) -> Bool {
+        guard publisher.openCount < limits.openMax else {
+            legs.change(ref) { $0.storedAtQuery = .max }
+            return false
+        }
+        guard publisher.runLength < limits.runMax, staleShortcut(for: publisher) == nil else {
+            return false
+        }
+        for index in choices.indices {
+            guard let way = legs.way(of: publisher, through: choices[index].shortcut) else {
+                continue
+            }
+            guard way.isCurrent else { return false }
+            choices[index].way = way
+        }
+        return areResponsive()
+    }
+
+    /// Closes a shortcut whose way leads to a worker that hangs, and then returns false.
+    private func areResponsive() -> Bool {
+        guard
+            let hanging = choices.first(where: {
+                $0.way.openLegs > 0 && $0.way.progressAt + limits.overdueTime < services.now
+            })
+        else { return true }
+        shortcuts.close(hanging.shortcut)
+        return false
+    }
+
+    // MARK: Sending
+
+    /// Starts the legs of the message for which `choose` has just returned `direct`.
+    @inline(never)
+    func send(_ message: inout Message, from ref: SessionRef, _ progress: inout FanOutProgress) {
+        let tracker = router.track(&progress, choices.count)
+        router.trackers[tracker].pointee.isDirect = true
+        legs.change(ref) {
+            $0.runLength = $0.openCount == 0 ? 1 : $0.runLength + 1
+            $0.openCount += 1
+            $0.staleCount = 0
+        }
+        // Each leg counts like a stored copy towards the connection's share of the turn.
+        services.metrics.storedOut &+= UInt64(choices.count)
+        if let plan = progress.source?.plan, plan.ownTokens.isEmpty, plan.addresses.isEmpty {
+            services.input.wakeUps.recordBypass()
+        }
+        for choice in choices { send(&message, choice, from: ref, tracker) }
+    }
+
+    private func send(
+        _ message: inout Message, _ choice: Choice, from ref: SessionRef, _ tracker: TrackerRef
+    ) {
+        let (shortcut, way) = (choice.shortcut, choice.way)
+        shortcut.endTurn(of: way)
+        shortcut.pace.recordSent(at: services.now)
+        shortcut.openLegs += 1
+        if way.openLegs == 0 { way.progressAt = services.now }
+        way.openLegs += 1
+        let record = message.record()
+        record.retain()
+        let leg = DirectLeg(
+            tracker: tracker, publisher: ref, record: record, shortcut: shortcut, way: way,
+            place: choice.place, sentAt: LatencyMetrics.stamp(services.now),
+            charge: router.chargeStored(1, to: message.tenant))
+        let frame = DirectFrame(
+            ticket: legs.open(leg), connection: SessionRef(token: way.connection.token),
+            invitation: way.invitation, after: way.connection.after,
+            subscriptionIDs: choice.subscriptionIDs)
+        guard way.connection.address != services.address else {
+            return deliverer.deliver(&message, frame, from: services.address)
+        }
+        sendBuffer.send(.direct, to: way.connection.address) {
+            frame.encode(into: &$0)
+            $0.append(record.bytes)
+        }
+    }
+
+    // MARK: Outcomes
+
+    /// Called for each publish that completes while there are shortcuts, before its PUBACK.
+    @inline(never)
+    func recordOutcome(of publish: borrowing PublishTracker) {
+        guard let ref = publish.origin.connection else { return }
+        let (stamp, isDirect) = (LatencyMetrics.stamp(services.now), publish.isDirect)
+        if !isDirect, publish.isStored, case .session(_, let serial) = publish.origin,
+            let session = services.find(ref)
+        {
+            legs.add(ref)
+            if let readAt = session.pointee.windows.inbound.readAt(of: serial) {
+                storeTime.add(stamp &- readAt)
+            }
+        }
+        legs.change(ref) {
+            $0.idleSince = stamp
+            guard isDirect else { return $0.storedAtQuery = shortcuts.queryCount }
+            // A publish that waits for a clean session can outlast all shortcuts.
+            $0.openCount -= min($0.openCount, 1)
+        }
+    }
+
+    func shortcutTimerFired(_ key: UInt64) {
+        shortcuts.timerFired(key)
+        // Outcomes are not recorded without a shortcut.
+        if shortcuts.isEmpty { legs.removePublishers() }
+    }
+}

@@ -1,0 +1,21 @@
+import Base
+import Broker
+
+extension DirectLimits {
+    /// Limits with which nearly every message that may go directly does, whatever it costs.
+    package static func eager(deadline: Duration = .milliseconds(25)) -> DirectLimits {
+        var limits = DirectLimits()
+        limits.deadline = deadline
+        limits.invitationTime = .seconds(2)
+        limits.openMax = 6
+        limits.runMax = 10
+        limits.pauseFactor = 1
+        limits.storedBeforeHold = 0
+        limits.busyCount = 1
+        limits.busyTime = .seconds(2)
+        limits.refreshInterval = .milliseconds(200)
+        limits.retryWaitMin = .milliseconds(5)
+        limits.retryWaitMax = .milliseconds(100)
+        return limits
+    }
+}
