@@ -35,6 +35,7 @@ extension EventLoop {
         record.pointee.flags.insert(.closing)
         if flush { record.pointee.flags.insert(.flushesFirst) }
         closing.append((table.id(of: index), reason))
+        if poller.isDeferring { endDeferral(index) }
     }
 
     /// Notifies the handler of each connection that is marked as closing, then closes the

@@ -231,7 +231,7 @@ package final class EventLoop {
             for position in 0..<count { handle(poller.event(at: position)) }
         }
         // The kernel may have further events, so the loop must not pause.
-        if count == poller.eventsMax { wantsTurn = true }
+        if count >= poller.eventsMax { wantsTurn = true }
         if count >= min(poller.eventsMax, EarlyReads.eventsMin) { readEarly() }
     }
 

@@ -25,6 +25,8 @@ struct LoopState: ~Copyable {
     var drained = ConnectionList()
     var reads = ReadSchedule()
     var early = EarlyReads()
+    /// See `EventLoop.deferInput`.
+    var deferred: [ConnectionID] = []
     /// The index of the connection whose input the handler is processing, or -1.
     var deliveringIndex: Int32 = -1
     /// Connections that are closing and have not been reported yet, with the reason.

@@ -21,6 +21,9 @@ enum PollEvent {
 /// is bounded per turn. The wake descriptor is edge-triggered and never read: every write to it
 /// produces an edge.
 ///
+/// A deferred connection is in a second set, which is polled after each sleep. Its events therefore
+/// wake no thread.
+///
 /// No socket request outlives a turn, so any thread can run the next one: see `Carrier`. The struct
 /// is a handle to manually managed memory. It is owned by one loop.
 struct Poller {
@@ -29,6 +32,9 @@ struct Poller {
         /// The events that `wait` has found, until `takeEvents`.
         var count: Int32
         var limit: Int32
+        /// A second set, on which no thread sleeps, or -1 until a connection is deferred.
+        var deferredSet: Int32 = -1
+        var deferredCount = 0
     }
 
     /// The kind of an event's target, stored in the token's top bits, above the connection index.
@@ -40,6 +46,12 @@ struct Poller {
 
     /// EPOLLET, which does not fit the signed constants of the header.
     private static var edge: UInt32 { 1 << 31 }
+    private static var connectionInterest: UInt32 {
+        UInt32(APUS_EPOLL_READ | APUS_EPOLL_WRITE | APUS_EPOLL_READ_HANGUP) | edge
+    }
+
+    /// The longest sleep while a connection is deferred, in nanoseconds.
+    private static var deferredSleepMax: Int64 { 1_000_000 }
 
     let ring: SocketRing?
     private let state: UnsafeMutablePointer<State>
@@ -89,12 +101,14 @@ struct Poller {
     var kind: PollerKind { ring == nil ? .epoll : .uring }
     /// Readable while the set has events.
     var descriptor: Int32 { state.pointee.descriptor }
-    /// The most events that one `wait` finds.
-    var eventsMax: Int { Int(state.pointee.limit) }
+    /// The most events that one `wait` finds in the first set. It leaves room for the second.
+    var eventsMax: Int { Int(state.pointee.limit - (isDeferring ? state.pointee.limit / 4 : 0)) }
+    var isDeferring: Bool { state.pointee.deferredCount > 0 }
 
     func close() {
         ring?.close()
         System.close(state.pointee.descriptor)
+        if state.pointee.deferredSet >= 0 { System.close(state.pointee.deferredSet) }
         state.deallocate()
         events.deallocate()
     }
@@ -119,8 +133,27 @@ struct Poller {
 
     /// False if the kernel has no memory for another socket.
     func watchConnection(_ descriptor: Int32, _ id: ConnectionID) -> Bool {
-        let interest = UInt32(APUS_EPOLL_READ | APUS_EPOLL_WRITE | APUS_EPOLL_READ_HANGUP)
-        return add(descriptor, interest | Self.edge, Subject.connection.token(id.rawValue)) == 0
+        add(descriptor, Self.connectionInterest, Subject.connection.token(id.rawValue)) == 0
+    }
+
+    /// Moves a connection to the second set. False if the kernel lacks the resources for that.
+    func beginDeferral(_ descriptor: Int32, _ id: ConnectionID) -> Bool {
+        if state.pointee.deferredSet < 0 { state.pointee.deferredSet = apus_epoll_create() }
+        let (set, token) = (state.pointee.deferredSet, Subject.connection.token(id.rawValue))
+        guard set >= 0, apus_epoll_add(set, descriptor, Self.connectionInterest, token) == 0 else {
+            return false
+        }
+        unwatch(descriptor)
+        state.pointee.deferredCount += 1
+        return true
+    }
+
+    /// Moves it back. False if the kernel has no memory, and the connection is in neither set.
+    func endDeferral(_ descriptor: Int32, _ id: ConnectionID) -> Bool {
+        let result = apus_epoll_remove(state.pointee.deferredSet, descriptor)
+        if result < 0 { System.check(-result, "epoll_ctl") }
+        state.pointee.deferredCount -= 1
+        return watchConnection(descriptor, id)
     }
 
     /// Reports `written` while the ring holds a completion. False if the kernel has no memory.
@@ -145,10 +178,29 @@ struct Poller {
     func wait(_ nanoseconds: Int64) {
         // Events that were not taken come first, because an edge is reported only once.
         guard state.pointee.count == 0 else { return }
-        let count = apus_epoll_wait(
-            state.pointee.descriptor, events, state.pointee.limit, nanoseconds)
+        collect(from: state.pointee.descriptor, upTo: Int32(eventsMax), sleepTime(nanoseconds))
+        if isDeferring { collect(from: state.pointee.deferredSet, upTo: state.pointee.limit, 0) }
+    }
+
+    /// Like `wait`, for a caller that knows that only deferred connections can have events.
+    func pollDeferred() {
+        guard state.pointee.count == 0 else { return }
+        collect(from: state.pointee.deferredSet, upTo: state.pointee.limit, 0)
+    }
+
+    /// Shortens a sleep to what deferred connections can wait.
+    func sleepTime(_ nanoseconds: Int64) -> Int64 {
+        guard isDeferring else { return nanoseconds }
+        return nanoseconds < 0 ? Self.deferredSleepMax : min(nanoseconds, Self.deferredSleepMax)
+    }
+
+    @inline(__always)
+    private func collect(from set: Int32, upTo limit: Int32, _ nanoseconds: Int64) {
+        let known = state.pointee.count
+        guard known < limit else { return }
+        let count = apus_epoll_wait(set, events + Int(known), limit - known, nanoseconds)
         if count < 0, -count != System.interrupted { System.check(-count, "epoll_wait") }
-        state.pointee.count = max(count, 0)
+        state.pointee.count += max(count, 0)
     }
 
     /// Returns the number of events that `wait` has found. The caller must handle them all.

@@ -61,6 +61,7 @@ extension Codec {
         all["OwnerResponse"] = Codec(OwnerResponse.decode)
         all["SessionSummary"] = Codec(SessionSummary.decode)
         all["SubscriptionsResponse"] = Codec(SubscriptionsResponse.decode)
+        all["ShortcutResponse"] = Codec(ShortcutResponse.decode)
         all["QueueProgress"] = Codec(QueueProgress.decode)
         all["SearchResponse"] = Codec(SearchResponse.decode)
         all["GroupsResponse"] = Codec(GroupsResponse.decode)

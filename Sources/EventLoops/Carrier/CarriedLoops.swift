@@ -22,6 +22,8 @@ final class CarriedLoops: WorkSource {
         var deadline = Instant.distantFuture
         var hasWork = false
         var isMailBlocked = false
+        /// See `Poller.isDeferring`.
+        var isDeferring = false
         /// Whether the loop needs a turn in this round even without mail.
         var isDue = false
         /// `State.polls` at its last turn.
@@ -193,6 +195,7 @@ final class CarriedLoops: WorkSource {
         members[index].deadline = loop.nextDeadline
         members[index].hasWork = loop.hasWork
         members[index].isMailBlocked = loop.isMailBlocked
+        members[index].isDeferring = loop.poller.isDeferring
         let interval = loop.state.pointee.wakeUps.intervalNanoseconds
         if exchange(&members[index].interval, with: interval) != interval { follow(interval) }
         if interval > 0 {
@@ -239,8 +242,18 @@ final class CarriedLoops: WorkSource {
         state.pointee.polls += 1
         watches[workers].descriptor = pendingWrite?.descriptor ?? -1
         if workers == 1, watches[workers].descriptor < 0 { return collectEvents(0, nanoseconds) }
-        guard apus_await_readable(watches, Int32(workers + 1), nanoseconds) > 0 else { return }
-        for index in 0..<workers where watches[index].found != 0 { collectEvents(index, 0) }
+        let deferring = members.indices.first { members[$0].isDeferring }
+        let time = deferring.flatMap { members[$0].loop?.poller.sleepTime(nanoseconds) }
+        let isAnyReadable =
+            apus_await_readable(watches, Int32(workers + 1), time ?? nanoseconds) > 0
+        for index in 0..<workers {
+            if isAnyReadable, watches[index].found != 0 {
+                collectEvents(index, 0)
+            } else if members[index].isDeferring, let poller = members[index].loop?.poller {
+                poller.pollDeferred()
+                if poller.keepsEvents() { members[index].isDue = true }
+            }
+        }
     }
 
     private func collectEvents(_ index: Int, _ nanoseconds: Int64) {

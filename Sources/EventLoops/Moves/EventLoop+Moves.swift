@@ -15,6 +15,7 @@ extension EventLoop {
 
     func sendLeavingConnections() {
         for id in exchange(&state.pointee.moves.leaving, with: []) {
+            deferInput(id, false)
             guard let record = table.find(id), !record.pointee.flags.contains(.closing) else {
                 continue
             }

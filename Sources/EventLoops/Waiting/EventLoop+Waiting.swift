@@ -6,6 +6,27 @@ extension EventLoop: WorkSource {
     /// `requestTurn(by:)` may then be late by that much. Zero ends the limit.
     package func limitWakeUps(to interval: Duration) { state.pointee.wakeUps.interval = interval }
 
+    /// Lets a connection's input wait for the loop's next wake-up, or for 1 ms at most. The loop
+    /// wakes that often until no connection is deferred, and the handler must defer only a few.
+    package func deferInput(_ connection: ConnectionID, _ isDeferred: Bool) {
+        guard let record = findOpen(connection) else { return }
+        guard isDeferred else { return endDeferral(connection.index) }
+        guard !state.pointee.deferred.contains(connection),
+            poller.beginDeferral(record.pointee.descriptor, connection)
+        else { return }
+        state.pointee.deferred.append(connection)
+    }
+
+    /// Called before a connection closes or leaves the loop.
+    func endDeferral(_ index: Int32) {
+        guard let position = state.pointee.deferred.firstIndex(where: { $0.index == index })
+        else { return }
+        let id = state.pointee.deferred.remove(at: position)
+        if !poller.endDeferral(table[index].pointee.descriptor, id) {
+            beginClose(index, .closedByUs, flush: false)
+        }
+    }
+
     /// False in a turn that has not seen the latest input, such as one that interrupts a pause.
     package var hasPolled: Bool { state.pointee.hasPolled }
 

@@ -203,11 +203,14 @@ struct NodeRequestFormatTests {
             MetricTable.rows.map(\.metric) + ServiceMetric.Slot.allCases.map(MetricID.init)
         let used = MetricID.allCases.filter { $0 != .unused57 }
         #expect(described.sorted { $0.rawValue < $1.rawValue } == used)
-        let metrics = MetricTable.rows.filter { $0.kind != .memory }
+        let metrics = MetricTable.rows.filter { $0.kind != .memory && $0.kind != .handedBack }
         #expect(Set(metrics.map(\.name)).count == metrics.count)
         let owners = MetricTable.memoryRows
         #expect(Set(owners.map(\.name)).count == owners.count)
         #expect(owners.allSatisfy { $0.kind == .memory })
-        #expect(metrics.count + owners.count == MetricTable.rows.count)
+        let causes = MetricTable.handBackRows
+        #expect(Set(causes.map(\.name)).count == causes.count)
+        #expect(causes.allSatisfy { $0.kind == .handedBack })
+        #expect(metrics.count + owners.count + causes.count == MetricTable.rows.count)
     }
 }

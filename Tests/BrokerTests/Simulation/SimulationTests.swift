@@ -34,6 +34,7 @@ struct SimulationTests {
         arguments: [
             ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
             ("sinks", 85), ("order", 80), ("sessions", 50), ("fleet", 40), ("streams", 27),
+            ("direct", 95),
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()
@@ -43,6 +44,16 @@ struct SimulationTests {
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: [workload])).run().owed)
         }
         #expect(owed.percent(of: workload) >= percentMin, "\(owed)")
+    }
+
+    @Test("a good part of the workload `direct` bypasses its queues")
+    func bypassing() throws {
+        var owed = OwedShares()
+        for seed: UInt64 in 1...12 {
+            let words = ["direct", "directDeadline"]
+            owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: words)).run().owed)
+        }
+        #expect(owed.percent(of: "bypassing") >= 15, "\(owed)")
     }
 
     @Test("a fleet with short queues survives a change of logins", arguments: Seed.series(4))

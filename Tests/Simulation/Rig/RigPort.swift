@@ -269,6 +269,13 @@ package final class RigPort: WorkerPort {
         self[connection]?.hasEndedInput == true
     }
 
+    /// The connections whose input may wait. The rig delivers it as usual.
+    package private(set) var deferred: Set<ConnectionKey> = []
+
+    package func deferInput(_ connection: ConnectionKey, _ isDeferred: Bool) {
+        if isDeferred { deferred.insert(connection) } else { deferred.remove(connection) }
+    }
+
     package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {
         self[connection].map { $0.isReadDelayed && !$0.input.isEmpty } ?? false
     }

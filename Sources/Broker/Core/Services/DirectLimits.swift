@@ -34,6 +34,8 @@ package struct DirectLimits: Sendable {
     package var runMax = 64
     /// A publisher does not notice a round trip that is this many times shorter than its pause.
     package var pauseFactor: UInt32 = 10
+    /// After this pause, a publisher does not notice the round trip of any quick subscriber.
+    var patientPause: Duration { quickTime * pauseFactor }
     /// A publisher that awaits each PUBACK is never idle for a whole query. After this many stored
     /// messages, its next one therefore waits for a query.
     package var storedBeforeHold = 16

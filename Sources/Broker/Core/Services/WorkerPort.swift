@@ -57,6 +57,8 @@ package protocol WorkerPort: AnyObject {
     /// resume.
     func pauseInput(_ connection: ConnectionKey)
     func resumeInput(_ connection: ConnectionKey)
+    /// Lets input wait for the next wake-up, which then comes within a millisecond.
+    func deferInput(_ connection: ConnectionKey, _ isDeferred: Bool)
     /// Whether the client has sent bytes that wait for their turn to be read. May cost a system
     /// call.
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool

@@ -43,11 +43,7 @@ extension Worker {
         case .proposalResponse, .queryResponse:
             client.receive(kind, body, from: sender, now: now, completions: completions)
             if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
-        case .rangeMap:
-            host.receive(kind, body, from: sender, now: now)
-            client.receive(kind, body, from: sender, now: now, completions: completions)
-            hasRangeUpdates = true
-            router.requestLeaseReview()
+        case .rangeMap: receiveRangeMap(body, from: sender)
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
         case .rangeReport: receiveRangeReport(body, from: sender)
@@ -103,6 +99,13 @@ extension Worker {
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break
         }
+    }
+
+    private func receiveRangeMap(_ body: RawSpan, from sender: WorkerAddress) {
+        host.receive(.rangeMap, body, from: sender, now: now)
+        client.receive(.rangeMap, body, from: sender, now: now, completions: completions)
+        hasRangeUpdates = true
+        router.requestLeaseReview()
     }
 
     private func receiveClusterView(_ body: RawSpan, from sender: WorkerAddress) {

@@ -67,7 +67,7 @@ extension Worker {
         case .sourceSurvey: router.surveyTimerFired()
         case .memoryReview: deliverer.reviewMemory()
         case .idleMemory: services.idleMemoryTimerFired()
-        case .shortcut: router.direct.shortcutTimerFired(due.token)
+        case .shortcut: router.direct.shortcuts.timerFired(due.token)
         case .invitation:
             services.withSession(SessionRef(token: due.token)) {
                 deliverer.direct.invitationTimerFired($0)

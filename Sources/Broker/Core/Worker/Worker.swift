@@ -148,7 +148,7 @@ package final class Worker {
     @inline(__always)
     private func flushTurn(hasRead: Bool) {
         // A direct message may need older acknowledgements to be committed.
-        if deliverer.direct.hasFlights { deliverer.direct.endTurn(hasRead: hasRead) }
+        if deliverer.direct.isActive { deliverer.direct.endTurn(hasRead: hasRead) }
         deliverer.flushAcknowledgements()
         if !services.groupAcknowledgements.isEmpty { groupHandler.flushGroupAcknowledgements() }
         // Held acknowledgements go with other commands to their range, those above included.

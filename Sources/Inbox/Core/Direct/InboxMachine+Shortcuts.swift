@@ -8,7 +8,8 @@ extension InboxMachine {
         var response = ShortcutResponse()
         let index = find(query.queue)
         if index >= 0, sessions[index].pointee.kind == .group {
-            sessions[index].pointee.leases?.directCount += UInt64(query.delivered)
+            sessions[index].pointee.leases?.directRates[query.asker] =
+                query.rate > 0 ? query.rate : nil
             response.connections = members(ofPushed: index)
         } else if index >= 0, sessions[index].pointee.incarnation == query.incarnation {
             response.connections = connection(ofPushed: index).map { [$0] } ?? []

@@ -5,21 +5,24 @@ package struct ShortcutQuery: Equatable, Sendable, WireRecord {
     package var queue: SessionName
     /// That of a client's session. It is ignored for a group.
     package var incarnation: UInt64
-    /// The messages that the worker has delivered directly since its last query.
-    package var delivered: UInt32
+    package var asker: WorkerAddress
+    /// The messages that the asker delivers directly in 1,000 seconds, at its recent rate.
+    package var rate: UInt64
 
-    package init(queue: SessionName, incarnation: UInt64, delivered: UInt32) {
+    package init(queue: SessionName, incarnation: UInt64, asker: WorkerAddress, rate: UInt64) {
         self.queue = queue
         self.incarnation = incarnation
-        self.delivered = delivered
+        self.asker = asker
+        self.rate = rate
     }
 
-    package static var blank: Self { Self(queue: .blank, incarnation: 0, delivered: 0) }
+    package static var blank: Self { Self(queue: .blank, incarnation: 0, asker: .blank, rate: 0) }
 
     package mutating func code(_ wire: inout Wire) {
         wire.field(&queue)
         wire.field(&incarnation)
-        wire.field(&delivered)
+        wire.field(&asker)
+        wire.field(&rate)
     }
 }
 

@@ -44,9 +44,10 @@ package struct GroupState: Equatable, Sendable, InboxResponse {
     package var incarnation: UInt64 = 0
     package var messages: UInt32 = 0
     package var bytes: UInt64 = 0
-    /// The number of messages that have left the queue since it was created, and of those that
-    /// have bypassed it under this leader.
+    /// The number of messages that have left the queue since it was created.
     package var consumed: UInt64 = 0
+    /// The messages that bypass the queue in 1,000 seconds, at their recent rate.
+    package var directRate: UInt64 = 0
     package var members: UInt32 = 0
     package var onlineMembers: UInt32 = 0
     package var leased: UInt32 = 0
@@ -71,6 +72,8 @@ package struct GroupState: Equatable, Sendable, InboxResponse {
         wire.field(&leased)
         wire.lenientOptional(&blocker)
         wire.list(&failed, .u16)
-        if wire.continues(if: !hungMember.isEmpty) { wire.bytes16(&hungMember) }
+        guard wire.continues(if: !hungMember.isEmpty || directRate > 0) else { return }
+        wire.bytes16(&hungMember)
+        if wire.continues(if: directRate > 0) { wire.field(&directRate) }
     }
 }

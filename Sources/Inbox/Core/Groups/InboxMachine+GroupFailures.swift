@@ -25,7 +25,7 @@ extension InboxMachine {
         state.members = UInt32(session.pointee.extras?.group.members.count ?? 0)
         guard let leases = session.pointee.leases else { return state }
         func isQueued(_ sequence: UInt64) -> Bool { queue?.index(of: sequence) != nil }
-        state.consumed += leases.directCount
+        state.directRate = leases.directRates.values.reduce(0, &+)
         state.onlineMembers = UInt32(leases.members.count)
         state.leased = UInt32(leases.leasedCount)
         state.failed = Array(

@@ -87,8 +87,8 @@ final class GroupLeases {
     /// them.
     var nextUnleased: UInt64 = 0
     var isReading = false
-    /// The messages that publishers' workers have delivered directly, as far as they have told.
-    var directCount: UInt64 = 0
+    /// The `ShortcutQuery.rate` of each worker whose messages bypass the queue.
+    var directRates: [WorkerAddress: UInt64] = [:]
     /// The round-robin position for messages that are not stored.
     private var turn = 0
     /// The position after the member that got the latest lease.
@@ -301,6 +301,7 @@ final class GroupLeases {
     /// Marks the persistent members on a fenced node as offline. They remain members of the group.
     /// Transient members are removed from the group separately.
     func removeStored(lostWith fence: InboxFence) {
+        directRates = directRates.filter { $0.key.node != fence.node }
         let lost = members.filter {
             $0.address.node == fence.node && $0.fenced < fence.epoch && InboxMember($0.name) == nil
         }

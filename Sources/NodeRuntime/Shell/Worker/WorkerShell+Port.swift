@@ -101,6 +101,10 @@ extension WorkerShell {
 
     func hasPeerClosed(_ connection: ConnectionKey) -> Bool { loop.hasPeerClosed(id(connection)) }
 
+    func deferInput(_ connection: ConnectionKey, _ isDeferred: Bool) {
+        loop.deferInput(id(connection), isDeferred)
+    }
+
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
 
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {

@@ -16,7 +16,7 @@ extension Consumer {
         deadLetters = status.deadLetters
         hasLetterQueue = status.hasLetterQueue
         setOldest(status.oldest, now: now)
-        progress = Progress(status.consumed, at: instant)
+        progress = Progress(status.consumed, at: instant, directRate: status.directRate)
         if status.onlineMembers == 0 { stop(.noMembers) }
         // A message that crashes every member is also the reason why none is online.
         if let message = status.blocker { blocker = ConsumerBlocker(message) }

@@ -30,8 +30,11 @@ package struct Consumer: Sendable {
     package struct Progress: Sendable {
         package let count: UInt64
         package let at: Instant
+        /// The messages a second that bypass the queue, and so are not counted.
+        package let directRate: Double
 
-        package init(_ count: UInt64, at: Instant) {
+        package init(_ count: UInt64, at: Instant, directRate: Double = 0) {
+            self.directRate = directRate
             self.count = count
             self.at = at
         }
@@ -78,7 +81,8 @@ package struct Consumer: Sendable {
         guard let progress, let later, later.count >= progress.count, later.at > progress.at
         else { return }
         let seconds = Double(later.at.nanoseconds(since: progress.at)) / 1e9
-        rate = (Double(later.count - progress.count) / seconds * 10).rounded() / 10
+        let perSecond = Double(later.count - progress.count) / seconds + later.directRate
+        rate = (perSecond * 10).rounded() / 10
         guard later.count == progress.count, blocker == nil, let age = oldestAgeSeconds,
             age >= ConsumerLimits.stalledSeconds
         else { return }

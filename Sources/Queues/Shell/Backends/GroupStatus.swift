@@ -28,6 +28,8 @@ package struct GroupStatus: Sendable {
     package var bytes: UInt64
     /// The number of messages that have left the queue.
     package var consumed: UInt64
+    /// The messages a second that members acknowledge before they are stored.
+    package var directRate: Double
     /// When the oldest message was published.
     package var oldest: WallTime?
     package var blocker: Blocker?
@@ -51,7 +53,7 @@ package struct GroupStatus: Sendable {
                 onlineMembers: Int(state.onlineMembers), inFlight: Int(state.leased),
                 deadLetters: Int(letters.queuedMessages), hasLetterQueue: letters.incarnation != 0,
                 bytes: state.bytes,
-                consumed: state.consumed,
+                consumed: state.consumed, directRate: Double(state.directRate) / 1_000,
                 oldest: oldest[index].map { WallTime(milliseconds: $0.publishedAt) },
                 blocker: blocking[index].flatMap { Blocker(state, $0, letters) })
         }

@@ -95,6 +95,7 @@ package final class RigClient {
 
     /// The messages of this connection that the client has yet to acknowledge.
     var deferredCount: Int { deferred.count }
+    package var deferredPacketIDs: [UInt16] { deferred.map(\.packetID) }
 
     package init(
         _ rig: Rig, in tenant: TenantName = .standard, _ clientID: String,

@@ -57,8 +57,8 @@ enum Setting: Int, CaseIterable {
     /// For `groups`.
     case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
     case balancedGroup, membersUnsubscribe
-    /// For `direct`, which also takes `memberWindow` and `membersUnsubscribe`: how often a subscriber
-    /// is not quick for a while, and how often a client reconnects, each for one step.
+    /// For `direct`, which also takes `memberWindow` and `membersUnsubscribe`: how often a
+    /// subscriber is not quick for a while, and how often a client reconnects, each for one step.
     case slowPerMille, reconnectPerMille
 
     private static let standards: [Setting: Int] = [

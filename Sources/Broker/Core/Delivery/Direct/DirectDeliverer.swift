@@ -23,6 +23,7 @@ final class DirectDeliverer {
 
     /// The connections that have flights, or had them in this turn.
     private var busy: [DirectFlights] = []
+    private var deferred = DeferredSubscribers()
     /// The responses for this worker's own publishers.
     private var ownResponses: [DirectResponse] = []
     /// Numbers invitations and marks. It starts at random, so that those of an earlier process
@@ -150,6 +151,9 @@ final class DirectDeliverer {
                 ticket: frame.ticket, after: frame.after, sentAt: services.now, sender: sender,
                 packetID: packetID, queue: UInt8(queue)))
         flights.hasSentSinceTimer = true
+        let isWindowTight =
+            session.pointee.windows.openCount * 4 > Int(session.pointee.windows.receiveMaximum)
+        deferred.record(session, isUrgent: !frame.isPatient || isWindowTight, services)
         guard !flights.isListed else { return }
         flights.isListed = true
         busy.append(flights)
@@ -228,12 +232,14 @@ final class DirectDeliverer {
         ownResponses.removeAll(keepingCapacity: true)
     }
 
-    var hasFlights: Bool { !busy.isEmpty }
+    /// Whether `endTurn` has work.
+    var isActive: Bool { nextDeadline != .distantFuture }
 
     /// Responds to the messages that are done or overdue. Called at the end of a turn.
     @inline(never)
     func endTurn(hasRead: Bool) {
-        nextDeadline = .distantFuture
+        deferred.review(services)
+        nextDeadline = deferred.deadline
         busy.removeAll { flights in
             services.withSession(flights.session) { review(flights, hasRead: hasRead, $0) }
             flights.isListed = flights.oldest != nil

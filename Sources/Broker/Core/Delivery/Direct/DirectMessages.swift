@@ -5,7 +5,7 @@ import NodeAPI
 /// The head of `MessageKind.direct`: a message for one connection of a persistent session.
 ///
 /// ```
-///   ticket u64 | connection token u64 | invitation u64 | after u64
+///   ticket u64 | connection token u64 | invitation u64 | after u64 | patient u8
 ///   | ids u8 | subscription id u32 ... | record
 /// ```
 struct DirectFrame {
@@ -15,6 +15,8 @@ struct DirectFrame {
     let invitation: UInt64
     /// See `ShortcutResponse.Connection.after`.
     let after: UInt64
+    /// Whether the publisher has paused for so long that its PUBACK may take a millisecond more.
+    let isPatient: Bool
     /// Empty for a member of a group, which has its own.
     let subscriptionIDs: [UInt32]
 
@@ -24,6 +26,7 @@ struct DirectFrame {
         writer.append(bigEndian: connection.token)
         writer.append(bigEndian: invitation)
         writer.append(bigEndian: after)
+        writer.append(UInt8(isPatient ? 1 : 0))
         writer.append(UInt8(subscriptionIDs.count))
         for identifier in subscriptionIDs { writer.append(bigEndian: identifier) }
     }
@@ -35,6 +38,7 @@ extension DirectFrame {
         connection = SessionRef(token: try reader.readUInt64(body))
         invitation = try reader.readUInt64(body)
         after = try reader.readUInt64(body)
+        isPatient = try reader.readUInt8(body) != 0
         var identifiers: [UInt32] = []
         for _ in 0..<(try reader.readUInt8(body)) {
             identifiers.append(try reader.readUInt32(body))

@@ -10,8 +10,9 @@ struct DirectLeg {
     let way: Shortcut.Way
     /// The queue's place in the publish's route plan.
     let place: PlanPlace
-    /// See `LatencyMetrics.stamp`.
-    let sentAt: UInt32
+    /// See `LatencyMetrics.stamp`. Nil if the response may be deferred, so that its time says
+    /// nothing about the subscriber.
+    let sentAt: UInt32?
     var charge: WindowCharge
     /// The neighbours among the legs of the same publisher, or -1.
     fileprivate var older: Int32 = -1
@@ -19,7 +20,7 @@ struct DirectLeg {
 
     init(
         tracker: TrackerRef, publisher: SessionRef, record: SharedBlock, shortcut: Shortcut,
-        way: Shortcut.Way, place: PlanPlace, sentAt: UInt32, charge: WindowCharge
+        way: Shortcut.Way, place: PlanPlace, sentAt: UInt32?, charge: WindowCharge
     ) {
         self.tracker = tracker
         self.publisher = publisher
@@ -97,9 +98,6 @@ struct DirectLegs: ~Copyable {
         else { return }
         publishers[index] = DirectPublisher(generation: publisher.generation)
     }
-
-    /// There must be no leg.
-    mutating func removePublishers() { publishers = [] }
 
     /// The way that the publisher's open messages to a queue have taken.
     func way(of publisher: DirectPublisher, through shortcut: Shortcut) -> Shortcut.Way? {

@@ -53,7 +53,7 @@ extension DirectRouter {
         leg.shortcut.openLegs -= 1
         leg.way.openLegs -= 1
         leg.way.progressAt = services.now
-        let publisher = router.trackers[leg.tracker].pointee.source?.publisher
+        let publisher = router.publisher(of: leg.tracker)
         if let cause = response.cause {
             services.metrics[cause.metric] &+= 1
             if leg.way.isCurrent { shortcuts.close(leg.shortcut) }
@@ -67,18 +67,16 @@ extension DirectRouter {
     private func recordDone(_ leg: borrowing DirectLeg) {
         services.metrics[.deliveriesDirect] &+= 1
         services.recordDelivered(leg.shortcut.tenant, 1)
-        leg.shortcut.deliveredCount &+= 1
-        leg.shortcut.pace.recordRoundTrip(LatencyMetrics.stamp(services.now) &- leg.sentAt)
-        router.trackers[leg.tracker].pointee.isStored = true
-        router.fanOutLegDone(leg.tracker)
+        leg.shortcut.rate.add()
+        if let sentAt = leg.sentAt {
+            leg.shortcut.pace.recordRoundTrip(LatencyMetrics.stamp(services.now) &- sentAt)
+        }
+        router.directLegDone(leg.tracker)
     }
 
     /// Replaces the leg with an insert into its queue.
     private func store(_ leg: borrowing DirectLeg, _ mark: DirectMark?) {
-        let publish = router.trackers[leg.tracker]
-        if exchange(&publish.pointee.isDirect, with: false) {
-            legs.change(leg.publisher) { $0.openCount -= 1 }
-        }
+        if router.endDirect(leg.tracker) { legs.change(leg.publisher) { $0.openCount -= 1 } }
         var message = Message(
             record: leg.record.bytes, tenant: leg.shortcut.tenant, block: leg.record)
         router.storeHandedBack(&message, for: leg.place, mark: mark, of: leg.tracker)

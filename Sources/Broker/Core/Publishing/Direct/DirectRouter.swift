@@ -58,12 +58,16 @@ final class DirectRouter {
     private var storeTime = AverageTime()
     /// From `choose` to `send`.
     private var choices: [Choice] = []
+    private var isPatient = false
+    /// `DirectLimits.patientPause` in the units of `LatencyMetrics.stamp`.
+    private let patientPause: UInt32
 
     init(_ services: WorkerServices, _ deliverer: DirectDeliverer) {
         self.services = services
         self.deliverer = deliverer
         sendBuffer = services.sendBuffer
         limits = services.options.direct
+        patientPause = LatencyMetrics.stamp(.zero + limits.patientPause)
         shortcuts = ShortcutTable(services)
         legs = DirectLegs(seed: services.hash.hash(services.epoch.rawValue))
     }
@@ -89,8 +93,9 @@ final class DirectRouter {
             return otherwise
         }
         guard findShortcuts(&message, plan), let publisher = known else { return otherwise }
-        if publisher.openCount > 0 { return continueRun(of: publisher, ref) ? .direct : otherwise }
         let pause = LatencyMetrics.stamp(services.now) &- publisher.idleSince
+        isPatient = publisher.openCount == 0 && pause >= patientPause
+        if publisher.openCount > 0 { return continueRun(of: publisher, ref) ? .direct : otherwise }
         guard
             choices.allSatisfy({
                 $0.shortcut.pace.suits(pause: pause, storeTime: storeTime, limits)
@@ -205,8 +210,7 @@ final class DirectRouter {
     /// Starts the legs of the message for which `choose` has just returned `direct`.
     @inline(never)
     func send(_ message: inout Message, from ref: SessionRef, _ progress: inout FanOutProgress) {
-        let tracker = router.track(&progress, choices.count)
-        router.trackers[tracker].pointee.isDirect = true
+        let tracker = router.trackDirect(&progress, choices.count)
         legs.change(ref) {
             $0.runLength = $0.openCount == 0 ? 1 : $0.runLength + 1
             $0.openCount += 1
@@ -233,11 +237,11 @@ final class DirectRouter {
         record.retain()
         let leg = DirectLeg(
             tracker: tracker, publisher: ref, record: record, shortcut: shortcut, way: way,
-            place: choice.place, sentAt: LatencyMetrics.stamp(services.now),
+            place: choice.place, sentAt: isPatient ? nil : LatencyMetrics.stamp(services.now),
             charge: router.chargeStored(1, to: message.tenant))
         let frame = DirectFrame(
             ticket: legs.open(leg), connection: SessionRef(token: way.connection.token),
-            invitation: way.invitation, after: way.connection.after,
+            invitation: way.invitation, after: way.connection.after, isPatient: isPatient,
             subscriptionIDs: choice.subscriptionIDs)
         guard way.connection.address != services.address else {
             return deliverer.deliver(&message, frame, from: services.address)
@@ -250,7 +254,7 @@ final class DirectRouter {
 
     // MARK: Outcomes
 
-    /// Called for each publish that completes while there are shortcuts, before its PUBACK.
+    /// Called for each publish that completes after the first query, before its PUBACK.
     @inline(never)
     func recordOutcome(of publish: borrowing PublishTracker) {
         guard let ref = publish.origin.connection else { return }
@@ -265,15 +269,7 @@ final class DirectRouter {
         }
         legs.change(ref) {
             $0.idleSince = stamp
-            guard isDirect else { return $0.storedAtQuery = shortcuts.queryCount }
-            // A publish that waits for a clean session can outlast all shortcuts.
-            $0.openCount -= min($0.openCount, 1)
+            if isDirect { $0.openCount -= 1 } else { $0.storedAtQuery = shortcuts.queryCount }
         }
-    }
-
-    func shortcutTimerFired(_ key: UInt64) {
-        shortcuts.timerFired(key)
-        // Outcomes are not recorded without a shortcut.
-        if shortcuts.isEmpty { legs.removePublishers() }
     }
 }

@@ -3,8 +3,30 @@ import Dist
 import Inbox
 import Policy
 
-/// What the `DirectRouter` needs from the lines and the inserts.
+/// What the `DirectRouter` needs from the trackers, the lines and the inserts.
 extension PublishRouter {
+    func trackDirect(_ progress: inout FanOutProgress, _ legCount: Int) -> TrackerRef {
+        let tracker = track(&progress, legCount)
+        trackers[tracker].pointee.isDirect = true
+        return tracker
+    }
+
+    /// Records that a leg has been handed back. Returns whether it was the first of its publish.
+    func endDirect(_ tracker: TrackerRef) -> Bool {
+        exchange(&trackers[tracker].pointee.isDirect, with: false)
+    }
+
+    /// The subscriber's PUBACK takes the place of a commit.
+    func directLegDone(_ tracker: TrackerRef) {
+        trackers[tracker].pointee.isStored = true
+        fanOutLegDone(tracker)
+    }
+
+    /// The key of the publish's line.
+    func publisher(of tracker: TrackerRef) -> UInt64? {
+        trackers[tracker].pointee.source?.publisher
+    }
+
     /// Makes a message wait until `resumeLine` is called for its publisher.
     @inline(never)
     func waitInLine(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {

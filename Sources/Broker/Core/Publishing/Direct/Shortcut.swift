@@ -72,10 +72,9 @@ final class Shortcut {
     private(set) var queryNumber: UInt64 = 0
     private var turn = 0
 
-    var pace: ShortcutPace
+    var pace = ShortcutPace()
     var openLegs = 0
-    /// The messages that are done since the last query.
-    var deliveredCount: UInt32 = 0
+    var rate: DirectRate
     /// When the queue last had a message that might have gone directly.
     var wantedAt: Instant
     var queriedAt = Instant.zero
@@ -96,7 +95,7 @@ final class Shortcut {
             tenant: tenantName,
             clientID: filter.isEmpty
                 ? self.name : InboxKeys.groupID(share: "$share", group: self.name, filter: filter))
-        pace = ShortcutPace()
+        rate = DirectRate(now: now)
         wantedAt = now
     }
 

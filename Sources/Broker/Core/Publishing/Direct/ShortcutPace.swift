@@ -26,13 +26,18 @@ struct ShortcutPace {
     /// When the shortcut got its first message since it was last closed.
     private var usedSince: Instant?
     private var roundTrip = AverageTime()
+    /// Whether a message has gone directly since the last `review`.
+    private var isUsed = false
 
     mutating func recordSent(at now: Instant) { if usedSince == nil { usedSince = now } }
 
-    mutating func recordRoundTrip(_ time: UInt32) { roundTrip.add(time) }
+    mutating func recordRoundTrip(_ time: UInt32) {
+        roundTrip.add(time)
+        isUsed = true
+    }
 
-    /// A subscriber that no publisher would wait for gets another chance.
-    mutating func recordUnused() { roundTrip.halve() }
+    /// Called at intervals. A subscriber that no publisher has waited for gets another chance.
+    mutating func review() { if !exchange(&isUsed, with: false) { roundTrip.halve() } }
 
     /// Whether a publisher loses nothing, because it has paused for long or because storing would
     /// take no less time.

@@ -21,7 +21,6 @@ final class ShortcutTable {
     private var wayCount: UInt64
     /// The keys of the publish lines whose query has ended.
     private var freedLines: [UInt64] = []
-    private(set) var isEmpty = true
 
     init(_ services: WorkerServices) {
         self.services = services
@@ -44,7 +43,7 @@ final class ShortcutTable {
     private func find(_ name: QueueName) -> Shortcut? {
         if let recent, recent.isNamed(name) { return recent }
         let key = name.key(services.hash)
-        if !isEmpty, let known = shortcuts[key] {
+        if !shortcuts.isEmpty, let known = shortcuts[key] {
             guard known.isNamed(name) else { return nil }
             recent = known
             return known
@@ -60,7 +59,6 @@ final class ShortcutTable {
             name, key: key, tenantName: services.tenants.name(of: name.tenant), now: services.now)
         shortcuts[key] = shortcut
         tenantCounts[name.tenant, default: 0] += 1
-        isEmpty = false
         query(shortcut)
     }
 
@@ -69,7 +67,6 @@ final class ShortcutTable {
         let count = tenantCounts[shortcut.tenant, default: 0] - 1
         tenantCounts[shortcut.tenant] = count > 0 ? count : nil
         if recent === shortcut { recent = nil }
-        isEmpty = shortcuts.isEmpty
     }
 
     /// Closes a shortcut that has failed, and waits before the next query.
@@ -120,10 +117,11 @@ final class ShortcutTable {
     func timerFired(_ key: UInt64) {
         guard let shortcut = shortcuts[key] else { return }
         shortcut.timer = .none
-        if shortcut.openLegs == 0, shortcut.wantedAt + limits.busyTime <= services.now {
+        let isIdle = shortcut.openLegs == 0 && shortcut.rate.isZero
+        if isIdle, shortcut.wantedAt + limits.busyTime <= services.now {
             remove(shortcut)
-        } else if shortcut.wantedAt >= shortcut.queriedAt || shortcut.deliveredCount > 0 {
-            if shortcut.deliveredCount == 0, !shortcut.isRefreshDue { shortcut.pace.recordUnused() }
+        } else if shortcut.wantedAt >= shortcut.queriedAt || !isIdle {
+            if !shortcut.isRefreshDue { shortcut.pace.review() }
             query(shortcut)
         } else {
             shortcut.isRefreshDue = false
@@ -137,9 +135,10 @@ final class ShortcutTable {
         shortcut.queriedAt = services.now
         shortcut.isQuerying = true
         shortcut.isRefreshDue = false
+        shortcut.rate.measure(over: limits.refreshInterval, now: services.now)
         let query = ShortcutQuery(
-            queue: shortcut.queue, incarnation: shortcut.version,
-            delivered: exchange(&shortcut.deliveredCount, with: 0))
+            queue: shortcut.queue, incarnation: shortcut.version, asker: services.address,
+            rate: shortcut.rate.value)
         let isSent =
             !services.isDraining && services.client.canRetryQuery
             && services.query(.shortcut(query), about: shortcut.queue) {

@@ -66,8 +66,8 @@ extension PublishRouter {
         }
     }
 
-    /// Admits a message to the disk, and hands it to the plan's persistent sessions. Returns whether
-    /// it has been queued for slices, or nil if the publish has been refused.
+    /// Admits a message to the disk, and hands it to the plan's persistent sessions. Returns
+    /// whether it has been queued for slices, or nil if the publish has been refused.
     @inline(__always)
     private func storeForSessions(
         _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
@@ -456,7 +456,7 @@ extension PublishRouter {
         {
             _ = charge(full.key, clientID: full.clientID, hasBudget: false)
         }
-        if !direct.shortcuts.isEmpty { direct.recordOutcome(of: done) }
+        if direct.shortcuts.queryCount > 0 { direct.recordOutcome(of: done) }
         finish(done.origin, done.outcome)
     }
 

@@ -102,8 +102,8 @@ package struct WakeUpPolicy {
         if publishers.record(count, from: index, at: now), isDelayed { recordUrgentClient() }
     }
 
-    /// Call it before `recordPublishes`, for a publish that goes only to persistent subscribers, and
-    /// to them directly.
+    /// Call it before `recordPublishes`, for a publish that goes only to persistent subscribers,
+    /// and to them directly.
     package mutating func recordBypass() { hasBypass = true }
 
     /// Also ends the window if an interval is delaying the client.

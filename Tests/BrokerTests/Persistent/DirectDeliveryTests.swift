@@ -1,0 +1,274 @@
+import Base
+import Broker
+import MQTT
+import NodeAPI
+import Policy
+import Simulation
+import Testing
+
+@Suite("Direct delivery")
+struct DirectDeliveryTests {
+    /// A publisher on the first of three nodes, and a persistent subscriber on the second.
+    private final class Pair {
+        let rig: Rig
+        let publisher: RigClient
+        let subscriber: RigClient
+        private var sentCount = 0
+
+        init(filter: String = "a", change: (inout RigOptions) -> Void = { _ in }) {
+            var options = RigOptions()
+            options.nodes = 3
+            options.workers = 1
+            options.mimicsShell = true
+            options.versions = Array(repeating: .supported, count: 3)
+            change(&options)
+            rig = Rig(seed: 7, options)
+            publisher = RigClient(rig, "publisher")
+            subscriber = RigClient(rig, "subscriber")
+            settle { rig.rigWorkers.allSatisfy { $0.worker.isReady } }
+            wait(.seconds(2))
+            publisher.connect(to: 0)
+            subscriber.connect(to: 1, cleanStart: false, expirySeconds: 600)
+            settle { publisher.isConnected && subscriber.isConnected }
+            let asked = subscriber.subscribe([filter])
+            settle { subscriber.responses[asked] != nil }
+            send(40)
+            wait(.milliseconds(300))
+        }
+
+        /// The commands that the first node has applied.
+        var commands: Int { Int(rig.rigWorkers[0].worker.host.metrics.commands) }
+
+        func metric(_ id: MetricID) -> Int { Int(rig.rigWorkers[0].worker.metrics[id]) }
+
+        func settle(_ condition: () -> Bool) {
+            let isSettled = rig.settle([publisher, subscriber], 40_000, until: condition)
+            #expect(isSettled)
+        }
+
+        func wait(_ span: Duration) {
+            let end = rig.now + span
+            settle { rig.now >= end }
+        }
+
+        @discardableResult
+        func publish(qos: QoS = .atLeastOnce, retain: Bool = false) -> String {
+            sentCount += 1
+            publisher.publish("a", "\(sentCount)", qos: qos, retain: retain)
+            return "\(sentCount)"
+        }
+
+        /// Publishes messages with pauses between them.
+        func send(_ count: Int) {
+            for _ in 0..<count {
+                publish()
+                settle { publisher.sending.isEmpty }
+                wait(.milliseconds(60))
+            }
+        }
+
+        func copies(of payload: String) -> [RigMessage] {
+            subscriber.received.filter { $0.payload == payload }
+        }
+
+        func reconnect(to worker: Int) {
+            subscriber.cut()
+            subscriber.defersAcknowledgements = false
+            subscriber.connect(to: worker, cleanStart: false, expirySeconds: 600)
+            settle { subscriber.isConnected }
+            wait(.seconds(1))
+        }
+    }
+
+    private static let filters = ["a", "$share/g/a", "$oshare/g/a"]
+
+    @Test("a quick subscriber's messages reach no log", arguments: filters)
+    func quick(filter: String) {
+        let pair = Pair(filter: filter)
+        let (commands, direct) = (pair.commands, pair.metric(.deliveriesDirect))
+        pair.send(20)
+        #expect(pair.metric(.deliveriesDirect) - direct == 20)
+        #expect(pair.commands == commands)
+        #expect(pair.subscriber.received.map(\.payload) == (1...60).map { "\($0)" })
+    }
+
+    @Test("with the option off, every message is stored")
+    func disabled() {
+        let pair = Pair { $0.direct.isEnabled = false }
+        #expect(pair.metric(.deliveriesDirect) == 0)
+        #expect(pair.subscriber.received.count == 40)
+    }
+
+    @Test("every message is stored until the cluster has the version")
+    func oldVersion() {
+        var release = VersionRange.supported
+        release.newest = release.oldest
+        let pair = Pair { $0.versions = Array(repeating: release, count: 3) }
+        #expect(pair.metric(.deliveriesDirect) == 0)
+        #expect(pair.subscriber.received.count == 40)
+    }
+
+    @Test("a late PUBACK removes the stored copy, which is not sent again", arguments: filters)
+    func late(filter: String) {
+        let pair = Pair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(200))
+        #expect(pair.publisher.sending.isEmpty)
+        #expect(pair.metric(.handedBackSlow) == 1)
+        pair.subscriber.sendDeferred()
+        pair.wait(.seconds(1))
+        pair.reconnect(to: 2)
+        #expect(pair.copies(of: payload).count == 1)
+    }
+
+    @Test("a message without a PUBACK outlives its connection", arguments: filters, [5, 200])
+    func unacknowledged(filter: String, milliseconds: Int) {
+        let pair = Pair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(milliseconds))
+        pair.reconnect(to: 2)
+        #expect(pair.publisher.acknowledged[payload] == .success)
+        #expect(pair.copies(of: payload).map(\.connection) == [1, 2])
+    }
+
+    @Test("the next connection gets an open message with DUP and the same packet ID")
+    func packetID() {
+        let pair = Pair()
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(5))
+        let first = pair.subscriber.deferredPacketIDs
+        pair.subscriber.cut()
+        pair.subscriber.connect(to: 2, cleanStart: false, expirySeconds: 600)
+        pair.wait(.seconds(1))
+        #expect(pair.copies(of: payload).map(\.isDuplicate) == [false, true])
+        #expect(first.count == 1 && pair.subscriber.deferredPacketIDs == first)
+        pair.subscriber.sendDeferred()
+        pair.wait(.seconds(1))
+        pair.reconnect(to: 1)
+        #expect(pair.copies(of: payload).count == 2)
+    }
+
+    @Test("a message is stored if its subscriber's node dies", arguments: filters)
+    func nodeLost(filter: String) {
+        let pair = Pair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(5))
+        pair.rig.kill(1, losesPower: true)
+        pair.settle { pair.publisher.sending.isEmpty }
+        #expect(pair.metric(.handedBackNodeLost) == 1)
+        pair.reconnect(to: 2)
+        #expect(pair.copies(of: payload).count == 2)
+    }
+
+    @Test("a retained message waits for the direct one before it", arguments: filters)
+    func order(filter: String) {
+        let pair = Pair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payloads = [pair.publish(), pair.publish(retain: true), pair.publish()]
+        pair.wait(.milliseconds(300))
+        pair.reconnect(to: 2)
+        #expect(pair.subscriber.received.filter { $0.connection == 2 }.map(\.payload) == payloads)
+    }
+
+    @Test("a will follows a direct message that is handed back")
+    func will() {
+        let pair = Pair()
+        pair.publisher.cut()
+        pair.publisher.connect(to: 0) {
+            $0.will = WillMessage(
+                topic: Array("a".utf8), payload: Array("will".utf8), qos: .atLeastOnce,
+                retain: false)
+        }
+        pair.settle { pair.publisher.isConnected }
+        pair.send(10)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(3))
+        pair.publisher.cut()
+        pair.wait(.milliseconds(300))
+        #expect(pair.metric(.handedBackSlow) == 1)
+        pair.reconnect(to: 2)
+        let again = pair.subscriber.received.filter { $0.connection == 2 }
+        #expect(again.map(\.payload) == [payload, "will"])
+    }
+
+    @Test("a group outlasts the open message of a last member that unsubscribes and fails")
+    func unsubscribe() {
+        let pair = Pair(filter: "$share/g/a")
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(4))
+        _ = pair.subscriber.unsubscribe(["$share/g/a"])
+        pair.wait(.milliseconds(300))
+        #expect(pair.publisher.acknowledged[payload] == .success)
+        pair.subscriber.cut()
+        pair.wait(.milliseconds(300))
+        pair.reconnect(to: 2)
+        _ = pair.subscriber.subscribe(["$share/g/a"])
+        pair.wait(.seconds(1))
+        #expect(pair.copies(of: payload).count == 2)
+    }
+
+    @Test("a subscriber that is always slow gets its messages from the queue again")
+    func slow() {
+        let pair = Pair()
+        pair.subscriber.defersAcknowledgements = true
+        for _ in 0..<30 {
+            pair.publish()
+            pair.wait(.milliseconds(15))
+            pair.subscriber.sendDeferred()
+            pair.wait(.milliseconds(200))
+        }
+        #expect(pair.metric(.handedBackSlow) > 0)
+        #expect(pair.subscriber.received.map(\.payload) == (1...70).map { "\($0)" })
+    }
+
+    @Test("a busy subscriber's input is deferred only while nobody waits for it")
+    func deferral() {
+        let pair = Pair()
+        let fleet = (0..<100).map { RigClient(pair.rig, "device\($0)") }
+        let port = pair.rig.rigWorkers[1].port
+        func wait(_ span: Duration) {
+            let end = pair.rig.now + span
+            _ = pair.rig.settle(fleet + [pair.subscriber], 40_000) { pair.rig.now >= end }
+        }
+        func report(rounds: Int, each: () -> Void = {}) {
+            for _ in 0..<rounds * 10 {
+                for device in fleet[next..<next + 10] {
+                    device.publish("a", "x", qos: .atLeastOnce)
+                }
+                next = (next + 10) % fleet.count
+                each()
+                wait(.milliseconds(6))
+            }
+        }
+        var next = 0
+        for device in fleet { device.connect(to: 1) }
+        wait(.seconds(1))
+        report(rounds: 12)
+        #expect(port.deferred.count == 1)
+        report(rounds: 3) { pair.subscriber.publish("b", "command", qos: .atMostOnce) }
+        #expect(port.deferred.isEmpty)
+        report(rounds: 3)
+        #expect(port.deferred.count == 1)
+        wait(.milliseconds(200))
+        #expect(port.deferred.isEmpty)
+    }
+
+    @Test("a publisher that awaits each PUBACK goes directly too")
+    func lockStep() {
+        let pair = Pair()
+        pair.publish(retain: true)
+        pair.settle { pair.publisher.sending.isEmpty }
+        let before = pair.metric(.deliveriesDirect)
+        for _ in 0..<100 {
+            pair.publish()
+            pair.settle { pair.publisher.sending.isEmpty }
+        }
+        #expect(pair.metric(.deliveriesDirect) - before >= 80)
+    }
+}

@@ -1,0 +1,118 @@
+"""Direct delivery, as an operator sees it."""
+
+import itertools
+
+import harness
+from harness import wait_until
+from mqtt_client import PUBACK, PUBLISH, prefixed
+from test_configuration_api import mosquitto_hash
+
+DIRECT = "apus_deliveries_direct_total"
+SECRET = "a secret of the tests"
+
+
+class Pair:
+    """A publisher on the first node, and a persistent subscriber on the last."""
+
+    def __init__(self, test, name, prefix="", **login):
+        self.test, self.name, self.login = test, name, login
+        self.numbers = itertools.count()
+        self.publisher = test.connect(test.node, f"to-{name}", **login)
+        self.connect()
+        self.subscriber.subscribe(prefix + name)
+
+    def connect(self):
+        self.subscriber = self.test.connect(self.test.nodes[-1], self.name, clean=False, **self.login)
+
+    def exchange(self):
+        """The subscriber acknowledges a message before its publisher has a PUBACK."""
+        number = next(self.numbers)
+        packet_id = (number % 1000 + 1000).to_bytes(2, "big")
+        self.publisher.send(PUBLISH, prefixed(self.name) + packet_id + b"\0%d" % number, 2)
+        self.test.assertEqual(self.subscriber.receive().payload, b"%d" % number)
+        self.publisher.expect(PUBACK)
+
+    def direct_count(self):
+        return self.test.node.metrics().get(DIRECT, 0)
+
+    def go_direct(self, condition=lambda: True):
+        """Exchanges messages until one goes directly and the condition holds."""
+        def attempt():
+            for _ in range(20):
+                self.exchange()
+            before = self.direct_count()
+            self.exchange()
+            return self.direct_count() > before and condition()
+        wait_until(attempt, "messages go directly")
+
+
+class DirectTests(harness.ClusterTest):
+    node_count = 3
+
+    def test_an_unacknowledged_message_is_stored(self):
+        for index, prefix in enumerate(["", "$share/g/", "$oshare/g/"]):
+            with self.subTest(prefix=prefix):
+                pair = Pair(self, f"silent{index}", prefix)
+                pair.go_direct()
+                self.assertEqual(pair.publisher.publish(pair.name, "last"), 0)
+                pair.subscriber.close()
+                pair.connect()
+                self.assertEqual(pair.subscriber.receive().payload, b"last")
+        self.assertGreater(self.node.metrics()['apus_deliveries_handed_back_total{cause="slow"}'], 0)
+
+    def test_consumers_have_a_rate_without_stored_messages(self):
+        for kind, prefix in [("session", ""), ("group", "$share/g/")]:
+            with self.subTest(kind=kind):
+                pair = Pair(self, f"rate-{kind}", prefix)
+                pair.go_direct()
+
+                def has_rate(kind=kind, name=prefix + pair.name):
+                    items = self.node.api("GET", f"/consumers?kind={kind}").json["items"]
+                    return any(one["name"] == name and one.get("rate", 0) > 0 for one in items)
+                pair.go_direct(has_rate)
+
+    def test_a_trace_shows_a_direct_message(self):
+        pair = Pair(self, "traced")
+        pair.go_direct()
+        path = "/traces/" + self.node.api("POST", "/traces", {"client": "traced"}).json["id"]
+        self.addCleanup(self.node.api, "DELETE", path)
+        start, records = next(pair.numbers), []
+        pair.go_direct()
+        count = next(pair.numbers) - start - 1
+
+        def is_complete():
+            records.extend(one["type"] for one in self.node.api("GET", path).json["records"])
+            return records.count("PUBLISH") == records.count("PUBACK") == count
+        wait_until(is_complete, "the trace has every message")
+
+
+class DeniedTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        return {"authentication.passwordFile": cls.cluster.write("passwords", f"ann:{mosquitto_hash(SECRET)}\n")}
+
+    def test_a_new_rule_stops_direct_messages(self):
+        self.assertLess(self.node.api("PUT", "/rules?tenant=default", {"text": "allow pubsub #"}).status, 300)
+        pair = Pair(self, "secret", user="ann", password=SECRET)
+        pair.go_direct()
+        text = "deny subscribe secret\nallow pubsub #"
+        self.assertLess(self.node.api("PUT", "/rules?tenant=default", {"text": text}).status, 300)
+
+        def is_withheld():
+            pair.publisher.publish("secret")
+            return not pair.subscriber.pending()
+        wait_until(is_withheld, "the rule applies")
+        for _ in range(30):
+            self.assertTrue(is_withheld())
+
+
+class DisabledTests(harness.ClusterTest):
+    @classmethod
+    def options(cls):
+        return {"directDelivery": False}
+
+    def test_every_message_is_stored(self):
+        pair = Pair(self, "stored")
+        for _ in range(300):
+            pair.exchange()
+        self.assertEqual(pair.direct_count(), 0)
