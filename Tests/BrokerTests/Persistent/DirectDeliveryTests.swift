@@ -230,18 +230,18 @@ struct DirectDeliveryTests {
     @Test("a busy subscriber's input is deferred only while nobody waits for it")
     func deferral() {
         let pair = Pair()
-        let fleet = (0..<100).map { RigClient(pair.rig, "device\($0)") }
+        let fleet = (0..<400).map { RigClient(pair.rig, "device\($0)") }
         let port = pair.rig.rigWorkers[1].port
         func wait(_ span: Duration) {
             let end = pair.rig.now + span
             _ = pair.rig.settle(fleet + [pair.subscriber], 40_000) { pair.rig.now >= end }
         }
         func report(rounds: Int, each: () -> Void = {}) {
-            for _ in 0..<rounds * 10 {
-                for device in fleet[next..<next + 10] {
+            for _ in 0..<rounds * 8 {
+                for device in fleet[next..<next + 50] {
                     device.publish("a", "x", qos: .atLeastOnce)
                 }
-                next = (next + 10) % fleet.count
+                next = (next + 50) % fleet.count
                 each()
                 wait(.milliseconds(6))
             }
@@ -249,7 +249,7 @@ struct DirectDeliveryTests {
         var next = 0
         for device in fleet { device.connect(to: 1) }
         wait(.seconds(1))
-        report(rounds: 12)
+        report(rounds: 5)
         #expect(port.deferred.count == 1)
         report(rounds: 3) { pair.subscriber.publish("b", "command", qos: .atMostOnce) }
         #expect(port.deferred.isEmpty)

@@ -5,10 +5,8 @@ import itertools
 import harness
 from harness import wait_until
 from mqtt_client import PUBACK, PUBLISH, prefixed
-from test_configuration_api import mosquitto_hash
 
 DIRECT = "apus_deliveries_direct_total"
-SECRET = "a secret of the tests"
 
 
 class Pair:
@@ -87,16 +85,11 @@ class DirectTests(harness.ClusterTest):
 
 
 class DeniedTests(harness.ClusterTest):
-    @classmethod
-    def options(cls):
-        return {"authentication.passwordFile": cls.cluster.write("passwords", f"ann:{mosquitto_hash(SECRET)}\n")}
-
     def test_a_new_rule_stops_direct_messages(self):
-        self.assertLess(self.node.api("PUT", "/rules?tenant=default", {"text": "allow pubsub #"}).status, 300)
-        pair = Pair(self, "secret", user="ann", password=SECRET)
+        pair = Pair(self, "secret", user="acme/ann")
         pair.go_direct()
-        text = "deny subscribe secret\nallow pubsub #"
-        self.assertLess(self.node.api("PUT", "/rules?tenant=default", {"text": text}).status, 300)
+        text = "default allow\ndeny subscribe secret\n"
+        self.assertLess(self.node.api("PUT", "/rules?tenant=acme", {"text": text}).status, 300)
 
         def is_withheld():
             pair.publisher.publish("secret")

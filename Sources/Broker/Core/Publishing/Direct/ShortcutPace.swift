@@ -8,7 +8,11 @@ struct AverageTime {
     /// A sample has the weight of one in this many.
     private static var samples: UInt64 { 8 }
 
+    /// Zero until the first sample.
     private(set) var value: UInt32 = 0
+
+    /// An average that grows to its samples, so that a slow first one does not decide.
+    static var least: Self { Self(value: 1) }
 
     mutating func add(_ sample: UInt32) {
         guard value != 0 else { return value = max(sample, 1) }
@@ -16,7 +20,7 @@ struct AverageTime {
         value = UInt32(((Self.samples - 1) * UInt64(value) + bounded) / Self.samples + 1)
     }
 
-    mutating func halve() { value /= 2 }
+    mutating func halve() { value -= value / 2 }
 }
 
 /// Decides how soon a closed `Shortcut` is tried again, and whether an open one would slow a
@@ -25,7 +29,7 @@ struct ShortcutPace {
     private var retryWait = Duration.zero
     /// When the shortcut got its first message since it was last closed.
     private var usedSince: Instant?
-    private var roundTrip = AverageTime()
+    private var roundTrip = AverageTime.least
     /// Whether a message has gone directly since the last `review`.
     private var isUsed = false
 
