@@ -125,7 +125,8 @@ def check(poller: str, count: int) -> Iterator[bool]:
     title = f"per stored message ({poller}, {count} node{'s' * (count > 1)})"
     with harness.Cluster() as cluster, contextlib.ExitStack() as stack:
         require_features(poller, cluster)
-        nodes = cluster.start(count, {"poller": poller, "cluster.ranges.inbox": 1, "cluster.balancer.enabled": False})
+        nodes = cluster.start(count, {"poller": poller, "directDelivery": False, "cluster.ranges.inbox": 1,
+                                      "cluster.balancer.enabled": False})
         # Clients on the leader's node make the path of a message the same in every run.
         node = harness.wait_until(lambda: next((one for one in nodes if leads_inbox(one)), None))
         subscriber, publisher = node.connect("backend", version=4, clean=False), node.connect("device")

@@ -3,6 +3,7 @@
 import time
 
 import harness
+from test_direct import Pair
 
 COUNT = 300
 # The cluster loop publishes its metrics once a second, at one of its ticks.
@@ -29,6 +30,12 @@ class WriteCountTests(harness.ClusterTest):
         member.subscribe("$share/g/data/#")
         each = self.entries_for_each(lambda number: (device.publish(f"data/{number}"), member.receive()))
         self.assertTrue(0.5 < each <= 1.2, each)
+
+    def test_a_quick_subscriber_takes_no_entry(self):
+        pair = Pair(self, "quick", "$share/g/")
+        pair.go_direct()
+        # A stall of the machine has messages stored for a while.
+        harness.wait_until(lambda: self.entries_for_each(lambda _: pair.exchange()) < 0.1, "a round has few entries")
 
     def test_a_sink_of_one_key_rarely_stores_its_position_in_other_partitions(self):
         stream = {"topics": ["meters/#"], "key": "topic[1]", "partitions": 4}
