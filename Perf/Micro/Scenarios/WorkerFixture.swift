@@ -1,4 +1,5 @@
 import Base
+import Broker
 import EventLoops
 import Glibc
 import MQTT
@@ -17,7 +18,8 @@ final class WorkerFixture {
     private let path: String
     private var clientCount = 0
 
-    init(workers: Int, settings: [String: String] = [:]) {
+    /// Unless `isDirect`, no queue counts as busy, so every message for one is stored.
+    init(workers: Int, settings: [String: String] = [:], isDirect: Bool = false) {
         // The offset gives the path the same length in every process, because clients copy it.
         path = "/tmp/apus-bench-\(10_000_000 + getpid())-\(Self.stageCount)"
         Self.stageCount += 1
@@ -26,6 +28,7 @@ final class WorkerFixture {
             node.loops = LoopOptions(poller: .epoll, workers: workers)
             node.authenticator = AnonymousAuthenticator(allowsRemote: true, rule: TenantRule())
             node.measureMemory = { nil }
+            node.direct = isDirect ? .untimed : .neverBusy
             node.routePatches = BroadcastLog(members: workers)
             let socket = ListenerOptions(address: .unix(path: path))
             node.listeners = [NodeOptions.Listener(name: "bench", socket: socket)]
@@ -186,5 +189,24 @@ final class BenchClient {
             })
         request.subscriptionID = subscriptionID
         self.request({ request.encode(version, into: &$0) }, response: .suback)
+    }
+}
+
+extension DirectLimits {
+    fileprivate static var neverBusy: Self {
+        var limits = Self()
+        limits.busyCount = .max
+        return limits
+    }
+
+    /// No timer fires during a run, however slow the instruction counter makes it.
+    fileprivate static var untimed: Self {
+        var limits = Self()
+        limits.deadline = .seconds(600)
+        limits.quickTime = .seconds(60)
+        limits.busyTime = .seconds(600)
+        limits.refreshInterval = .seconds(600)
+        limits.invitationTime = .seconds(600)
+        return limits
     }
 }

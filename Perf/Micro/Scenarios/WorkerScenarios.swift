@@ -50,6 +50,12 @@ enum WorkerScenarios {
             name: "worker-qos1-stored-large", what: "48 KiB to an online persistent session",
             count: 100, make: { large(48 << 10, .atLeastOnce, expirySeconds: 3_600) }),
         Scenario(
+            name: "worker-qos1-direct", what: "QoS 1 to a persistent session, one per read",
+            count: 2_000, make: { direct() }),
+        Scenario(
+            name: "worker-qos1-direct-across", what: "the same to a member on another loop",
+            count: 2_000, make: { direct(workers: 2, prefix: "$share/group/") }),
+        Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
             count: 4_000, make: { shared() }),
         Scenario(
@@ -152,9 +158,9 @@ enum WorkerScenarios {
 
     private static func pair(
         _ version: ProtocolVersion, _ qos: QoS, batch: Int = 20, workers: Int = 1,
-        expirySeconds: UInt32 = 0, prefix: String = ""
+        expirySeconds: UInt32 = 0, prefix: String = "", isDirect: Bool = false
     ) -> (Int) -> UInt64 {
-        let stage = WorkerFixture(workers: workers)
+        let stage = WorkerFixture(workers: workers, isDirect: isDirect)
         let publisher = stage.client(version)
         let subscriber = stage.client(
             on: workers - 1, version, expirySeconds: expirySeconds)
@@ -167,6 +173,15 @@ enum WorkerScenarios {
             withExtendedLifetime(stage) {}
             return sum
         }
+    }
+
+    private static func direct(workers: Int = 1, prefix: String = "") -> (Int) -> UInt64 {
+        let run = pair(
+            .v5, .atLeastOnce, batch: 1, workers: workers, expirySeconds: 3_600, prefix: prefix,
+            isDirect: true)
+        // The first messages are stored.
+        _ = run(200)
+        return run
     }
 
     /// With QoS 0, the payload is sent from the read buffer, so nothing is allocated for it.
