@@ -28,6 +28,14 @@ extension EventLoop {
         return .milliseconds(info.tcpi_last_data_recv)
     }
 
+    /// Sends a delayed TCP acknowledgement now. A peer without `TCP_NODELAY` holds its small
+    /// packets back until it has that.
+    package func acknowledgeSegments(_ connection: ConnectionID) {
+        guard let descriptor = socketDescriptor(of: connection) else { return }
+        // With an even value, later acknowledgements are delayed as before.
+        _ = apus_set_option(descriptor, Int32(IPPROTO_TCP), TCP_QUICKACK, 2)
+    }
+
     /// Sets `TCP_NOTSENT_LOWAT`. A Unix socket has no such option, and stays as it is.
     func limitUnsent(_ descriptor: Int32, to bytes: Int) {
         _ = apus_set_option(descriptor, Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, Int32(bytes))

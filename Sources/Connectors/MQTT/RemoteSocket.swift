@@ -142,14 +142,6 @@ final class RemoteSocket: LoopHandler {
         loop.shutDown()
     }
 
-    /// By default, mosquitto holds small packets back until TCP has acknowledged the earlier ones.
-    /// The kernel's delayed acknowledgement would add 40 ms to every batch.
-    private func acknowledgeSegments() {
-        guard let socket = loop.socketDescriptor(of: id) else { return }
-        var isOn: Int32 = 1
-        _ = setsockopt(socket, Int32(IPPROTO_TCP), TCP_QUICKACK, &isOn, 4)
-    }
-
     // MARK: The loop's events
 
     func connected(_ connection: ConnectionID) { isConnected = true }
@@ -163,7 +155,8 @@ final class RemoteSocket: LoopHandler {
     func received(_ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer) -> Int {
         guard failure == nil else { return bytes.count }
         lastInput = Deadline.now
-        acknowledgeSegments()
+        // By default, mosquitto would hold its next packets back for 40 ms.
+        loop.acknowledgeSegments(id)
         let readOnly = UnsafeRawBufferPointer(bytes)
         do {
             return try input.read(RawSpan(_unsafeBytes: readOnly), time: loop.wallTime)

@@ -276,6 +276,8 @@ package final class RigPort: WorkerPort {
         if isDeferred { deferred.insert(connection) } else { deferred.remove(connection) }
     }
 
+    package func acknowledgeSegments(_ connection: ConnectionKey) {}
+
     package func hasUnreadInput(_ connection: ConnectionKey) -> Bool {
         self[connection].map { $0.isReadDelayed && !$0.input.isEmpty } ?? false
     }

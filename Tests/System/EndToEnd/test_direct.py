@@ -1,6 +1,7 @@
 """Direct delivery, as an operator sees it."""
 
 import itertools
+import socket
 
 import harness
 from harness import wait_until
@@ -22,13 +23,16 @@ class Pair:
     def connect(self):
         self.subscriber = self.test.connect(self.test.nodes[-1], self.name, clean=False, **self.login)
 
-    def exchange(self):
-        """The subscriber acknowledges a message before its publisher has a PUBACK."""
-        number = next(self.numbers)
-        packet_id = (number % 1000 + 1000).to_bytes(2, "big")
-        self.publisher.send(PUBLISH, prefixed(self.name) + packet_id + b"\0%d" % number, 2)
-        self.test.assertEqual(self.subscriber.receive().payload, b"%d" % number)
-        self.publisher.expect(PUBACK)
+    def exchange(self, count=1):
+        """The subscriber acknowledges messages before their publisher has a PUBACK."""
+        numbers = [next(self.numbers) for _ in range(count)]
+        for number in numbers:
+            packet_id = (number % 1000 + 1000).to_bytes(2, "big")
+            self.publisher.send(PUBLISH, prefixed(self.name) + packet_id + b"\0%d" % number, 2)
+        for number in numbers:
+            self.test.assertEqual(self.subscriber.receive().payload, b"%d" % number)
+        for _ in numbers:
+            self.publisher.expect(PUBACK)
 
     def direct_count(self):
         return self.test.node.metrics().get(DIRECT, 0)
@@ -84,7 +88,19 @@ class DirectTests(harness.ClusterTest):
         wait_until(is_complete, "the trace has every message")
 
 
-class DeniedTests(harness.ClusterTest):
+class SingleNodeTests(harness.ClusterTest):
+    def test_a_subscriber_with_nagles_algorithm_stays_direct(self):
+        pair = Pair(self, "nagle")
+        pair.subscriber.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 0)
+
+        def stays_direct():
+            pair.go_direct()
+            before = pair.direct_count()
+            for _ in range(20):
+                pair.exchange(3)
+            return pair.direct_count() - before > 30
+        wait_until(stays_direct, "overlapping messages go directly")
+
     def test_a_new_rule_stops_direct_messages(self):
         pair = Pair(self, "secret", user="acme/ann")
         pair.go_direct()

@@ -59,6 +59,8 @@ package protocol WorkerPort: AnyObject {
     func resumeInput(_ connection: ConnectionKey)
     /// Lets input wait for the next wake-up, which then comes within a millisecond.
     func deferInput(_ connection: ConnectionKey, _ isDeferred: Bool)
+    /// Has TCP acknowledge the input at once. Costs a system call.
+    func acknowledgeSegments(_ connection: ConnectionKey)
     /// Whether the client has sent bytes that wait for their turn to be read. May cost a system
     /// call.
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool

@@ -105,6 +105,10 @@ extension WorkerShell {
         loop.deferInput(id(connection), isDeferred)
     }
 
+    func acknowledgeSegments(_ connection: ConnectionKey) {
+        loop.acknowledgeSegments(id(connection))
+    }
+
     func hasUnreadInput(_ connection: ConnectionKey) -> Bool { loop.hasUnreadInput(id(connection)) }
 
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int) {

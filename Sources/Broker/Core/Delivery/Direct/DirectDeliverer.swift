@@ -259,9 +259,21 @@ final class DirectDeliverer {
         let deadline = oldest.sentAt + limits.deadline
         if hasRead, deadline <= polledAt { return withdrawInvitation(session, .slow) }
         nextDeadline = min(nextDeadline, deadline)
-        guard flights.pace.isSuspect, let open = flights.oldestUnacknowledged else { return }
+        guard let open = flights.oldestUnacknowledged else { return }
+        releaseHeldPackets(flights, session)
+        guard flights.pace.isSuspect else { return }
         let lateAt = open.sentAt + limits.quickTime
         if services.now < lateAt { nextDeadline = min(nextDeadline, lateAt) }
+    }
+
+    /// By default, a client's kernel holds a PUBACK back until TCP has acknowledged the packet
+    /// before it. Without output to carry that acknowledgement, it would take 40 ms.
+    private func releaseHeldPackets(_ flights: DirectFlights, _ session: SessionHandle) {
+        let count = session.pointee.traffic.bytesIn
+        guard exchange(&flights.acknowledgedBytes, with: count) != count,
+            flights.newest?.sentAt != services.now
+        else { return }
+        services.port.acknowledgeSegments(session.pointee.connection)
     }
 
     func findLeftovers(_ findings: inout Findings) {

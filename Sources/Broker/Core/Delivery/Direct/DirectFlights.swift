@@ -59,6 +59,8 @@ final class DirectFlights {
     var pace = SubscriberPace()
     var timer = TimerID.none
     var hasSentSinceTimer = false
+    /// The connection's input up to the last packet that acknowledged it to TCP.
+    var acknowledgedBytes: UInt64 = 0
     /// Whether the worker's list of connections with flights has this one.
     var isListed = false
 
@@ -98,6 +100,7 @@ final class DirectFlights {
     // MARK: Flights
 
     var oldest: Flight? { head < flights.count ? flights[head] : nil }
+    var newest: Flight? { flights.last }
     var oldestUnacknowledged: Flight? { firstOpen < flights.count ? flights[firstOpen] : nil }
 
     func append(_ flight: Flight) { flights.append(flight) }
