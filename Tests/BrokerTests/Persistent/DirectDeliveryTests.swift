@@ -176,7 +176,7 @@ struct DirectDeliveryTests {
 
     @Test("a will follows a direct message that is handed back")
     func will() {
-        let pair = Pair()
+        let pair = Pair { $0.direct.deadline = .milliseconds(200) }
         pair.publisher.cut()
         pair.publisher.connect(to: 0) {
             $0.will = WillMessage(
@@ -189,7 +189,7 @@ struct DirectDeliveryTests {
         let payload = pair.publish()
         pair.wait(.milliseconds(3))
         pair.publisher.cut()
-        pair.wait(.milliseconds(300))
+        pair.wait(.milliseconds(600))
         #expect(pair.metric(.handedBackSlow) == 1)
         pair.reconnect(to: 2)
         let again = pair.subscriber.received.filter { $0.connection == 2 }
@@ -198,12 +198,12 @@ struct DirectDeliveryTests {
 
     @Test("a group outlasts the open message of a last member that unsubscribes and fails")
     func unsubscribe() {
-        let pair = Pair(filter: "$share/g/a")
+        let pair = Pair(filter: "$share/g/a") { $0.direct.deadline = .milliseconds(200) }
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(4))
         _ = pair.subscriber.unsubscribe(["$share/g/a"])
-        pair.wait(.milliseconds(300))
+        pair.wait(.milliseconds(600))
         #expect(pair.publisher.acknowledged[payload] == .success)
         pair.subscriber.cut()
         pair.wait(.milliseconds(300))

@@ -62,6 +62,8 @@ extension RigOptions {
         }
         if scenario.has(.directDeadline) {
             direct = .eager(deadline: .milliseconds(scenario[.directDeadline]))
+        } else {
+            direct.isEnabled = scenario.has(.directDelivery)
         }
         if scenario.has(.tinyDeduplication) { fanOut.deduplication = .tiny }
     }

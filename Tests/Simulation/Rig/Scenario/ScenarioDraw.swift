@@ -62,6 +62,7 @@ package struct ScenarioDraw {
             if random.chance(percent: 30) { addDirectWorkload() }
         }
         draw(.directDeadline, [2, 5, 25, 25, 400], percent: 65)
+        if !scenario.has(.directDeadline) { draw(.directDelivery, [1], percent: 70) }
         scenario.faults.sort { $0.start < $1.start }
     }
 

@@ -31,8 +31,9 @@ enum Setting: Int, CaseIterable {
     case checkpointBytes, fanOutSlice, storedSlice, matchVisits, tinyDeduplication, memoryMiB
     /// `SessionInboxSize` for the workloads `fleet` and `streams`, and its policy.
     case queueLength, dropsOldest
-    /// The deadline in milliseconds of `DirectLimits.eager`, which then replace the usual limits.
-    case directDeadline
+    /// Direct delivery with its usual limits, or with `DirectLimits.eager` and this deadline in
+    /// milliseconds. Without either, it is off.
+    case directDelivery, directDeadline
 
     // MARK: Workloads
 
