@@ -259,6 +259,22 @@ struct DirectDeliveryTests {
         #expect(port.deferred.isEmpty)
     }
 
+    @Test("a publisher that awaits each PUBACK does not wait for a subscriber that often pauses")
+    func uneven() {
+        let pair = Pair { $0.direct.deadline = .seconds(1) }
+        var waits = 0
+        for number in 0..<200 {
+            pair.subscriber.defersAcknowledgements = number % 5 == 4
+            pair.publish()
+            let end = pair.rig.now + .milliseconds(400)
+            pair.settle { pair.publisher.sending.isEmpty || pair.rig.now >= end }
+            if !pair.publisher.sending.isEmpty { waits += 1 }
+            pair.subscriber.sendDeferred()
+            pair.settle { pair.publisher.sending.isEmpty }
+        }
+        #expect((1...10).contains(waits))
+    }
+
     @Test("a publisher that awaits each PUBACK goes directly too")
     func lockStep() {
         let pair = Pair()

@@ -1,26 +1,23 @@
 import Base
 
-/// An average of durations in the units of `LatencyMetrics.stamp`. A single pause of the machine
-/// hardly changes it, because a sample counts as at most about twice the average.
+/// A moving average of durations in the units of `LatencyMetrics.stamp`.
 struct AverageTime {
-    /// Lets a small average grow.
-    private static var stepMin: UInt32 { 64 }
-    /// A sample has the weight of one in this many.
-    private static var samples: UInt64 { 8 }
+    /// A sample has the weight of one in this many, so one pause of the machine changes little.
+    private static var samples: UInt64 { 64 }
 
     /// Zero until the first sample.
-    private(set) var value: UInt32 = 0
+    private var sum: UInt64 = 0
 
     /// An average that grows to its samples, so that a slow first one does not decide.
-    static var least: Self { Self(value: 1) }
+    static var least: Self { Self(sum: 1) }
+
+    var value: UInt32 { UInt32(sum / Self.samples) }
 
     mutating func add(_ sample: UInt32) {
-        guard value != 0 else { return value = max(sample, 1) }
-        let bounded = min(UInt64(sample), 2 * UInt64(value) + UInt64(Self.stepMin))
-        value = UInt32(((Self.samples - 1) * UInt64(value) + bounded) / Self.samples + 1)
+        sum = sum == 0 ? UInt64(sample) * Self.samples : sum - sum / Self.samples + UInt64(sample)
     }
 
-    mutating func halve() { value -= value / 2 }
+    mutating func halve() { sum -= sum / 2 }
 }
 
 /// Decides how soon a closed `Shortcut` is tried again, and whether an open one would slow a
