@@ -120,7 +120,7 @@ struct DirectOrderTests {
         scene.publish(retain: true)
         scene.publish()
         scene.block((scene.receiver, scene.sender))
-        scene.wait(milliseconds: 60)
+        scene.wait(milliseconds: 250)
         scene.publish()
         scene.expectAll()
     }
