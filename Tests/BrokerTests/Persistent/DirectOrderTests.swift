@@ -116,8 +116,9 @@ struct DirectOrderTests {
     @Test("a message follows an earlier one that is being handed back", arguments: filters)
     func handedBack(filter: String) throws {
         let scene = try Triangle(filter: filter)
-        scene.block((scene.leader, scene.receiver), (scene.receiver, scene.sender))
+        scene.block((scene.leader, scene.receiver))
         scene.publish(retain: true)
+        scene.block((scene.leader, scene.receiver), (scene.receiver, scene.sender))
         scene.publish()
         scene.block((scene.receiver, scene.sender))
         scene.wait(milliseconds: 250)
