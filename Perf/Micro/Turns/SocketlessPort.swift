@@ -55,6 +55,8 @@ final class SocketlessPort: WorkerPort {
     }
     func pauseInput(_: ConnectionKey) {}
     func resumeInput(_: ConnectionKey) {}
+    func deferInput(_: ConnectionKey, _: Bool) {}
+    func acknowledgeSegments(_: ConnectionKey) {}
     func hasPeerClosed(_: ConnectionKey) -> Bool { false }
     func hasUnreadInput(_: ConnectionKey) -> Bool { false }
     func setInputLimit(_: ConnectionKey, _: Int) {}
