@@ -158,6 +158,9 @@ static const apus_text_file console_files[] = {
     {"page-tenants.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-tenants.js" suffix(, 0)
     }},
+    {"page-topic-load.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/page-topic-load.js" suffix(, 0)
+    }},
     {"page-topics.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/page-topics.js" suffix(, 0)
     }},
@@ -187,6 +190,9 @@ static const apus_text_file console_files[] = {
     }},
     {"publish.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/publish.js" suffix(, 0)
+    }},
+    {"queue-purge.js", (const unsigned char[]){
+#embed "../../Sources/Admin/Resources/Console/queue-purge.js" suffix(, 0)
     }},
     {"rebalance.js", (const unsigned char[]){
 #embed "../../Sources/Admin/Resources/Console/rebalance.js" suffix(, 0)

@@ -288,6 +288,12 @@ groups:
         annotations:
           summary: "{{ $labels.path }} on {{ $labels.instance }} is valid for less than 14 days."
           action: Renew the certificate and reload.
+      - alert: ApusClientCertificatesExpiring
+        expr: apus_tenant_expiring_certificates > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Clients of tenant {{ $labels.tenant }} have certificates that expire within 30 days."
+          action: Renew them. `apus ctl clients list --certificate-expires-within 30d` names them.
       - alert: ApusRevocationListExpiring
         expr: apus_certificate_expiry_timestamp_seconds{kind="CRL"} - time() < 12 * 3600
         labels: {severity: critical}

@@ -160,6 +160,10 @@ extension Problem {
                     + "$share or $oshare")
         case .filterInvalid:
             self.init(.unprocessableContent, code, "the topic filter is not allowed")
+        case .outsideMountPoint:
+            self.init(
+                .unprocessableContent, code,
+                "'filter' must begin with the client's mount point; see 'apus ctl clients show'")
         case .propertyInvalid:
             self.init(.unprocessableContent, code, "a property of the message is not allowed")
         case .payloadFormatInvalid:

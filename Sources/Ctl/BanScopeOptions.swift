@@ -17,6 +17,8 @@ struct BanScopeOptions: ParsableArguments {
 
     /// The tenant of the ban; nil stands for all tenants.
     func tenant(of target: BanTarget) throws(CtlError) -> String? {
+        // A certificate is the same in every tenant, so its ban applies wherever the key may ban.
+        if target.kind == .certificate, !isGiven { return try target.client.caller().tenant }
         guard allTenants else { return tenant ?? target.standardTenant() }
         // The API would take the missing tenant for that of the key.
         if let own = try target.client.caller().tenant {

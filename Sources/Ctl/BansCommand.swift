@@ -7,12 +7,13 @@ import Policy
 /// `apus ctl bans`: the bans of the replicated configuration.
 struct BansCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "bans", abstract: "Ban clients, users and addresses on every node.",
+        commandName: "bans",
+        abstract: "Ban clients, users, addresses and certificates on every node.",
         subcommands: [List.self, Add.self, Delete.self, Import.self])
 
     /// What a ban applies to. The raw value is the name of its member in the API.
     enum Kind: String, CaseIterable, ExpressibleByArgument {
-        case client, user, address, network
+        case client, user, address, network, certificate
     }
 
     /// `apus ctl bans list`.
@@ -41,7 +42,9 @@ struct BansCommand: ParsableCommand {
             abstract: "Add a ban, and disconnect the clients that it applies to.")
 
         @Argument var kind: Kind
-        @Argument(help: "The client ID, user name, address or network.") var name: String
+        @Argument(help: "The client ID, user name, address, network or SHA-256.") var name: String?
+        @Option(help: "Ban the certificate with which this client ID is connected.")
+        var ofClient: String?
         @Option(
             name: .customLong("for"),
             help: ArgumentHelp("Such as 30m, 12h or 7d. (default: for ever)", valueName: "duration")
@@ -57,6 +60,7 @@ struct BansCommand: ParsableCommand {
                 throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
             }
             let warnings = try client.warnings(ifUnknown: scope.tenant)
+            let name = try bannedName(client)
             let target = BanTarget(kind: kind, name: name, client: client)
             let tenant = try scope.tenant(of: target)
             if let tenant, !scope.isGiven { try target.requireNoMixUp(in: tenant) }
@@ -81,6 +85,29 @@ struct BansCommand: ParsableCommand {
                 json: ban, text: sentences.compactMap { $0 }.joined(separator: "\n"),
                 notes: warnings)
         }
+
+        private func bannedName(_ client: APIClient) throws(CtlError) -> String {
+            if let name, ofClient == nil { return name }
+            guard let ofClient, name == nil, kind == .certificate else {
+                throw CtlError(
+                    .usage, "give a name, or for a certificate its SHA-256 or --of-client")
+            }
+            var session = SessionArgument()
+            (session.clientID, session.tenant.tenant) = (ofClient, scope.tenant)
+            let shown: JSONView<SessionDetailBody>
+            do {
+                shown = try client.send(.get, session.path()).view(SessionDetailBody.self)
+            } catch {
+                throw session.explained(error, client)
+            }
+            guard let sha256 = shown.session.connection?.certificate?.sha256 else {
+                throw CtlError(
+                    .refused,
+                    "client \(ofClient.printable) is not connected with a certificate; give the SHA-256"
+                )
+            }
+            return sha256
+        }
     }
 
     /// `apus ctl bans delete`.
@@ -91,13 +118,13 @@ struct BansCommand: ParsableCommand {
                 + "tenant and the one in all tenants.")
 
         @Argument var kind: Kind
-        @Argument(help: "The client ID, user name, address or network.") var name: String
+        @Argument(help: "The client ID, user name, address, network or SHA-256.") var name: String
         @OptionGroup var scope: BanScopeOptions
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let target = BanTarget(kind: kind, name: name, client: client)
             var tenants = [try scope.tenant(of: target)]
-            if !scope.isGiven, client.seesWholeCluster { tenants.append(nil) }
+            if !scope.isGiven, client.seesWholeCluster, tenants != [nil] { tenants.append(nil) }
             var lifted: [String] = []
             for tenant in tenants where try target.lift(in: tenant) {
                 lifted.append(BanTarget.scope(tenant))
@@ -137,6 +164,7 @@ struct BansCommand: ParsableCommand {
                 case .client(let name): (.client, name)
                 case .user(let name): (.user, name)
                 case .network(let network): (.network, "\(network)")
+                case .certificate(let fingerprint): (.certificate, "\(fingerprint)")
                 }
             let end = ban.until == .distantFuture ? nil : Int(clamping: ban.until.milliseconds)
             return .body(

@@ -8,6 +8,7 @@ struct ClientsCommand: ParsableCommand {
         commandName: "clients", abstract: "Find, inspect and disconnect clients and sessions.",
         subcommands: [
             List.self, Top.self, Show.self, Queue.self, Disconnect.self, Delete.self, Expire.self,
+            Purge.self,
         ],
         aliases: ["sessions"])
 
@@ -34,6 +35,11 @@ struct ClientsCommand: ParsableCommand {
         @Option(help: "Only sessions that have exactly this topic filter.") var filter: String?
         @Option(help: "Only sessions with a subscription that matches this topic.")
         var topic: String?
+        @Option(
+            help:
+                "Only clients connected with a certificate that ends within this time, such as 30d."
+        )
+        var certificateExpiresWithin: Seconds?
         @OptionGroup var tenant: TenantsOption
         @OptionGroup var page: PageOptions
 
@@ -42,20 +48,39 @@ struct ClientsCommand: ParsableCommand {
                 "prefix": selection.prefix, "user": selection.user, "address": selection.address,
                 "node": selection.node, "filter": filter, "topic": topic,
                 "online": presence.map { "\($0 == .online)" },
+                "certificateExpiresWithinSeconds": certificateExpiresWithin.map { "\($0.count)" },
             ])
             var report = try page.fetch(client, tenant.add(to: path).with(["details": "true"]))
             guard !client.options.json else { return report }
             let names = NodeNames.ifAllowed(client)
             let rows = try names.apply(to: report.json).items(of: SessionBody.self).map { session in
                 let connection = session.connection ?? JSONView(json: .null)
+                let certificate = connection.certificate ?? JSONView(json: .null)
                 return Self.columns.map { session.cell($0.value) }
-                    + connection.cells(\.peer, \.connectedAt)
+                    + connection.cells(\.peer, \.connectedAt) + session.cells(\.disconnectedAt)
+                    + (certificateExpiresWithin == nil
+                        ? [] : certificate.cells(\.expiresAt, \.serial))
             }
+            let headings =
+                ["ADDRESS", "CONNECTED", "DISCONNECTED"]
+                + (certificateExpiresWithin == nil ? [] : ["CERTIFICATE-EXPIRES", "SERIAL"])
+            if rows.isEmpty { report.notes += hintOfOtherTenants(path, client) }
             let table =
-                [Self.columns.map(\.key) + ["ADDRESS", "CONNECTED"]]
+                [Self.columns.map(\.key) + headings]
                 + rows.sorted { $0.lexicographicallyPrecedes($1) }
             report.text = CtlReport.table(table.map { tenant.allTenants ? $0 : Array($0[1...]) })
             return report
+        }
+
+        private func hintOfOtherTenants(_ path: APIPath, _ client: APIClient) -> [String] {
+            guard !tenant.allTenants, tenant.one.tenant == nil, client.seesWholeCluster,
+                let page = try? client.send(.get, path.with(["allTenants": "true", "limit": "1"])),
+                let other = try? page.items(of: SessionBody.self).first
+            else { return [] }
+            return [
+                "note: this is tenant 'default', and '\(other.cell(\.tenant))' has such clients; add "
+                    + "--tenant NAME or --all-tenants"
+            ]
         }
 
         private static var columns: JSONView<SessionBody>.Columns {
@@ -71,7 +96,9 @@ struct ClientsCommand: ParsableCommand {
     /// `apus ctl clients top`.
     struct Top: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the clients with the most traffic, since they connected or right now.")
+            abstract: "List the clients with the most traffic, since they connected or right now.",
+            discussion: "A client that reconnects is listed with the sum of its recent connections."
+        )
 
         private static var totalColumns: JSONView<RankedClientBody>.Columns {
             [
@@ -79,21 +106,20 @@ struct ClientsCommand: ParsableCommand {
                 "MESSAGES-IN": \.traffic.fields.messagesIn,
                 "MESSAGES-OUT": \.traffic.fields.messagesOut,
                 "BYTES-IN": \.traffic.fields.bytesIn, "BYTES-OUT": \.traffic.fields.bytesOut,
-                "NODE": \.node,
-                "CONNECTED": \.connectedAt,
+                "NODE": \.node, "CONNECTED": \.connectedAt, "CONNECTS": \.connects,
             ]
         }
         private static var rateColumns: JSONView<RankedClientBody>.Columns {
             [
                 "TENANT": \.tenant, "CLIENT": \.clientID, "USER": \.user, "PER-SECOND": \.rate,
-                "NODE": \.node, "CONNECTED": \.connectedAt,
+                "NODE": \.node, "CONNECTED": \.connectedAt, "CONNECTS": \.connects,
             ]
         }
 
         @Flag(help: "Sort by how fast the counter rises now. It is measured for one second.")
         var rate = false
 
-        @OptionGroup var ranking: RankingOptions
+        @OptionGroup var ranking: RankingOptions<ClientCounter>
         @OptionGroup var tenant: TenantsOption
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
@@ -127,7 +153,8 @@ struct ClientsCommand: ParsableCommand {
             let parts: [String?] = [
                 found.details(
                     without: \.session.fields.connection, \.subscriptions, \.traffic, \.will),
-                found.session.connection?.details() ?? "Not connected.",
+                found.session.connection?.details(without: \.certificate) ?? "Not connected.",
+                found.session.connection?.certificate.map { "Certificate:\n" + $0.details() },
                 found.traffic?.details(),
                 found.will.map { "Will:\n" + $0.details() },
                 subscriptions.isEmpty
@@ -145,7 +172,7 @@ struct ClientsCommand: ParsableCommand {
             } catch {
                 let tenants = session.otherTenants(after: error, client)
                 guard tenants.count == 1, !client.options.json else {
-                    throw error.suggesting(tenants)
+                    throw session.explained(error, client)
                 }
                 Terminal.printError("The client is in tenant \(tenants[0]).")
                 return try client.send(

@@ -44,11 +44,14 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         var file: String
         @Option(help: "The name, if the file has none. (default: that of the file)") var name:
             String?
+        @Option(help: "The tenant, if the file names none. (default: 'default')") var tenant:
+            String?
         @Flag(help: "Check and print the definitions, and store nothing.") var dryRun = false
         @OptionGroup var loss: LossOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let parsed = try DefinitionFile(readText(file), path: file, Group.role, name: name)
+            let parsed = try DefinitionFile(
+                readText(file), path: file, Group.role, name: name, tenant: tenant)
             return dryRun ? parsed.preview : try parsed.store(api, loss)
         }
     }
@@ -58,10 +61,10 @@ enum ConnectorCommands<Group: ConnectorGroup> {
             .init(abstract: "Print the definitions as JSON.")
         }
 
-        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var scope: EveryTenantOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let items = try api.send(.get, APIPath(collection).with(["tenant": tenant])).items(
+            let items = try api.send(.get, scope.add(to: APIPath(collection))).items(
                 of: ConnectorStatusBody.self)
             guard items.allSatisfy({ $0[\.definition] != nil }) else {
                 throw CtlError(.refused, "only an admin key without a tenant may read definitions")
@@ -77,10 +80,10 @@ enum ConnectorCommands<Group: ConnectorGroup> {
             .init(abstract: "List the \(collection) with their states.")
         }
 
-        @Option(help: "Only those of this tenant.") var tenant: String?
+        @OptionGroup var scope: EveryTenantOption
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            let response = try api.send(.get, APIPath(collection).with(["tenant": tenant]))
+            let response = try api.send(.get, scope.add(to: APIPath(collection)))
             let items = try response.items(of: ConnectorStatusBody.self)
             let columns: JSONView<ConnectorStatusBody>.Columns = [
                 "NAME": \.name, "TENANT": \.tenant, "KIND": \.kind, "ADDRESS": \.summary,

@@ -17,7 +17,7 @@ package struct CtlCommand: ParsableCommand {
         subcommands: [
             ClientsCommand.self, SubscriptionsCommand.self, RetainedCommand.self,
             PublishCommand.self, RequestCommand.self, DelayedCommand.self, GroupsCommand.self,
-            ConsumersCommand.self, WhyCommand.self, TraceCommand.self,
+            ConsumersCommand.self, TopicsCommand.self, WhyCommand.self, TraceCommand.self,
             SinksCommand.self, SourcesCommand.self, StreamsCommand.self,
             TenantsCommand.self, UsersCommand.self, RulesCommand.self,
             BansCommand.self, KeysCommand.self, WhoAmICommand.self, ClusterCommand.self,

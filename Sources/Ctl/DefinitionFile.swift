@@ -13,7 +13,7 @@ struct DefinitionFile {
     struct Entry {
         let role: StoredConnector.Role
         let name: String
-        let json: JSONValue
+        var json: JSONValue
         var isPaused = false
         var isExported = false
 
@@ -23,7 +23,28 @@ struct DefinitionFile {
     private(set) var entries: [Entry] = []
     private var notes: [String] = []
 
-    init(_ bytes: [UInt8], path: String, _ role: StoredConnector.Role, name: String?)
+    /// `tenant` is given to each definition that names none.
+    init(
+        _ bytes: [UInt8], path: String, _ role: StoredConnector.Role, name: String?,
+        tenant: String? = nil
+    )
+        throws(CtlError)
+    {
+        try read(bytes, path: path, role, name: name)
+        guard let tenant else { return }
+        for index in entries.indices {
+            if let named = entries[index].json["tenant"]?.text, named != tenant {
+                throw CtlError(
+                    .usage,
+                    "\(path) names the tenant '\(named.printable)'; change it, or omit --tenant")
+            }
+            entries[index].json = entries[index].json.setting("tenant", to: .text(tenant))
+        }
+    }
+
+    private mutating func read(
+        _ bytes: [UInt8], path: String, _ role: StoredConnector.Role, name: String?
+    )
         throws(CtlError)
     {
         try CtlError.reading {
@@ -48,7 +69,7 @@ struct DefinitionFile {
             }
             return
         }
-        func read(dropsCommentLines: Bool) throws(CtlError) -> JSONValue {
+        func parse(dropsCommentLines: Bool) throws(CtlError) -> JSONValue {
             try CtlError.reading {
                 try (try? JSONReader.decode(bytes))
                     ?? Self.json(
@@ -57,8 +78,8 @@ struct DefinitionFile {
                             dropsCommentLines: dropsCommentLines))
             }
         }
-        let written = try read(dropsCommentLines: false)
-        let bare = (try? read(dropsCommentLines: true)) ?? written
+        let written = try parse(dropsCommentLines: false)
+        let bare = (try? parse(dropsCommentLines: true)) ?? written
         let json = Self.withoutCommentsInJSON(written, bare: bare)
         let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {

@@ -34,8 +34,9 @@ extension BalancerDecisionBody: NamedMembers {
 extension BanBody: NamedMembers {
     static var memberNames: Names { [
         \.client: "client", \.user: "user", \.address: "address", \.network: "network",
-        \.tenant: "tenant", \.expiresAt: "expiresAt", \.reason: "reason", \.locked: "locked",
-        \.noWill: "noWill", \.flapping: "flapping", \.revision: "revision", \.warnings: "warnings",
+        \.certificate: "certificate", \.tenant: "tenant", \.expiresAt: "expiresAt",
+        \.reason: "reason", \.locked: "locked", \.noWill: "noWill", \.flapping: "flapping",
+        \.revision: "revision", \.warnings: "warnings",
     ] }
 }
 
@@ -54,8 +55,9 @@ extension BanImportBody: NamedMembers {
 extension BanRequestBody: NamedMembers {
     static var memberNames: Names { [
         \.client: "client", \.user: "user", \.address: "address", \.network: "network",
-        \.tenant: "tenant", \.reason: "reason", \.durationSeconds: "durationSeconds",
-        \.expiresAt: "expiresAt", \.locked: "locked", \.noWill: "noWill",
+        \.certificate: "certificate", \.tenant: "tenant", \.reason: "reason",
+        \.durationSeconds: "durationSeconds", \.expiresAt: "expiresAt", \.locked: "locked",
+        \.noWill: "noWill",
     ] }
 }
 
@@ -172,6 +174,13 @@ extension ConnectionBody: NamedMembers {
         \.peer: "peer", \.listener: "listener", \.protocolVersion: "protocolVersion",
         \.webSocket: "webSocket", \.keepAlive: "keepAlive", \.receiveMaximum: "receiveMaximum",
         \.loop: "loop", \.inFlight: "inFlight", \.connectedAt: "connectedAt", \.node: "node",
+        \.certificate: "certificate",
+    ] }
+}
+
+extension ConnectionBody.Certificate: NamedMembers {
+    static var memberNames: Names { [
+        \.sha256: "sha256", \.serial: "serial", \.issuer: "issuer", \.expiresAt: "expiresAt",
     ] }
 }
 
@@ -598,6 +607,13 @@ extension PurgeBody: NamedMembers {
     ] }
 }
 
+extension QueuedExpiryBody: NamedMembers {
+    static var memberNames: Names { [
+        \.tenant: "tenant", \.client: "client", \.cursor: "cursor", \.filter: "filter",
+        \.before: "before", \.dryRun: "dryRun",
+    ] }
+}
+
 extension QueuedMessageBody: NamedMembers {
     static var memberNames: Names { [
         \.id: "id", \.dueAt: "dueAt", \.user: "user", \.address: "address", \.topic: "topic",
@@ -610,6 +626,15 @@ extension QueuedMessageBody: NamedMembers {
         \.properties.fields.correlationDataBase64: "correlationDataBase64",
         \.properties.fields.userProperties: "userProperties", \.payload: "payload",
         \.payloadBase64: "payloadBase64",
+    ] }
+}
+
+extension QueuedPurgeBody: NamedMembers {
+    static var memberNames: Names { [
+        \.progress: "progress", \.progress.fields.count: "count",
+        \.progress.fields.isComplete: "isComplete", \.progress.fields.cursor: "cursor",
+        \.sessions: "sessions", \.bytes: "bytes", \.inFlight: "inFlight", \.percent: "percent",
+        \.retainedTopics: "retainedTopics",
     ] }
 }
 
@@ -632,7 +657,7 @@ extension RangeListBody: NamedMembers {
 extension RankedClientBody: NamedMembers {
     static var memberNames: Names { [
         \.tenant: "tenant", \.clientID: "clientID", \.user: "user", \.node: "node",
-        \.connectedAt: "connectedAt", \.traffic: "traffic",
+        \.connectedAt: "connectedAt", \.connects: "connects", \.traffic: "traffic",
         \.traffic.fields.messagesIn: "messagesIn", \.traffic.fields.messagesOut: "messagesOut",
         \.traffic.fields.bytesIn: "bytesIn", \.traffic.fields.bytesOut: "bytesOut", \.rate: "rate",
     ] }
@@ -843,7 +868,7 @@ extension SessionBody: NamedMembers {
         \.stored: "stored", \.hasWill: "hasWill", \.subscriptionCount: "subscriptionCount",
         \.queuedMessages: "queuedMessages", \.queuedBytes: "queuedBytes",
         \.sessionExpiryInterval: "sessionExpiryInterval", \.node: "node", \.expiresAt: "expiresAt",
-        \.disconnectedAt: "disconnectedAt", \.connection: "connection",
+        \.disconnectedAt: "disconnectedAt", \.mountPoint: "mountPoint", \.connection: "connection",
     ] }
 }
 
@@ -859,8 +884,8 @@ extension SessionDetailBody: NamedMembers {
         \.session.fields.sessionExpiryInterval: "sessionExpiryInterval",
         \.session.fields.node: "node", \.session.fields.expiresAt: "expiresAt",
         \.session.fields.disconnectedAt: "disconnectedAt",
-        \.session.fields.connection: "connection", \.subscriptions: "subscriptions", \.will: "will",
-        \.traffic: "traffic",
+        \.session.fields.mountPoint: "mountPoint", \.session.fields.connection: "connection",
+        \.subscriptions: "subscriptions", \.will: "will", \.traffic: "traffic",
     ] }
 }
 
@@ -1018,7 +1043,8 @@ extension SubscriberBody: NamedMembers {
         \.session.fields.sessionExpiryInterval: "sessionExpiryInterval",
         \.session.fields.node: "node", \.session.fields.expiresAt: "expiresAt",
         \.session.fields.disconnectedAt: "disconnectedAt",
-        \.session.fields.connection: "connection", \.subscriptions: "subscriptions",
+        \.session.fields.mountPoint: "mountPoint", \.session.fields.connection: "connection",
+        \.subscriptions: "subscriptions",
     ] }
 }
 
@@ -1094,7 +1120,7 @@ extension TenantUsageBody: NamedMembers {
 
 extension TenantUsageBody.Quota: NamedMembers {
     static var memberNames: Names { [
-        \.name: "name", \.used: "used", \.limit: "limit",
+        \.name: "name", \.scope: "scope", \.used: "used", \.limit: "limit",
     ] }
 }
 
@@ -1103,6 +1129,22 @@ extension TenantUsageBody.Totals: NamedMembers {
         \.traffic: "traffic", \.traffic.fields.messagesIn: "messagesIn",
         \.traffic.fields.messagesOut: "messagesOut", \.traffic.fields.bytesIn: "bytesIn",
         \.traffic.fields.bytesOut: "bytesOut", \.dropped: "dropped",
+    ] }
+}
+
+extension TopicRankingBody: NamedMembers {
+    static var memberNames: Names { [
+        \.items: "items", \.other: "other", \.errorBound: "errorBound", \.gaps: "gaps",
+        \.gaps.fields.unreachableNodes: "unreachableNodes",
+        \.gaps.fields.outdatedNodes: "outdatedNodes",
+    ] }
+}
+
+extension TopicRankingBody.Row: NamedMembers {
+    static var memberNames: Names { [
+        \.tenant: "tenant", \.topic: "topic", \.rates: "rates",
+        \.rates.fields.messagesIn: "messagesIn", \.rates.fields.messagesOut: "messagesOut",
+        \.rates.fields.bytesIn: "bytesIn", \.rates.fields.bytesOut: "bytesOut",
     ] }
 }
 
@@ -1136,6 +1178,13 @@ extension TraceRequestBody: NamedMembers {
     static var memberNames: Names { [
         \.client: "client", \.topic: "topic", \.address: "address", \.seconds: "seconds",
         \.rate: "rate", \.payloads: "payloads", \.messages: "messages",
+    ] }
+}
+
+extension TrafficRatesBody: NamedMembers {
+    static var memberNames: Names { [
+        \.messagesIn: "messagesIn", \.messagesOut: "messagesOut", \.bytesIn: "bytesIn",
+        \.bytesOut: "bytesOut",
     ] }
 }
 

@@ -1,15 +1,23 @@
 import APIModel
 import CommandLines
 
-/// The order and the length of a list by traffic.
-struct RankingOptions: ParsableArguments {
-    /// A counter, by its name in the API.
-    enum Counter: String, CaseIterable, ExpressibleByArgument {
-        case messagesIn, messagesOut, bytesIn, bytesOut
-    }
+/// What a list by traffic can be sorted by. The raw value is its name in the API.
+protocol RankingOrder: CaseIterable, ExpressibleByArgument, RawRepresentable<String> {
+    static var messagesIn: Self { get }
+}
 
+enum TrafficCounter: String, RankingOrder {
+    case messagesIn, messagesOut, bytesIn, bytesOut
+}
+
+enum ClientCounter: String, RankingOrder {
+    case messagesIn, messagesOut, bytesIn, bytesOut, connects
+}
+
+/// The order and the length of a list by traffic.
+struct RankingOptions<Counter: RankingOrder>: ParsableArguments {
     /// A ranking is at most one page of the API.
-    private static let limits = 1...1_000
+    private static var limits: ClosedRange<Int> { 1...1_000 }
 
     @Option(help: "The counter to sort by. 'In' is what clients have sent.")
     var sort = Counter.messagesIn

@@ -1,5 +1,6 @@
 import APIModel
 import CommandLines
+import Policy
 
 /// The argument that names a session.
 struct SessionArgument: ParsableArguments {
@@ -11,6 +12,18 @@ struct SessionArgument: ParsableArguments {
     func path() -> APIPath { tenant.add(to: APIPath("sessions", clientID)) }
 
     func path(_ part: String) -> APIPath { tenant.add(to: APIPath("sessions", clientID, part)) }
+
+    /// Adds to the error of a request about this session what the user may have meant.
+    func explained(_ error: CtlError, _ client: APIClient) -> CtlError {
+        let tenants = otherTenants(after: error, client)
+        guard tenants.isEmpty, error.status == 404, tenant.tenant == nil,
+            let (head, tail) = clientID.cut(at: "/"), TenantName(head) != nil, !tail.isEmpty
+        else { return error.suggesting(tenants) }
+        return CtlError(
+            error.kind,
+            "\(error.text); a client ID does not name its tenant, so try: --tenant \(head) \(tail.printable)"
+        )
+    }
 
     /// The tenants that have this client ID, if it was not found in the default one.
     func otherTenants(after error: CtlError, _ client: APIClient) -> [String] {
@@ -43,13 +56,13 @@ extension SessionSubcommand {
         do {
             return try performOnSession(client)
         } catch {
-            throw error.suggesting(session.otherTenants(after: error, client))
+            throw session.explained(error, client)
         }
     }
 }
 
 extension CtlError {
-    func suggesting(_ tenants: [String]) -> CtlError {
+    fileprivate func suggesting(_ tenants: [String]) -> CtlError {
         guard !tenants.isEmpty else { return self }
         let options = tenants.map { "--tenant " + $0 }.joined(separator: " or ")
         return CtlError(kind, "\(text); another tenant has this client ID: add \(options)")

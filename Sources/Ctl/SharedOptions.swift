@@ -38,6 +38,22 @@ struct TenantsOption: ParsableArguments {
     }
 }
 
+/// `--tenant` or `--all-tenants`, for lists that have every tenant by default.
+struct EveryTenantOption: ParsableArguments {
+    @Option(help: "Only those of this tenant.")
+    var tenant: String?
+
+    @Flag(help: "Those of every tenant that the API key may see. (default)")
+    var allTenants = false
+
+    func validate() throws {
+        guard allTenants, tenant != nil else { return }
+        throw ValidationError("give either --tenant or --all-tenants")
+    }
+
+    func add(to path: APIPath) -> APIPath { path.with(["tenant": tenant]) }
+}
+
 /// `--tenant` for things that belong to a tenant or to the whole cluster.
 struct ScopeOption: ParsableArguments {
     @Option(help: "The tenant. (default: that of the API key, or the whole cluster)")

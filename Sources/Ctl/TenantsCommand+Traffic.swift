@@ -7,16 +7,16 @@ extension TenantsCommand {
     /// `apus ctl tenants top`.
     struct Top: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the tenants with the most traffic per second.")
+            abstract: "List the tenants with the most traffic, measured for one second.")
 
-        @OptionGroup var ranking: RankingOptions
+        @OptionGroup var ranking: RankingOptions<TrafficCounter>
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             var pages = PageOptions()
             pages.all = true
             pages.limit = ranking.limit
             pages.cursor = nil
-            let all = try pages.fetch(client, APIPath("tenants").with(["rates": "true"]))
+            let all = try pages.fetch(client, APIPath("tenants").with(["seconds": "1"]))
             let rows = try all.json.items(of: TenantBody.self).map {
                 ($0[\.rates] ?? [:]).adding(["name": $0[\.name], "connections": $0[\.connections]])
             }
@@ -48,19 +48,21 @@ extension TenantsCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let usage = try client.send(.get, APIPath("tenants", name, "usage")).view(
                 TenantUsageBody.self)
-            let traffic = (RankingOptions.Counter.allCases.map(\.rawValue) + ["dropped"]).map {
+            let traffic = (TrafficCounter.allCases.map(\.rawValue) + ["dropped"]).map {
                 counter in
                 [counter] + [usage[\.rates], usage[\.totals]].map { ($0 ?? .null).cell(counter) }
             }
             let parts = [
-                "Connected clients: \(usage.cell(\.connections))",
+                "Connected clients in the cluster: \(usage.cell(\.connections))",
                 CtlReport.table([["TRAFFIC", "PER-SECOND", "TOTAL"]] + traffic),
                 CtlReport.table(
-                    try usage.list(\.quotas), ["QUOTA": \.name, "USED": \.used, "LIMIT": \.limit]),
+                    try usage.list(\.quotas),
+                    ["QUOTA": \.name, "USED": \.used, "LIMIT": \.limit, "SCOPE": \.scope]),
             ]
+            let legend = "With the scope 'node', each node has the limit, and the fullest is shown."
             let missing = NodeNames.ifAllowed(client).apply(to: usage).gaps.missingTraffic
             return CtlReport(
-                json: usage, text: parts.joined(separator: "\n\n"),
+                json: usage, text: (parts + [legend]).joined(separator: "\n\n"),
                 notes: try client.warnings(ifUnknown: name) + missing)
         }
     }

@@ -9,7 +9,7 @@ package struct BanBody: ResponseBody {
         package let address: String?
     }
 
-    package var client, user, address, network: String?
+    package var client, user, address, network, certificate: String?
     package let tenant: String?
     package let expiresAt: UInt64?
     package let reason: String?
@@ -24,6 +24,7 @@ package struct BanBody: ResponseBody {
         case .user(let name): user = name
         case .network(let banned) where banned.prefixCount == 128: address = "\(banned.address)"
         case .network(let banned): network = banned.description
+        case .certificate(let fingerprint): certificate = fingerprint.description
         }
         tenant = ban.tenant?.text
         expiresAt = ban.until == .distantFuture ? nil : ban.until.milliseconds
@@ -37,7 +38,7 @@ package struct BanBody: ResponseBody {
 
 /// A ban to store.
 package struct BanRequestBody: Decodable {
-    package var client, user, address, network, tenant, reason: String?
+    package var client, user, address, network, certificate, tenant, reason: String?
     package var durationSeconds, expiresAt: Int?
     package var locked, noWill: Bool?
 
@@ -47,6 +48,7 @@ package struct BanRequestBody: Decodable {
         user = query("user")
         address = query("address")
         network = query("network")
+        certificate = query("certificate")
     }
 }
 

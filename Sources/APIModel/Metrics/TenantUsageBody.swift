@@ -10,11 +10,12 @@ package struct TenantUsageBody: ResponseBody {
 
     /// The use of one quota.
     package struct Quota: ResponseBody {
-        package let name: String
+        package let name, scope: String
         package let used: UInt64
         package let limit: UInt64?
 
-        package init(_ name: String, used: UInt64, limit: UInt64) {
+        package init(_ name: String, used: UInt64, limit: UInt64, isOfNode: Bool = false) {
+            scope = isOfNode ? "node" : "cluster"
             self.name = name
             self.used = used
             self.limit = limit.nonZero

@@ -2,11 +2,18 @@ import NodeAPI
 
 /// The connection of a session.
 package struct ConnectionBody: ResponseBody {
+    /// The certificate that the client has proved it owns.
+    package struct Certificate: ResponseBody {
+        package let sha256, serial, issuer: String
+        package let expiresAt: UInt64
+    }
+
     package let peer, listener, protocolVersion: String
     package let webSocket: Bool
     package let keepAlive, receiveMaximum, loop: UInt16
     package let inFlight: UInt32
     package let connectedAt, node: UInt64
+    package let certificate: Certificate?
 
     package init(_ connection: AdminConnection, _ owner: AdminSession.Owner) {
         peer = connection.peer
@@ -24,5 +31,9 @@ package struct ConnectionBody: ResponseBody {
         inFlight = connection.inFlight
         connectedAt = connection.connectedAt
         node = owner.address.node.rawValue
+        certificate = connection.certificate.map {
+            Certificate(
+                sha256: $0.sha256, serial: $0.serial, issuer: $0.issuer, expiresAt: $0.expiresAt)
+        }
     }
 }

@@ -4,12 +4,13 @@ import NodeAPI
 /// A client in a ranking by traffic.
 package struct RankedClientBody: ResponseBody {
     package let tenant, clientID, user: String
-    package let node, connectedAt: UInt64
+    package let node, connectedAt, connects: UInt64
     package let traffic: Inline<ConnectionTrafficBody>
     package let rate: Double?
 
     /// `rate` is in thousandths per second.
-    package init(_ client: RankingPage.Client, on node: NodeID, rate: UInt64?) {
+    package init(_ client: RankingPage.Client, on node: NodeID, connects: UInt64, rate: UInt64?) {
+        self.connects = connects
         tenant = client.tenant
         clientID = client.clientID
         user = client.user

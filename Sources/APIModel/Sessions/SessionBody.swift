@@ -10,6 +10,7 @@ package struct SessionBody: ResponseBody {
     package let queuedBytes: UInt64
     package let sessionExpiryInterval: UInt32?
     package let node, expiresAt, disconnectedAt: UInt64?
+    package var mountPoint: String?
     package var connection: ConnectionBody?
 
     package init(_ session: AdminSession, of tenant: TenantName) {
@@ -26,11 +27,13 @@ package struct SessionBody: ResponseBody {
         node = session.node?.rawValue
         expiresAt = session.isOnline || session.expiresAt == 0 ? nil : session.expiresAt
         disconnectedAt = session.offlineSince == 0 ? nil : session.offlineSince
+        mountPoint = session.mountPoint.text.nonEmpty
     }
 
     /// Adds the details that only the session's worker knows.
     package mutating func add(_ shown: AdminConnection, _ owner: AdminSession.Owner) {
         connection = ConnectionBody(shown, owner)
+        mountPoint = shown.mountPoint.text.nonEmpty
         guard !stored else { return }
         queuedMessages = shown.queuedMessages
         subscriptionCount = shown.subscriptionCount

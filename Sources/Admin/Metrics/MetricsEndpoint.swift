@@ -29,6 +29,7 @@ package enum MetricsEndpoint {
         page.addListeners(node)
         page.addRanges(node)
         page.addTenants(request.admin.tenantLabels.limit(node.tenants))
+        page.addTopics(node.topics)
         return .bytes(Array(page.text.utf8), contentType: contentType)
     }
 
@@ -45,7 +46,7 @@ package enum MetricsEndpoint {
 
     /// Returns nil unless every loop of the node responds, because a partial sum would look like a
     /// restart. The first loop says how many there are.
-    private static func collect(
+    package static func collect(
         from node: NodeID, _ client: AdminClient
     ) async throws(Problem) -> NodeMetrics? {
         @Sendable func snapshot(of loop: UInt16) async -> MetricsSnapshot? {

@@ -109,6 +109,20 @@ struct MetricsPage {
         add(.tenantMemory, tenants.map { ([$0.name], $0.memoryBytes) })
         add(.tenantDisk, tenants.map { ([$0.name], $0.diskBytes) })
         add(.tenantDelayed, tenants.map { ([$0.name], $0.delayedBytes) })
+        add(.tenantExpiringCertificates, tenants.map { ([$0.name], $0.expiringCertificates) })
+    }
+
+    mutating func addTopics(_ topics: [MetricsSnapshot.Topic]) {
+        func samples(_ received: Traffic.Counter, _ sent: Traffic.Counter) -> [Sample] {
+            topics.flatMap { topic -> [Sample] in
+                [
+                    ([topic.tenant, topic.name, "in"], topic.traffic[received]),
+                    ([topic.tenant, topic.name, "out"], topic.traffic[sent]),
+                ]
+            }
+        }
+        add(.topicMessages, samples(.messagesIn, .messagesOut))
+        add(.topicBytes, samples(.bytesIn, .bytesOut))
     }
 
     // MARK: The format

@@ -43,6 +43,17 @@ package struct NodeMetrics: Sendable {
         return tenants.values.sorted { $0.name < $1.name }
     }
 
+    /// Sorted by tenant and name.
+    package var topics: [MetricsSnapshot.Topic] {
+        let pairs = loops.flatMap(\.topics).map { ([$0.tenant, $0.name], $0) }
+        let merged = Dictionary(pairs) { first, second in
+            var sum = first
+            sum.traffic.add(second.traffic)
+            return sum
+        }
+        return merged.values.sorted { ($0.tenant, $0.name) < ($1.tenant, $1.name) }
+    }
+
     /// Sorted by name.
     package var listeners: [MetricsSnapshot.Listener] {
         let pairs = loops.flatMap(\.listeners).map { ($0.name, $0) }

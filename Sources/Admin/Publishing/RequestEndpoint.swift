@@ -67,6 +67,8 @@ package enum RequestEndpoint {
         -> Command
     {
         let body = given.message.fields
+        // Naming the topic of the reply would let a publisher read any topic.
+        if body.responseTopic != nil { try request.caller.require(role: .operator) }
         let seconds = given.timeoutSeconds ?? timeoutSecondsDefault
         let timeoutSecondsMax = request.admin.requests.limits.timeoutSecondsMax
         guard seconds > 0, seconds <= timeoutSecondsMax else {

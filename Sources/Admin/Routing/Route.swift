@@ -115,6 +115,7 @@ package struct Route: Sendable {
         if path == "/api/v1/whoami" || path == "/api/v1/openapi.json" {
             return [.metrics, .publisher]
         }
+        if path == RequestEndpoint.path { return [.publisher] }
         return isMetrics ? [.metrics] : isPublish && method != "GET" ? [.publisher] : []
     }
 

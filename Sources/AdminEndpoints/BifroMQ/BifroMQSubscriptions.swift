@@ -174,7 +174,7 @@ enum BifroMQSubscriptions {
             "the API cannot change shared subscriptions of a persistent session; its client must "
                 + "send SUBSCRIBE or UNSUBSCRIBE")
         return [
-            .filterInvalid: invalid, .wildcardsNotSupported: invalid,
+            .filterInvalid: invalid, .outsideMountPoint: invalid, .wildcardsNotSupported: invalid,
             .sharesNotSupported: session.record.isStored ? sharedAndStored : invalid,
             .quotaExceeded: .exceedsLimit, .sessionFiltersFull: .exceedsLimit,
             .groupFull: .exceedsLimit, .busy: .backPressure, .notFound: .notConnected,

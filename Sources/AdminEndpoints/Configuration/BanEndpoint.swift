@@ -9,7 +9,9 @@ enum BanEndpoint {
     static let routes = [
         Route("GET /api/v1/bans?tenant&limit&cursor", .viewer, .tenant, list),
         Route("POST /api/v1/bans?tenant", .operator, .tenant, create),
-        Route("DELETE /api/v1/bans?tenant&client&user&address&network", .operator, .tenant, delete),
+        Route(
+            "DELETE /api/v1/bans?tenant&client&user&address&network&certificate", .operator,
+            .tenant, delete),
         Route("POST /api/v1/import/bans?tenant", .operator, .tenant, importBans),
     ]
 
@@ -19,6 +21,7 @@ enum BanEndpoint {
             case .client(let name): "client '\(name)'"
             case .user(let name): "user '\(name)'"
             case .network(let network): "network \(network)"
+            case .certificate(let fingerprint): "certificate \(fingerprint)"
             }
         return "the ban of \(name) in \(tenant.owner)"
     }
@@ -32,6 +35,7 @@ enum BanEndpoint {
             "client": view.client.map(JSONValue.text), "user": view.user.map(JSONValue.text),
             "address": view.address.map(JSONValue.text),
             "network": view.network.map(JSONValue.text), "tenant": view.tenant.map(JSONValue.text),
+            "certificate": view.certificate.map(JSONValue.text),
             "expiresAt": view.expiresAt.map(JSONValue.number), "reason": .nonEmpty(ban.reason),
             "locked": ban.tenant == nil ? nil : .flag(ban.isLocked),
             "noWill": ban.discardsWills ? .flag(true) : nil,
@@ -116,21 +120,27 @@ enum BanEndpoint {
     private static func requireVersion(for bans: [StoredBan], _ request: AdminRequest)
         async throws(Problem)
     {
-        guard let ban = bans.first(where: \.discardsWills),
-            let refusal = ban.refusal(in: try await request.client.activeVersion())
-        else { return }
+        guard bans.contains(where: { $0.refusal(in: .backlogs) != nil }) else { return }
+        let version = try await request.client.activeVersion()
+        guard let refusal = bans.lazy.compactMap({ $0.refusal(in: version) }).first else { return }
         throw Problem(.conflict, "upgradeIncomplete", refusal)
     }
 }
 
 extension BanRequestBody {
     fileprivate func target() throws(Problem) -> StoredBan.Target {
-        guard [client, user, address, network].count(where: { $0 != nil }) == 1 else {
+        guard [client, user, address, network, certificate].count(where: { $0 != nil }) == 1 else {
             throw .invalidRecord(
-                "give exactly one of 'client', 'user', 'address' and 'network'")
+                "give exactly one of 'client', 'user', 'address', 'network' and 'certificate'")
         }
         if let client { return .client(client) }
         if let user { return .user(user) }
+        if let certificate {
+            guard let fingerprint = CertificateFingerprint(certificate) else {
+                throw .invalidRecord("'certificate' must be " + CertificateFingerprint.form)
+            }
+            return .certificate(fingerprint)
+        }
         guard let parsed = IPNetwork(address ?? network ?? ""),
             address?.utf8.contains(UInt8(ascii: "/")) != true
         else {

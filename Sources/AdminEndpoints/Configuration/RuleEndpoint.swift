@@ -62,14 +62,21 @@ enum RuleEndpoint {
         let (caller, inspector) = (request.caller, request.inspector)
         let old = try request.storedConfiguration().rules(of: tenant)?.record
         let keepsIneffective = body.keepIneffective == true
-        let (put, warnings) = try await SlowWork.run(for: caller) { [rules] () throws(Problem) in
+        let (put, warnings, comparesNames) = try await SlowWork.run(for: caller) {
+            [rules] () throws(Problem) in
             let table = try checkedTable(rules, caller)
             if !keepsIneffective, let problem = misplacedDenial(in: table, replacing: old) {
                 throw .invalidRecord(problem)
             }
             let warnings = inspector.warnings(
                 about: table, of: tenant, seesCluster: caller.tenant == nil)
-            return (try StoredChange.checkedPut(rules, if: condition), warnings)
+            return (
+                try StoredChange.checkedPut(rules, if: condition), warnings,
+                table.rules.contains(where: \.isClientUser)
+            )
+        }
+        if comparesNames {
+            try await request.requireVersion(\.identifiesCertificates, for: "rules with client=%u")
         }
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {

@@ -9,7 +9,7 @@ import Queues
 /// them, because a tenant must not raise its own limits.
 enum TenantEndpoint {
     static let routes = [
-        Route("GET /api/v1/tenants?limit&cursor&rates", .viewer, .cluster, list),
+        Route("GET /api/v1/tenants?limit&cursor&rates&seconds", .viewer, .cluster, list),
         Route("GET /api/v1/tenants/{name}", .viewer, .tenant, show),
         Route("PUT /api/v1/tenants/{name}", .admin, .cluster, put),
         Route("PATCH /api/v1/tenants/{name}", .admin, .cluster, patch),
@@ -31,7 +31,9 @@ enum TenantEndpoint {
         let active = try await ActiveTenants(from: start, limit: limit + 1, request.client)
         var responses = active.responses
         var samples: [JournalEntry]?
-        if try request.flag("rates") == true {
+        if let seconds = try request.number("seconds", TopicQuery.seconds) {
+            samples = try await request.client.measureTenants(for: seconds, &responses)
+        } else if try request.flag("rates") == true {
             let recent = try await request.client.askEveryNode(
                 .journal(.tenantSamples, from: UsageEndpoint.recentTime(request)))
             responses.addMissingNodes(of: recent)
@@ -75,7 +77,7 @@ enum TenantEndpoint {
     {
         let name = try request.tenant(named: request.parameters[0])
         let body = try input.decode()
-        let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
+        let tenant = try await edited(name, TenantOverrides(), body.settings, reset: [], request)
         let applied = try await request.put(tenant, "tenant '\(name)'")
         return response(tenant, applied, body.settings, request)
     }
@@ -89,7 +91,7 @@ enum TenantEndpoint {
         let (body, wanted) = (try input.decode(), try request.condition(on: .tenant(name)))
         for attempt in 1...patchAttemptsMax {
             let found = try request.storedConfiguration().tenant(name)
-            let tenant = try edited(
+            let tenant = try await edited(
                 name, found?.record.settings ?? TenantOverrides(), body.settings,
                 reset: body.reset ?? [], request)
             let seen: StoredChange.Condition = found.map { .revision($0.revision) } ?? .absent
@@ -120,7 +122,7 @@ enum TenantEndpoint {
     private static func edited(
         _ name: TenantName, _ base: TenantOverrides, _ values: [String: SettingJSON]?,
         reset: [String], _ request: AdminRequest
-    ) throws(Problem) -> StoredTenant {
+    ) async throws(Problem) -> StoredTenant {
         var settings = base
         var changes: [String: String] = [:]
         let edits = (values ?? [:]).map { ($0.key, $0.value.text as String?) }
@@ -142,6 +144,9 @@ enum TenantEndpoint {
         let tenant = StoredTenant(name: name, settings: settings)
         if let conflict = request.configurationStore.problem(with: tenant) {
             throw Problem(.unprocessableContent, "settingInvalid", conflict)
+        }
+        if !settings.applied(to: .standard).mountPoints.isEmpty {
+            try await request.requireVersion(\.hasMountPoints, for: "mount points")
         }
         request.audit.describe(changes.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
         return tenant
@@ -179,11 +184,7 @@ enum TenantEndpoint {
         let (purge, subject) = (StoredPurge(tenant: name), "stored tenant '\(name)'")
         let condition = try request.condition(on: purge.key, .tenant(name))
         // 0.10.0 can neither count nor remove all the data.
-        guard try await request.client.activeVersion().recordsPurges else {
-            throw Problem(
-                .conflict, "upgradeIncomplete",
-                ClusterVersion.purges.refusal(of: "deletions of tenants"))
-        }
+        try await request.requireVersion(\.recordsPurges, for: "deletions of tenants")
         let stored = try await request.currentConfiguration()
         if let running: Versioned<StoredPurge> = stored.record(purge.key) {
             return await request.complete(purge, revision: running.revision)

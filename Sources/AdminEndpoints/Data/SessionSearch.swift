@@ -6,10 +6,11 @@ import NodeAPI
 /// Finds the sessions of a tenant in the whole cluster, one page at a time.
 ///
 /// Persistent sessions come first, from the ranges, and then the transient sessions of each node in
-/// turn. A search by address visits only the nodes, because the ranges do not know addresses.
+/// turn. A search by address or certificate visits only the nodes, because the ranges know neither.
 struct SessionSearch: Sendable {
     static let parameters =
         "tenant&prefix&online&user&address&node&filter&topic&limit&cursor&client&details&allTenants"
+        + "&certificateExpiresWithinSeconds"
 
     var list: AdminList
     var start: PageCursor
@@ -31,6 +32,12 @@ struct SessionSearch: Sendable {
         }
         if let online = try request.flag("online") { list.presence = online ? .online : .offline }
         try list.select(filter: request.query("filter"), topic: request.query("topic"))
+        if let seconds = try request.number("certificateExpiresWithinSeconds", 0...Int(UInt32.max))
+        {
+            try await request.requireVersion(
+                \.identifiesCertificates, for: "searches by certificate")
+            list.search.certificateEnd = request.wallTime.advanced(bySeconds: UInt64(seconds))
+        }
         list.limit = try request.limit()
         start = try PageCursor(request.query("cursor"))
         client = request.client
@@ -69,7 +76,7 @@ struct SessionSearch: Sendable {
         list.cursor = position.inner
         list.limit = limit
         guard let node = position.node else {
-            let isNeeded = list.search.network == nil && usage?.hasPersistentSessions != false
+            let isNeeded = !list.search.needsConnection && usage?.hasPersistentSessions != false
             return isNeeded ? try await stored(list) : AdminSessionPage()
         }
         let response = try await client.askWorker(

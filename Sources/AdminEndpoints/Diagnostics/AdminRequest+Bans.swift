@@ -28,6 +28,7 @@ extension AdminRequest {
             case .user(let name): "The user '\(name)'"
             case .network(let one) where one.prefixCount == 128: "The address \(one.address)"
             case .network(let network): "The network \(network)"
+            case .certificate(let fingerprint): "The certificate \(fingerprint)"
             }
         text += " is banned in \(ban.tenant.owner)"
         if ban.until != .distantFuture { text += " until \(ban.until.utcText)" }

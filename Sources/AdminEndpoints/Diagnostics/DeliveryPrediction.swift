@@ -75,6 +75,7 @@ struct DeliveryPrediction {
         }
         self.session = session
         await describe(session)
+        await describeMountPoint(of: session)
         guard !query.topic.isEmpty else { return }
         let all = try await subscriptions(of: session)
         checkPrefixes([.exclusive, .queue], of: all.map(\.filter))
@@ -116,6 +117,27 @@ struct DeliveryPrediction {
         let end = WallTime(milliseconds: session.expiresAt).utcText
         let expiry = session.expiresAt == 0 ? "does not expire" : "expires at \(end)"
         add("offline", .none, "\(subject) is offline. Its persistent session \(expiry).")
+    }
+
+    private mutating func describeMountPoint(of session: AdminSession) async {
+        var prefix = session.mountPoint
+        if let owner = session.owner,
+            case .connection(let shown) = await client.ask(
+                .connection(AdminConnectionName(session: query.receiver, token: owner.token)),
+                .address(owner.address), within: Self.lookupTime)
+        {
+            prefix = shown.mountPoint
+        }
+        guard !prefix.isEmpty else { return }
+        let isOutside = !query.topic.isEmpty && !MountPoint(prefix).contains(query.topic)
+        let text = "It has the mount point \(Self.quoted(prefix)), so "
+        add(
+            "mountPoint", isOutside ? .prevents : .none,
+            text
+                + (isOutside
+                    ? "it gets only topics with that prefix, such as "
+                        + "\(Self.quoted(prefix + query.topic))."
+                    : "it sees its topics without that prefix."))
     }
 
     /// Returns the node's ID if it has no name.

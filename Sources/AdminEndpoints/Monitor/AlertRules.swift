@@ -164,6 +164,12 @@ struct AlertRules {
                 tenant: tenant.name)
             tracker.raise(alert, ifRisen: count, within: 15)
         }
+        tracker.raise(
+            Alert(
+                "ClientCertificatesExpiring",
+                "Clients of \(owner) have certificates that expire within 30 days.",
+                "Renew them. `apus ctl clients list --certificate-expires-within 30d` names them.",
+                tenant: tenant.name), if: tenant.expiringCertificates > 0)
         for quota in tenant.quotas where Double(quota.used) > 0.9 * Double(quota.limit) {
             tracker.raise(
                 Alert(

@@ -4,7 +4,7 @@ import Base
 import NodeAPI
 import Queues
 
-/// The endpoint that lists the connections with the most traffic in the whole cluster.
+/// The endpoint that lists the clients with the most traffic in the whole cluster.
 ///
 /// Each round scans one part of every worker's connections, and keeps only the best so far.
 enum RankingEndpoint {
@@ -12,34 +12,52 @@ enum RankingEndpoint {
         Route("GET /api/v1/traffic?tenant&allTenants&limit&sort&rate", .viewer, .tenant, list)
     ]
 
-    /// `rate` is in thousandths per second, and nil in a ranking by totals.
-    private typealias Entry = (node: NodeID, client: RankingPage.Client, rate: UInt64?)
-
     static func list(_ request: AdminRequest) async throws(Problem) -> Output<
         ClusterList<RankedClientBody>
     > {
-        let query = try query(request)
-        if try request.flag("rate") == true { return try await byRate(query, request.client) }
-        var best: [Entry] = []
-        let responses = try await request.client.scanSessionTables { cell in
+        let isByConnects = request.query("sort") == "connects"
+        let counter = isByConnects ? nil : try request.counter(or: "connects")
+        let tenant = try request.wantsAllTenants() ? nil : try request.tenant()
+        let query = RankingQuery(
+            tenant: tenant, counter: counter ?? .messagesIn, limit: try request.limit())
+        let isByRate = try request.flag("rate") == true
+        var ranking = ClientRanking(by: counter, isByRate: isByRate, limit: query.limit)
+        var responses = ClusterResponses()
+        if !isByConnects {
+            responses =
+                isByRate
+                ? try await addRates(query, request.client, to: &ranking)
+                : try await addTotals(query, request.client, to: &ranking)
+        }
+        let closed = try await request.client.askEveryWorker(
+            .recentClients(tenant), skipping: responses.unreachable)
+        responses.addMissingNodes(of: closed)
+        var recent: [(node: NodeID, recent: RecentClient)] = []
+        for case (let node, .recentClients(let clients)) in closed.outcomes {
+            recent += clients.map { (node, $0) }
+        }
+        ranking.addClosed(recent)
+        return responses.list(ranking.bodies)
+    }
+
+    private static func addTotals(
+        _ query: RankingQuery, _ client: AdminClient, to ranking: inout ClientRanking
+    ) async throws(Problem) -> ClusterResponses {
+        var found = ranking
+        defer { ranking = found }
+        return try await client.scanSessionTables { cell in
             var next = query
-            next.cell = cell
-            if best.count == query.limit, let last = best.last {
-                next.minimum = last.client.traffic[query.counter] &+ 1
-            }
+            (next.cell, next.minimum) = (cell, found.minimum)
             return .ranking(next)
         } visit: { node, outcome throws(Problem) in
-            guard case .ranking(let page) = outcome else { return }
-            let entries: [Entry] = page.clients.map { (node, $0, nil) }
-            best = top(best + entries, query)
+            if case .ranking(let page) = outcome { found.addOpen(page, on: node) }
         }
-        return responses.list(best.map { RankedClientBody($0.client, on: $0.node, rate: $0.rate) })
     }
 
     /// Scans twice; see `TrafficBaseline`.
-    private static func byRate(_ query: RankingQuery, _ client: AdminClient)
-        async throws(Problem) -> Output<ClusterList<RankedClientBody>>
-    {
+    private static func addRates(
+        _ query: RankingQuery, _ client: AdminClient, to ranking: inout ClientRanking
+    ) async throws(Problem) -> ClusterResponses {
         let memory = BaselineMemory()
         defer { withExtendedLifetime(memory) {} }
         var parts: [(address: WorkerAddress, request: DiagnosticRequest)] = []
@@ -54,36 +72,28 @@ enum RankingEndpoint {
             parts.append((address, .rates(query, since: baseline)))
         }
         await client.pause(ConsumerLimits.rateWindow)
-        var best: [Entry] = []
         for start in stride(from: 0, to: parts.count, by: DataLimits.concurrency) {
             let batch = Array(parts[start...].prefix(DataLimits.concurrency))
             try await client.askEach(batch, &responses)
             for case (let node, .rates(let page, let rates)) in exchange(
                 &responses.outcomes, with: [])
             {
-                let entries: [Entry] = zip(page.clients, rates).map { (node, $0, $1) }
-                best = top(best + entries, query)
+                ranking.addOpen(page, rates: rates, on: node)
             }
         }
-        return responses.list(best.map { RankedClientBody($0.client, on: $0.node, rate: $0.rate) })
+        return responses
     }
+}
 
-    private static func top(_ entries: [Entry], _ query: RankingQuery) -> [Entry] {
-        func rank(_ entry: Entry) -> (UInt64, UInt64) {
-            (entry.rate ?? 0, entry.client.traffic[query.counter])
-        }
-        return Array(entries.sorted { rank($0) > rank($1) }.prefix(query.limit))
-    }
-
-    private static func query(_ request: AdminRequest) throws(Problem) -> RankingQuery {
-        let sort = request.query("sort") ?? "messagesIn"
+extension AdminRequest {
+    /// The parameter `sort`. `other` is a further value that the caller has handled.
+    func counter(or other: String? = nil) throws(Problem) -> Traffic.Counter {
+        let sort = query("sort") ?? "messagesIn"
         guard let counter = Traffic.Counter.allCases.first(where: { "\($0)" == sort }) else {
+            let names = Traffic.Counter.allCases.map { "\($0)" } + [other].compactMap { $0 }
             throw .badRequest(
-                "queryInvalid", "'sort' must be messagesIn, messagesOut, bytesIn or bytesOut")
+                "queryInvalid", "'sort' must be one of " + names.joined(separator: ", "))
         }
-        return RankingQuery(
-            tenant: try request.wantsAllTenants() ? nil : try request.tenant(), counter: counter,
-            limit: try request.limit())
+        return counter
     }
-
 }

@@ -9,6 +9,11 @@ enum UsageEndpoint {
     /// A sample is current for this many intervals, so that a late one leaves no gap.
     private static let recentIntervals: UInt64 = 3
 
+    /// The others are stored, so every node counts those of the whole cluster.
+    private static let nodeResources: [ResourceType] = [
+        .totalConnections, .totalSessionMemoryBytes, .totalTransientSubscriptions,
+    ]
+
     static let routes = [
         Route("GET /api/v1/tenants/{name}/usage", .viewer, .tenant, usage),
         Route("GET /api/v1/tenants/{name}/history?since", .viewer, .tenant, history),
@@ -67,7 +72,11 @@ enum UsageEndpoint {
         }
         return ResourceType.allCases.compactMap { resource in
             quotas.filter { $0.resource == resource }.max { rank($0) < rank($1) }
-                .map { TenantUsageBody.Quota(resource.name, used: $0.used, limit: $0.limit) }
+                .map {
+                    TenantUsageBody.Quota(
+                        resource.name, used: $0.used, limit: $0.limit,
+                        isOfNode: nodeResources.contains(resource))
+                }
         }
     }
 

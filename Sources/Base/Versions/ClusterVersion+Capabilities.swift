@@ -26,6 +26,14 @@ extension ClusterVersion {
     @inlinable package var timesFencedWills: Bool { self >= .purges }
     /// A message may bypass its queue, and an entry may have a `DirectMark`.
     @inlinable package var deliversDirectly: Bool { self >= .purges }
+    /// A connection may have a mount point, which its persistent session keeps.
+    @inlinable package var hasMountPoints: Bool { self >= .purges }
+    /// Bans, searches and `AdminConnection` know certificates, and rules accept `client=%u`.
+    @inlinable package var identifiesCertificates: Bool { self >= .purges }
+    /// A `MetricsSnapshot` has the counters of `TopicMetrics`.
+    @inlinable package var reportsTopicMetrics: Bool { self >= .purges }
+    /// A `WithdrawCommand` removes queued messages.
+    @inlinable package var withdrawsMessages: Bool { self >= .purges }
 }
 
 extension ClusterVersion {

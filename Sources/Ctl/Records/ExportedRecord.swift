@@ -120,13 +120,20 @@ struct ExportedRecord {
     private static func ban(_ item: RecordMembers) throws -> StoredBan {
         let given = BansCommand.Kind.allCases.filter { item.json[$0.rawValue] != nil }
         guard given.count == 1 else {
-            throw CtlError(.usage, "give exactly one of 'client', 'user', 'address' and 'network'")
+            throw CtlError(
+                .usage,
+                "give exactly one of 'client', 'user', 'address', 'network' and 'certificate'")
         }
         let name = try item.text(given[0].rawValue)
         let target: StoredBan.Target
         switch given[0] {
         case .client: target = .client(name)
         case .user: target = .user(name)
+        case .certificate:
+            guard let fingerprint = CertificateFingerprint(name) else {
+                throw CtlError(.usage, "'certificate' must be " + CertificateFingerprint.form)
+            }
+            target = .certificate(fingerprint)
         case .address, .network:
             guard let network = IPNetwork(name), given[0] == .network || !name.contains("/") else {
                 throw CtlError(.usage, "'\(given[0])' is not valid")

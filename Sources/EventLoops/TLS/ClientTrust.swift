@@ -184,21 +184,52 @@ final class ClientTrust {
     func refusal(
         of certificate: OpaquePointer, _ chain: IntermediateChain, checksTime: Bool
     ) -> String? {
-        guard let verification = X509_STORE_CTX_new() else { return "out of memory" }
+        let outcome = withVerification(of: certificate, chain, checksTime: checksTime) {
+            (isAccepted: $1, error: Int(X509_STORE_CTX_get_error($0)))
+        }
+        guard let outcome else { return "out of memory" }
+        if outcome.isAccepted { return nil }
+        return X509_verify_cert_error_string(outcome.error).map { String(cString: $0) }
+            ?? "not verified"
+    }
+
+    /// The SHA-256 of each CA in the verified chain of a connection, nearest first. A resumed
+    /// session has no such chain, so its certificate is verified again.
+    func authorities(of connection: OpaquePointer) -> [[UInt8]] {
+        func fingerprints(_ stack: OpaquePointer?) -> [[UInt8]] {
+            let chain = IntermediateChain.certificates(in: stack)
+            // A self-signed certificate in the CA file is its own CA.
+            return chain.dropFirst(chain.count > 1 ? 1 : 0).compactMap(PeerCertificate.der)
+                .map { Digest.sha256($0) }
+        }
+        guard let own = SSL_get0_peer_certificate(connection) else { return [] }
+        guard SSL_session_reused(connection) == 1 else {
+            return fingerprints(SSL_get0_verified_chain(connection))
+        }
+        return withVerification(
+            of: own, IntermediateChain(connection: connection), checksTime: false
+        ) {
+            $1 ? fingerprints(X509_STORE_CTX_get0_chain($0)) : []
+        } ?? []
+    }
+
+    /// Calls `body` with the verification and its outcome. Returns nil if memory runs out.
+    private func withVerification<Result>(
+        of certificate: OpaquePointer, _ chain: IntermediateChain, checksTime: Bool,
+        _ body: (OpaquePointer, _ isAccepted: Bool) -> Result
+    ) -> Result? {
+        guard let verification = X509_STORE_CTX_new() else { return nil }
         defer {
             X509_STORE_CTX_free(verification)
             ERR_clear_error()
         }
         guard X509_STORE_CTX_init(verification, store, certificate, chain.stack) == 1,
             X509_STORE_CTX_set_default(verification, "ssl_client") == 1
-        else { return "out of memory" }
+        else { return nil }
         if !checksTime { X509_STORE_CTX_set_flags(verification, UInt(X509_V_FLAG_NO_CHECK_TIME)) }
-        let isAccepted = withExtendedLifetime(chain) {
-            verify(verification, checksTime: checksTime)
+        return withExtendedLifetime(chain) {
+            body(verification, verify(verification, checksTime: checksTime))
         }
-        if isAccepted { return nil }
-        let error = Int(X509_STORE_CTX_get_error(verification))
-        return X509_verify_cert_error_string(error).map { String(cString: $0) } ?? "not verified"
     }
 
     /// Whether one of the CAs has issued the certificate of a failed verification. OpenSSL stops at

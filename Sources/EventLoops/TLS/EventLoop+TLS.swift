@@ -289,9 +289,21 @@ extension EventLoop {
     /// The certificate that the peer has proved it owns. Nil if the peer presented none or the
     /// connection does not use TLS.
     package func peerCertificate(of connection: ConnectionID) -> PeerCertificate? {
-        guard let record = table.find(connection), record.pointee.stage == .sealed
-        else { return nil }
-        return tls.peerCertificate(record.pointee.stageSlot)
+        sealedSlot(of: connection).flatMap { tls.peerCertificate($0) }
+    }
+
+    /// The SHA-256 of that certificate, for a fraction of its cost.
+    package func peerFingerprint(of connection: ConnectionID) -> [UInt8]? {
+        sealedSlot(of: connection).flatMap { tls.peerFingerprint($0) }
+    }
+
+    /// The SHA-256 of each CA in its verified chain, nearest first. Call this before any input.
+    package func peerAuthorities(of connection: ConnectionID) -> [[UInt8]] {
+        sealedSlot(of: connection).map { tls.peerAuthorities($0) } ?? []
+    }
+
+    private func sealedSlot(of connection: ConnectionID) -> Int32? {
+        table.find(connection).flatMap { $0.pointee.stage == .sealed ? $0.pointee.stageSlot : nil }
     }
 
     /// Whether OpenSSL will keep the state of a TLS connection from which data has been read.

@@ -21,6 +21,8 @@ package struct PeerCertificate: Equatable, Sendable {
     package let issuer: String
     /// Serial number in lower-case hexadecimal digits.
     package let serial: String
+    /// The end of its validity, in seconds since 1970.
+    package let expiresAtSeconds: UInt64
     /// Subject alternative names, by kind. Names with null characters are left out.
     package let dnsNames: [String]
     package let emails: [String]
@@ -47,6 +49,7 @@ package struct PeerCertificate: Equatable, Sendable {
         subject = Self.text(subjectName)
         issuer = Self.text(X509_get_issuer_name(certificate))
         serial = Self.serial(certificate)
+        expiresAtSeconds = (WallTime(X509_get0_notAfter(certificate))?.milliseconds ?? 0) / 1_000
         let names = AlternativeNames(certificate)
         dnsNames = names.dns
         emails = names.emails

@@ -572,6 +572,23 @@ package final class TLSEngine {
         return PeerCertificate(certificate)
     }
 
+    /// The SHA-256 of `peerCertificate`.
+    func peerFingerprint(_ slot: Int32) -> [UInt8]? {
+        let session = sessions[pointer: slot].pointee
+        let der =
+            session.compact?.takeUnretainedValue().certificates.own
+            ?? session.ssl.flatMap(SSL_get0_peer_certificate).flatMap(PeerCertificate.der)
+        return der.map { Digest.sha256($0) }
+    }
+
+    /// See `ClientTrust.authorities`. Call this before the session becomes compact.
+    func peerAuthorities(_ slot: Int32) -> [[UInt8]] {
+        let session = sessions[pointer: slot].pointee
+        return session.ssl.flatMap {
+            session.context.takeUnretainedValue().trust?.authorities(of: $0)
+        } ?? []
+    }
+
     /// The result of checking an established session against a reloaded context.
     package enum Recheck: Equatable {
         /// The client presented no certificate, or the CAs and CRLs have not changed since the

@@ -2,8 +2,9 @@ import ConfigurationFiles
 import NodeSetup
 import Policy
 
-/// Converts the PostgreSQL authenticator and authorizer of EMQX 5 to options of Apus. What could
-/// only have allowed more is left out with a warning. What may have denied something is an error.
+/// Converts EMQX 5's logins by PostgreSQL or by certificate, and its mount points, to options of
+/// Apus. What could only have allowed more is left out with a warning. What may have denied
+/// something is an error.
 package struct EMQXLogins {
     private static let prefix = "authentication.postgres."
     private static let withoutIt = "convert a copy without it, and then restrict access in Apus"
@@ -11,11 +12,12 @@ package struct EMQXLogins {
     /// with the value that turns each off.
     private static let identityOptions = [
         "peer_cert_as_username": "disabled", "peer_cert_as_clientid": "disabled",
-        "use_username_as_clientid": "false", "clientid_override": "disabled", "mountpoint": "",
+        "use_username_as_clientid": "false", "clientid_override": "disabled",
         "namespace_as_mountpoint": "false", "authentication": "",
     ]
 
     private var output = MigratedFiles(directory: "")
+    private var ruleCommand = "apus migrate emqx"
 
     package var text: String { output.yaml }
     package var warnings: [String] { output.notes }
@@ -24,7 +26,8 @@ package struct EMQXLogins {
     package static func recognizes(_ bytes: [UInt8]) -> Bool {
         TextFile.rawLines(TextFile.utf8(bytes)).contains {
             let line = String(decoding: $0.content, as: UTF8.self).trimmed
-            return ["authentication", "authorization", "auth.pgsql."].contains {
+            return ["authentication", "authorization", "auth.pgsql.", "mqtt", "listeners"].contains
+            {
                 line.hasPrefix($0)
             }
         }
@@ -37,9 +40,35 @@ package struct EMQXLogins {
                 remedy: "write the queries as in Docs/Secure/DATABASE-LOGINS.md")
         }
         let root = try HOCONReader.read(bytes, path: path)
-        for name in ["mqtt", "zones", "listeners"] { try Self.refuseIdentityOptions(root[name]) }
-        let login = try authenticator(root)
+        let hasAuthenticator = try !Self.enabled(root["authentication"]).isEmpty
+        let isCertified = !hasAuthenticator && root["mqtt"]?["peer_cert_as_username"]?.text == "cn"
+        try Self.refuseIdentityOptions(
+            root["mqtt"],
+            except: isCertified ? ["peer_cert_as_username", "peer_cert_as_clientid"] : [])
+        for name in ["zones", "listeners"] { try Self.refuseIdentityOptions(root[name]) }
         output.set("tenancy.fromUsername", false)
+        let isMounted = try EMQXMountPoints.write(root, to: &output)
+        if isMounted { try checkRulesSeeMountPoints(root) }
+        if isCertified {
+            try addCertificateLogins(root)
+        } else if hasAuthenticator || !isMounted {
+            try addDatabaseLogins(root)
+        } else {
+            try addAuthorization(root["authorization"], login: root)
+        }
+        let action = try root["authorization"]?.choice("deny_action", of: ["ignore", "disconnect"])
+        output.set("authorisation.deniedPublish", action == "disconnect" ? "disconnect" : "drop")
+        output.note(
+            "\(path): only logins, their rules and mount points are converted; for listeners "
+                + "and other options, see Docs/Compare/FROM-EMQX.md")
+        let source = try ConfigurationFile.parse(text, path: "the result")
+        if let error = ConfigurationDecoder.decode([source]).errors.first {
+            throw root.line.error("gives options that Apus refuses", error.description)
+        }
+    }
+
+    private mutating func addDatabaseLogins(_ root: HOCONValue) throws {
+        let login = try authenticator(root)
         output.set("authentication.order", list: ["postgres"])
         try addConnection(login)
         try addQuery(of: login, as: "query")
@@ -47,23 +76,45 @@ package struct EMQXLogins {
         // By default, EMQX asks the database at every login.
         set("cacheTime", "0s")
         try addAuthorization(root["authorization"], login: login)
-        let action = try root["authorization"]?.choice("deny_action", of: ["ignore", "disconnect"])
-        output.set("authorisation.deniedPublish", action == "disconnect" ? "disconnect" : "drop")
-        output.note(
-            "\(path): only logins and their rules are converted; for listeners, client "
-                + "certificates and other options, see Docs/Compare/FROM-EMQX.md")
-        let source = try ConfigurationFile.parse(text, path: "the result")
-        if let error = ConfigurationDecoder.decode([source]).errors.first {
-            throw login.line.error("gives options that Apus refuses", error.description)
+    }
+
+    /// EMQX replaces a client's ID with its common name. Apus can only refuse another ID.
+    private mutating func addCertificateLogins(_ root: HOCONValue) throws {
+        output.set("authentication.order", list: ["certificate"])
+        let binding = try root["mqtt"]?.choice("peer_cert_as_clientid", of: ["cn", "disabled"])
+        if binding == "cn", let line = root["mqtt"]?["peer_cert_as_clientid"]?.line {
+            ruleCommand += " --client-is-user"
+            requireRuleFile(line)
+            output.note(
+                line.error(
+                    "becomes the rule 'allow connect client=%u', which refuses other client IDs",
+                    "let each device use its common name as its client ID"))
         }
+        try addAuthorization(root["authorization"], login: root)
+    }
+
+    /// Rules see the full topic in Apus, but in EMQX only with `include_mountpoint`.
+    private mutating func checkRulesSeeMountPoints(_ root: HOCONValue) throws {
+        guard try root["authorization"]?.flag("include_mountpoint") != true else { return }
+        let problem =
+            "the rules name topics without their mount point, and Apus checks the full topic"
+        let sources = try Self.enabled(root["authorization"]?["sources"])
+        if let source = sources.first(where: { $0["type"]?.text != "file" }) {
+            throw source.line.error(
+                problem,
+                "add the prefix in the query, and convert a copy with include_mountpoint = true")
+        }
+        output.note(root.line.error(problem, "add the prefix to the filters in the file 'rules'"))
     }
 
     private mutating func set(_ name: String, _ text: String) {
         output.set(Self.prefix + name, text.quotedForJSON)
     }
 
-    private static func refuseIdentityOptions(_ section: HOCONValue?) throws {
-        for (name, value) in section?.members ?? [] {
+    private static func refuseIdentityOptions(
+        _ section: HOCONValue?, except converted: [String] = []
+    ) throws {
+        for (name, value) in section?.members ?? [] where !converted.contains(name) {
             if let off = identityOptions[name], value.items.contains(where: { $0.text != off }) {
                 throw value.line.error(
                     "\(name) may restrict access, and is not converted", withoutIt)
@@ -233,6 +284,6 @@ package struct EMQXLogins {
             line.error(
                 "the file 'rules' must allow each action, also for superusers and in addition to "
                     + "any rules in the database",
-                "create it with 'apus migrate emqx acl.conf > rules'"))
+                "create it with '\(ruleCommand) acl.conf > rules'"))
     }
 }

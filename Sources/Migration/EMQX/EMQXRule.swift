@@ -80,12 +80,12 @@ struct EMQXRule {
                 throw line.error(
                     "has \(level), which only EMQX 4 replaces", "write ${clientid} or ${username}")
             }
-            let translated = escaped.replacing("${clientid}", with: "%c").replacing(
-                "${username}", with: "%u")
+            let translated = escaped.replacing("${clientid}", with: "%c")
+                .replacing("${username}", with: "%u").replacing("${cert_common_name}", with: "%u")
             guard !translated.contains("${") else {
                 throw line.error(
                     "has a placeholder that Apus lacks in \(text.excerpt)",
-                    "use ${clientid} or ${username}")
+                    "use ${clientid}, ${username} or ${cert_common_name}")
             }
             return translated
         }.joined(separator: "/")

@@ -31,6 +31,12 @@ package struct EMQXRuleFile {
             String($0.filter.prefix { $0 != "/" })
         }
         dollarRoots = Set(roots).filter { $0.hasPrefix("$") }.sorted()
+        if String(decoding: bytes, as: UTF8.self).contains("${cert_common_name}") {
+            warnings.add(
+                PolicyFileError(
+                    path: path, problem: "has ${cert_common_name}, which becomes the user name %u",
+                    remedy: "put certificate first in authentication.order"))
+        }
         let coversRest =
             last.alternatives == [[:]] && last.publishes && last.subscribes
             && last.topics.first?.filter == "#"

@@ -30,6 +30,10 @@ struct MosquittoAccess {
         let chosen = listeners
         if hasIPv6Loopback { addIPv6Loopbacks() }
         for listener in listeners { try listener.write(files, to: &output) }
+        let mounts = listeners.compactMap { $0.mountEntry(listener: $0.name) }
+        if !mounts.isEmpty {
+            output.set("tenantDefaults.MountPoints", mounts.joined(separator: ",").quotedForJSON)
+        }
         writeMethods(to: &output)
         try GoAuthPlugin.write(listeners, files, to: &output)
         let merged = try MosquittoRules(listeners, files, version: version, to: &output)

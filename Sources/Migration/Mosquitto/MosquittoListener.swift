@@ -5,7 +5,6 @@ import Policy
 struct MosquittoListener {
     /// Without one of these options, a listener would admit more than it did.
     private static let obstacles: KeyValuePairs<String, String> = [
-        "mount_point": "give the listener a tenant instead",
         "bind_interface": "give the address of the interface instead",
         "psk_hint": "Apus has no TLS-PSK; use certificates",
         "tls_engine": "Apus reads keys from files",
@@ -99,6 +98,11 @@ struct MosquittoListener {
         return ["store", "password"] + (allowsAnonymous && !usesNameAsID ? ["anonymous"] : [])
     }
 
+    /// Its entry of the setting `MountPoints`, if it has a `mount_point`.
+    func mountEntry(listener: String) -> String? {
+        section["mount_point"].map { "\($0.value.replacing("%", with: "%%")) listener=\(listener)" }
+    }
+
     /// Whether it checks no login.
     var isOpen: Bool { !usesIdentity && passwordPath == nil && allowsAnonymous }
     var isLocal: Bool { address?.isLocal == true }
@@ -134,6 +138,10 @@ struct MosquittoListener {
         }
         for (name, remedy) in Self.obstacles {
             if let found = because(name, remedy) { return found }
+        }
+        if let entry = mountEntry(listener: "any"), MountRule.list(entry)?.count != 1 {
+            return because(
+                "mount_point", "a mount point must end in /, and have no comma, space or leading $")
         }
         if address == nil { return finding("is left out", "give it an IP address") }
         if address?.isWildcard == true, section["socket_domain"]?.words == ["ipv6"] {

@@ -183,6 +183,7 @@ extension Policy.PeerCertificate {
         organizationalUnit = certificate.organizationalUnit ?? ""
         alternativeNames = certificate.alternativeNames
         fingerprint = Digest.sha256(certificate.der)
+        expiresAtSeconds = max(UInt32(clamping: certificate.expiresAtSeconds), 1)
     }
 
     /// A certificate that a trusted proxy has verified. The other fields are unknown.

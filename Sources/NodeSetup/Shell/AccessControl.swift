@@ -195,7 +195,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             return authenticator.authenticate(request, completion)
         }
         return BanningAuthenticator(
-            inner: authenticator, bansRequest: { self.bans($0) }, bansClient: { self.bans($0) }
+            inner: authenticator, bansRequest: { self.bans($0) }, bansClient: { self.bans($0) },
+            bansCertificate: {
+                self.store.snapshot.ban(ofCertificate: $0, in: $1, self.wallTime()) != nil
+            }
         ).authenticate(request, completion)
     }
 
@@ -238,24 +241,18 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     // MARK: Revocation and bans
 
     /// The permissions of clients that may no longer be connected.
-    private static let banned = noAccess(
-        EventCause("the client is banned", "authentication.banFile"))
-    private static let bannedInStore = noAccess(
-        EventCause(BanSource.store.describe("the client is banned")))
-    private static let tenantRemoved = noAccess(
+    private static let banned = CompiledPermissions.noAccess(
+        .ban("the client is banned", option: "authentication.banFile"))
+    private static let bannedInStore = CompiledPermissions.noAccess(
+        .ban(BanSource.store.describe("the client is banned")))
+    private static let tenantRemoved = CompiledPermissions.noAccess(
         EventCause("the client's tenant was removed", "tenancy.unknown"))
-    private static let tenantChanged = noAccess(
+    private static let tenantChanged = CompiledPermissions.noAccess(
         EventCause("the login no longer leads to this tenant", "tenancy.map", "tenancy.fallback"))
-    private static let revoked = noAccess(
+    private static let revoked = CompiledPermissions.noAccess(
         EventCause(
             "the user was removed, its password changed, or its login method was turned off",
             "authentication.passwordFile", "authentication.order"))
-
-    private static func noAccess(_ cause: EventCause) -> CompiledPermissions {
-        CompiledPermissions(
-            [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
-            disconnectCause: cause)
-    }
 
     private func bans(_ request: AuthenticationRequest) -> BanSource? {
         let now = wallTime()

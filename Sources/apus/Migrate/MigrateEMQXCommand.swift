@@ -5,7 +5,7 @@ import Migration
 struct MigrateEMQXCommand: FileConversion {
     static let configuration = CommandConfiguration(
         commandName: "emqx",
-        abstract: "Print EMQX's acl.conf as a rule file, or its PostgreSQL logins as options.",
+        abstract: "Print EMQX's acl.conf as a rule file, or its logins as options.",
         discussion: "For EMQX's users, see 'apus ctl users import'.")
 
     /// A rule file cannot set an option, and acl.conf does not have EMQX's `deny_action`.
@@ -18,6 +18,8 @@ struct MigrateEMQXCommand: FileConversion {
     @Argument(help: "The acl.conf, or the configuration.", completion: .file()) var file: String
     @Flag(help: "Let clients that may read every topic subscribe to #, despite {eq, \"#\"}.")
     var ignoreEq = false
+    @Flag(help: "Refuse clients whose ID is not their user name, as peer_cert_as_clientid needs.")
+    var clientIsUser = false
 
     func convert(_ bytes: [UInt8]) throws -> (text: String, warnings: [String]) {
         if EMQXLogins.recognizes(bytes) {
@@ -25,6 +27,7 @@ struct MigrateEMQXCommand: FileConversion {
             return (logins.text, logins.warnings)
         }
         let rules = try EMQXRuleFile(bytes, path: file, ignoresEq: ignoreEq)
-        return (rules.text + Self.advice, rules.warnings.messages)
+        let guardLines = clientIsUser ? "allow connect client=%u\ndeny connect\n" : ""
+        return (rules.text + guardLines + Self.advice, rules.warnings.messages)
     }
 }

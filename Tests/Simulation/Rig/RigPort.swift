@@ -321,6 +321,9 @@ package final class RigPort: WorkerPort {
         }
     }
 
+    package func certificate(of _: ConnectionKey) -> CertificateSummary? { nil }
+    package func certificateFingerprint(of _: ConnectionKey) -> [UInt8]? { nil }
+
     package func describe(_ connection: ConnectionKey, listener: UInt16) -> ConnectionDetails {
         ConnectionDetails(
             peer: "127.0.0.1:\(connection.rawValue)", listener: "rig", isWebSocket: false)

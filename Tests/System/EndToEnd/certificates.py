@@ -5,15 +5,21 @@ import subprocess
 import harness
 
 
-def issue(cluster, name, subject, alternatives=None, issuer=None):
+def issue(cluster, name, subject, alternatives=None, issuer=None, days=90):
     """Returns a certificate, which is a self-signed CA unless it has an issuer."""
     files = harness.Certificate(cluster.directory / f"{name}.crt", cluster.directory / f"{name}.key")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-utf8",
-               "-days", "90", "-subj", subject, "-out", files.chain, "-keyout", files.key]
+               "-days", str(days), "-subj", subject, "-out", files.chain, "-keyout", files.key]
     command += ["-addext", f"subjectAltName={alternatives}"] if alternatives else []
     command += ["-CA", issuer.chain, "-CAkey", issuer.key] if issuer else []
     subprocess.run(command, check=True, capture_output=True)
     return files
+
+
+def fingerprint(certificate):
+    """Returns the SHA-256 as `openssl` prints it."""
+    command = ["openssl", "x509", "-in", certificate.chain, "-noout", "-fingerprint", "-sha256"]
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
 def presenting(certificate, server):

@@ -99,6 +99,20 @@ class Will(Publisher):
         return is_accepted
 
 
+class Mounted(Publisher):
+    """Its listener gives it the mount point m/NAME/, which it leaves out of its topics."""
+
+    def connect(self, **options):
+        super().connect(listener="mounted-writers", **options)
+
+    def message(self, probe):
+        return super().message(probe)._replace(topic=self.prefix + probe.level)
+
+
+class MountedWill(Mounted, Will):
+    pass
+
+
 class API(Entrance):
     has_key = False
 
@@ -207,6 +221,9 @@ def entrances():
         Will("will"),
         Will("will-persistent", clean=False),
         Publisher("delayed", covers=["TopicPrefix.delayed", "QueueRole.delayed"], **delayed, excused=by_time),
+        Mounted("mounted"),
+        MountedWill("mounted-will"),
+        Mounted("mounted-delayed", **delayed, excused=by_time),
         API("api", covers=["PublishOrigin.admin", "PublishEndpoint.swift"]),
         API("api-key", covers=["QueueRole.apiPublisher"], **keyed),
         API("api-delayed", **delayed, excused=NO_LOGIN | by_time),

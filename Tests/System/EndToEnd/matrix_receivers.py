@@ -68,6 +68,7 @@ class Subscriber(Receiver):
     """Acknowledges only while it reads. With a Receive Maximum of 1, one message therefore stalls it."""
 
     clean, qos, is_connected = True, 1, True
+    listener, mount_point = "tcp", ""
 
     def open(self, tenant, is_stalled=False):
         self.tenant = tenant
@@ -75,20 +76,24 @@ class Subscriber(Receiver):
         self.subscribe()
 
     def connect(self, **options):
-        self.client = self.tenant.connect(self.name, "reader", clean=self.clean, **options)
+        self.client = self.tenant.connect(self.name, "reader", clean=self.clean, listener=self.listener, **options)
 
     @property
     def prefix(self):
         return self.spellings[0] if self.spellings else ""
 
+    def written(self, topic_filter):
+        return self.prefix + topic_filter.removeprefix(self.mount_point)
+
     def subscribe(self, **properties):
-        code = self.client.subscribe(self.prefix + "m/#", self.qos, **properties)
+        code = self.client.subscribe(self.written("m/#"), self.qos, **properties)
         assert code == self.qos, f"'{self.name}' got SUBACK {code:#x}"
 
     def read(self, seconds):
         topic, payload, _, _, properties = self.client.receive(seconds)
         stamps = [pair for pair in properties.get("user_properties", []) if pair[0] in STAMPS]
-        return Delivery(topic.removeprefix(self.prefix), payload.decode(), stamps, properties.get("message_expiry"))
+        topic = self.mount_point + topic.removeprefix(self.prefix)
+        return Delivery(topic, payload.decode(), stamps, properties.get("message_expiry"))
 
     def why(self, **query):
         return self.tenant.api("GET", "/why", client=self.name, **query)
@@ -198,6 +203,7 @@ class Sink(Receiver):
 
 def receivers():
     replay, stream = "$replay/history/earliest/-/", "$stream/history/"
+    mounted = {"listener": "mounted-readers", "mount_point": "m/"}
     return [
         Subscriber("clean", qos=2, excused=NO_PREFIX),
         Subscriber("online", clean=False, covers=["QueueRole.client"], excused=NO_PREFIX),
@@ -213,4 +219,8 @@ def receivers():
         Replay("replay", spellings=[replay, stream], covers=["TopicPrefix.replay", "QueueRole.stream"]),
         Replay("stream", clean=False, spellings=[stream, replay], covers=["TopicPrefix.stream"]),
         Retained("retained"),
+        Offline("mounted-offline", excused=NO_PREFIX, **mounted),
+        Subscriber("mounted-share", spellings=["$share/mounted/"], **mounted),
+        Replay("mounted-replay", spellings=[replay, stream], **mounted),
+        Retained("mounted-retained", **mounted),
     ]

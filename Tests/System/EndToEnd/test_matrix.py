@@ -23,7 +23,8 @@ from mqtt_client import Message
 
 CHECKS = {"publish rules", "read rules", "prefix rules", "order across topics", "expiry", "remaining expiry", "waiting",
           "full queue", "queue limit", "counted drops", "counted expiry", "why"}
-DEFAULTS = {"ExtendedTopics": True, "QueueQoS0Offline": True}
+DEFAULTS = {"ExtendedTopics": True, "QueueQoS0Offline": True,
+            "MountPoints": "m/%c/ listener=mounted-writers,m/ listener=mounted-readers"}
 # The further settings of some rounds, by tenant.
 SETTINGS = {
     "stamps": {"StampProperties": "user,clientID,time"},
@@ -33,6 +34,8 @@ SETTINGS = {
 }
 # A busy machine must not make a node shed QoS 0.
 OPTIONS = {"loops": 2, "admin.bifromqAPI": True, "limits.loopLag": "60s"}
+OPTIONS |= {f"listeners.mounted-{name}.{option}": value for name in ("writers", "readers")
+            for option, value in {"kind": "tcp", "address": "127.0.0.1:0"}.items()}
 # Every round expects one copy. When a range moves, its pending messages below QoS 2 may reach a shared group again.
 OPTIONS |= {"cluster.balancer.enabled": False}
 OPTIONS |= {f"tenantDefaults.{name}": value for name, value in DEFAULTS.items()}
@@ -187,7 +190,7 @@ class LoginRounds:
         for receiver in self.receivers:
             for level in unreadable(receiver) if receiver.spellings else []:
                 with self.cell(f"subscription to '{level}'", receiver):
-                    self.assertEqual(receiver.client.subscribe(f"{receiver.prefix}m/+/{level}"), NOT_AUTHORIZED)
+                    self.assertEqual(receiver.client.subscribe(receiver.written(f"m/+/{level}")), NOT_AUTHORIZED)
         for entrance in self.entrances:
             with self.cell("publish rules", entrance):
                 # The publisher of a will is gone, and cannot be told.

@@ -247,6 +247,14 @@ tests:
         exp_samples: [{labels: '{job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'apus_tenant_expiring_certificates{job="bad", instance="bad", tenant="a"}', values: 3x20}
+      - {series: 'apus_tenant_expiring_certificates{job="good", instance="good", tenant="a"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ApusClientCertificatesExpiring", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'apus_certificate_expiry_timestamp_seconds{job="bad", instance="bad", path="a.crl", kind="CRL"}', values: 3600x20}
       - {series: 'apus_certificate_expiry_timestamp_seconds{job="good", instance="good", path="a.crl", kind="CRL"}', values: 86400x20}
     promql_expr_test:

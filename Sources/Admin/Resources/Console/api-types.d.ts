@@ -19,8 +19,8 @@ declare namespace API {
     sourceAmount: number; targetAmount: number; targetNode?: number; targetLoop?: number;
   }
   interface Ban {
-    client?: string; user?: string; address?: string; network?: string; tenant?: string;
-    expiresAt?: number; reason?: string; locked?: boolean; noWill?: boolean;
+    client?: string; user?: string; address?: string; network?: string; certificate?: string;
+    tenant?: string; expiresAt?: number; reason?: string; locked?: boolean; noWill?: boolean;
     flapping?: { user?: string; address?: string; }; revision: number; warnings?: Array<string>;
   }
   interface BanPage {
@@ -67,7 +67,8 @@ declare namespace API {
   interface Connection {
     peer: string; listener: string; protocolVersion: "3.1" | "3.1.1" | "5.0"; webSocket: boolean;
     keepAlive: number; receiveMaximum: number; loop: number; inFlight: number; connectedAt: number;
-    node: number;
+    node: number; certificate?: { sha256: string; serial: string; issuer: string; expiresAt: number;
+    };
   }
   interface ConnectionTraffic {
     messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number;
@@ -269,6 +270,10 @@ declare namespace API {
     responseTopic?: string; correlationDataBase64?: string; userProperties?: Array<UserProperty>;
     payload?: string; payloadBase64?: string;
   }
+  interface QueuedPurge {
+    count: number; isComplete: boolean; cursor?: string; sessions: number; bytes: number;
+    inFlight: number; percent: number; retainedTopics?: Array<string>;
+  }
   interface Range {
     id: string; name: string; store: "dist" | "inbox" | "retain" | "system"; startKey: string;
     endKey?: string; boundaryVersion: number; voters: Array<number>; learners: Array<number>;
@@ -280,7 +285,8 @@ declare namespace API {
   }
   interface RankedClient {
     tenant: string; clientID: string; user: string; node: number; connectedAt: number;
-    messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number; rate?: number;
+    connects: number; messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number;
+    rate?: number;
   }
   interface Readiness {
     status: "ready" | "notReady";
@@ -368,15 +374,15 @@ declare namespace API {
     tenant?: string; clientID: string; user: string; online: boolean; stored: boolean;
     hasWill: boolean; subscriptionCount: number; queuedMessages: number; queuedBytes: number;
     sessionExpiryInterval?: number; node?: number; expiresAt?: number; disconnectedAt?: number;
-    connection?: Connection;
+    mountPoint?: string; connection?: Connection;
   }
   interface SessionDetail {
     tenant?: string; clientID: string; user: string; online: boolean; stored: boolean;
     hasWill: boolean; subscriptionCount: number; queuedMessages: number; queuedBytes: number;
     sessionExpiryInterval?: number; node?: number; expiresAt?: number; disconnectedAt?: number;
-    connection?: Connection; subscriptions: Array<Subscription>; will?: { topic: string;
-    qos: number; retain: boolean; payloadBytes: number; delaySeconds: number; };
-    traffic?: ConnectionTraffic;
+    mountPoint?: string; connection?: Connection; subscriptions: Array<Subscription>;
+    will?: { topic: string; qos: number; retain: boolean; payloadBytes: number;
+    delaySeconds: number; }; traffic?: ConnectionTraffic;
   }
   interface SessionPage {
     items: Array<Session>; cursor?: string; unreachableNodes?: Array<number>;
@@ -442,7 +448,7 @@ declare namespace API {
     tenant?: string; clientID: string; user: string; online: boolean; stored: boolean;
     hasWill: boolean; subscriptionCount: number; queuedMessages: number; queuedBytes: number;
     sessionExpiryInterval?: number; node?: number; expiresAt?: number; disconnectedAt?: number;
-    connection?: Connection; subscriptions: Array<Subscription>;
+    mountPoint?: string; connection?: Connection; subscriptions: Array<Subscription>;
   }
   interface SubscriberPage {
     items: Array<Subscriber>; cursor?: string; unreachableNodes?: Array<number>;
@@ -480,8 +486,13 @@ declare namespace API {
   interface TenantUsage {
     tenant: string; connections: number; totals: { messagesIn: number; messagesOut: number;
     bytesIn: number; bytesOut: number; dropped: number; }; rates: TenantRates;
-    quotas: Array<{ name: string; used: number; limit?: number; }>; unreachableNodes: Array<number>;
-    outdatedNodes: Array<number>;
+    quotas: Array<{ name: string; scope: string; used: number; limit?: number; }>;
+    unreachableNodes: Array<number>; outdatedNodes: Array<number>;
+  }
+  interface TopicRanking {
+    items: Array<{ tenant: string; topic: string; messagesIn: number; messagesOut: number;
+    bytesIn: number; bytesOut: number; }>; other: TrafficRates; errorBound: number;
+    unreachableNodes: Array<number>; outdatedNodes: Array<number>;
   }
   interface Trace {
     id: string; seconds: number; unreachableNodes: Array<number>; outdatedNodes?: Array<number>;
@@ -495,6 +506,9 @@ declare namespace API {
   interface TraceRecords {
     records: Array<TraceRecord>; skipped: number; finished: boolean;
     unreachableNodes: Array<number>; outdatedNodes?: Array<number>;
+  }
+  interface TrafficRates {
+    messagesIn: number; messagesOut: number; bytesIn: number; bytesOut: number;
   }
   interface Transfer {
     range: string; leader: number;

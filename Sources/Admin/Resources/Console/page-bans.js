@@ -15,6 +15,7 @@ import { card, facts, mono } from "./widgets.js";
 /** @type {[BanKind, string][]} */
 const kinds = [
   ["client", "Client ID"], ["user", "User"], ["address", "Address"], ["network", "Network"],
+  ["certificate", "Certificate"],
 ];
 
 /** @type {[string, string][]} */
@@ -62,16 +63,17 @@ export function bansPage({ listedTenant, reload }) {
 
 /**
  * @param {string | undefined} tenant
- * @param {string} [client] the client ID to fill in
+ * @param {string} [name] the name to fill in
+ * @param {BanKind} [chosenKind]
  */
-export function askForBan(tenant, client) {
+export function askForBan(tenant, name, chosenKind) {
   const replace = checkbox("Replace the existing ban, with its end and its reason", "replace");
   replace.hidden = true;
   const everywhere = checkbox("Ban in all tenants instead", "allTenants");
   everywhere.hidden = !seesCluster();
   openDialog({ title: "Add a ban", action: "Ban", isDestructive: true }, [
-    select("Kind", "kind", kinds),
-    input("Client ID, user, address or network", "value", { value: client, required: true },
+    select("Kind", "kind", kinds, chosenKind),
+    input("Client ID, user, address, network or SHA-256", "value", { value: name, required: true },
       "A client ID or user must match exactly. For a prefix, write a “deny connect” rule."),
     tenantInput(tenant, { placeholder: "default" }),
     everywhere,

@@ -12,6 +12,7 @@ import { queueTable } from "./message.js";
 import { nodeName } from "./nodes.js";
 import { askForBan } from "./page-bans.js";
 import { subscriptionColumns } from "./page-subscriptions.js";
+import { purgeButton } from "./queue-purge.js";
 import { SortedTable } from "./table.js";
 import { confirmChange } from "./toast.js";
 import {
@@ -25,7 +26,8 @@ export function clientPage({ query: { client = "" }, tenant, signal }) {
   const path = `/sessions/${segment(client)}`;
   const queue = stack();
   const loadQueue = () => fill(queue, queueTable(`${path}/queue`, tenant));
-  const queueCard = card({ title: "Queue", actions: button("Refresh", loadQueue) }, queue);
+  const queueActions = [purgeButton(tenant, client), button("Refresh", loadQueue)];
+  const queueCard = card({ title: "Queue", actions: queueActions }, queue);
   const subscriptions = subscriptionTable(path, tenant);
   const subscribe = button("Add subscription", () => askToSubscribe(path, tenant),
     { role: "operator" });
@@ -49,6 +51,7 @@ export function clientPage({ query: { client = "" }, tenant, signal }) {
     return [
       actions,
       grid("halves", sessionCard(session), connectionCard(session)),
+      session.connection?.certificate && certificateCard(session.connection.certificate, tenant),
       card({ title: "Subscriptions", actions: subscribe },
         subscriptions.show(session.subscriptions)),
       queueCard,
@@ -110,6 +113,7 @@ function sessionCard(session) {
   return card({ title: "Session", actions: presence(session.online) }, facts({
     "Client ID": mono(session.clientID),
     User: mono(session.user),
+    "Mount point": session.mountPoint && mono(session.mountPoint),
     Kind: session.stored ? `persistent, ${lifetime}` : "clean",
     Queue: `${plural(session.queuedMessages, "message")}, ${bytes(session.queuedBytes)}`,
     Will: willOf(session),
@@ -130,6 +134,19 @@ function connectionCard({ connection, traffic }) {
     "In flight": `${count(connection.inFlight)} of at most ${count(connection.receiveMaximum)}`,
     Sent: traffic && `${plural(traffic.messagesIn, "message")}, ${bytes(traffic.bytesIn)}`,
     Received: traffic && `${plural(traffic.messagesOut, "message")}, ${bytes(traffic.bytesOut)}`,
+  }));
+}
+
+/**
+ * @param {NonNullable<Connection["certificate"]>} certificate
+ * @param {string} tenant
+ */
+function certificateCard({ sha256, serial, issuer, expiresAt }, tenant) {
+  const ban = button("Ban certificate", () => askForBan(tenant, sha256, "certificate"),
+    { role: "operator", style: "danger" });
+  return card({ title: "Certificate", actions: ban }, facts({
+    "SHA-256": mono(sha256), Serial: mono(serial), Issuer: mono(issuer),
+    Expires: dateTime(expiresAt),
   }));
 }
 

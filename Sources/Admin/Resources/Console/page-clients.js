@@ -10,17 +10,29 @@ import { fill } from "./dom.js";
 import { button, form, input, select, submitButton } from "./forms.js";
 import { rememberLocation } from "./location.js";
 import { nodeChoices, reporter } from "./nodes.js";
+import { purgeButton } from "./queue-purge.js";
 import { pagedTable, readList } from "./table.js";
 import { card, stack } from "./widgets.js";
 
-/** @returns {Column<Session>[]} */
-const columns = () => [
+/** @type {Column<Session>} */
+const certificateColumn =
+  timeColumn("Certificate expires", (session) => session.connection?.certificate?.expiresAt);
+
+/** @type {[seconds: string, text: string][]} */
+const expiries = [["", "at any time"], ["604800", "within 7 days"], ["2592000", "within 30 days"]];
+
+/**
+ * @param {boolean} hasCertificates
+ * @returns {Column<Session>[]}
+ */
+const columns = (hasCertificates) => [
   clientColumn,
   statusColumn,
   ...tenantColumns(),
   textColumn("User", (session) => session.user || undefined),
   textColumn("Address", (session) => session.connection?.peer),
   timeColumn("Connected", (session) => session.connection?.connectedAt),
+  ...(hasCertificates ? [certificateColumn] : []),
   ...(seesCluster() ? [wordColumn("Node", reporter)] : []),
   wordColumn("Session", (session) => (session.stored ? "persistent" : "clean")),
   numberColumn("Subscriptions", (session) => session.subscriptionCount),
@@ -32,16 +44,18 @@ export function clientsPage({ query, listedTenant, signal }) {
   const results = stack();
 
   /** @param {Values} values */
-  function search({ prefix, user = "", address, topic, online, node }) {
+  function search({ prefix, user = "", address, topic, online, node, expiry }) {
     const conditions = { tenant: listedTenant, prefix, user, address, topic, online, node };
     const { tenant = listedTenant, name } = splitLogin(user);
     const scope = tenant ? { tenant, user: name } : { allTenants: true };
-    fill(results, pagedTable("/sessions", { ...conditions, ...scope, details: true }, columns(),
+    const wanted = { ...conditions, ...scope, certificateExpiresWithinSeconds: expiry };
+    fill(results, pagedTable("/sessions", { ...wanted, details: true }, columns(Boolean(expiry)),
       `No client found in ${tenant ? `tenant ${tenant}` : "any tenant"}.`));
-    return conditions;
+    return { ...conditions, expiry };
   }
 
   search(query);
+  const actions = [purgeButton(listedTenant), button("How to connect", showGuide)];
   return [
     card({}, form("row", (values) => rememberLocation("clients", search(values)),
       input("Client ID starts with", "prefix", { value: query.prefix }),
@@ -51,8 +65,9 @@ export function clientsPage({ query, listedTenant, signal }) {
       select("Status", "online", [["", "any"], ["true", "online"], ["false", "offline"]],
         query.online),
       seesCluster() && select("Node", "node", [["", "any"], ...nodeChoices()], query.node),
+      select("Certificate expires", "expiry", expiries, query.expiry),
       submitButton("Search"))),
-    card({ title: "Clients", actions: button("How to connect", showGuide) }, results),
+    card({ title: "Clients", actions }, results),
     !seesCluster() && guideForEmptyTenant(signal),
   ];
 }

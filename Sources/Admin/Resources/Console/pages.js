@@ -22,6 +22,7 @@ import { sinkPage, sinksPage } from "./page-sinks.js";
 import { streamPage, streamsPage } from "./page-streams.js";
 import { subscriptionsPage } from "./page-subscriptions.js";
 import { tenantsPage } from "./page-tenants.js";
+import { topicLoadPage } from "./page-topic-load.js";
 import { topicsPage } from "./page-topics.js";
 import { tracePage } from "./page-trace.js";
 import { trafficPage } from "./page-traffic.js";
@@ -124,6 +125,11 @@ export const pages = [
     scope: "tenant", render: topicsPage,
   },
   {
+    name: "topic-load", title: "Load", parent: "topics", isTab: true,
+    summary: "The topics with the most traffic, on all nodes.",
+    scope: "tenants", render: topicLoadPage,
+  },
+  {
     name: "delayed", title: "Delayed", parent: "topics", isTab: true,
     summary: "The messages that wait for their time.",
     scope: "tenant", render: delayedPage,
@@ -195,7 +201,7 @@ export const pages = [
   },
   {
     name: "bans", title: "Bans", icon: "ban",
-    summary: "Clients, users and addresses that may not connect.",
+    summary: "Clients, users, addresses and certificates that may not connect.",
     scope: "tenants", render: bansPage,
   },
   {

@@ -104,7 +104,7 @@ type RuleFile = API.RuleFile;
 type RuleRemark = API.RuleRemark;
 type RuleDecision = NonNullable<RuleCheck["trial"]>["results"][number];
 type RuleCheck = API.RuleCheck;
-type BanKind = "client" | "user" | "address" | "network";
+type BanKind = "client" | "user" | "address" | "network" | "certificate";
 type Ban = API.Ban;
 
 type Finding = API.Finding;

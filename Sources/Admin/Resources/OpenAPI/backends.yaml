@@ -120,6 +120,7 @@ operations:
     operationId: request
     tags: [backends]
     summary: Publish a command and return the first reply.
+    description: A key with the role publisher cannot give responseTopic.
     responses:
       200: The reply.
     errors: [422, 429, 504]

@@ -27,7 +27,7 @@ operations:
   DELETE /api/v1/bans:
     operationId: deleteBan
     tags: [bans]
-    summary: Lift a ban. Give exactly one of client, user, address and network.
+    summary: Lift a ban. Give exactly one of client, user, address, network and certificate.
     parameters:
       tenant: tenantOrCluster
     headers: [ifMatch]
@@ -58,6 +58,8 @@ schemas:
         description: An IP address.
       network:
         description: A network such as 203.0.113.0/24.
+      certificate:
+        description: The SHA-256 of a client certificate in hexadecimal digits, with or without colons.
       tenant:
         description: Absent if the ban applies to all tenants.
       expiresAt:
@@ -78,8 +80,8 @@ schemas:
         minimum: 1
         description: The revision of the last change. It is also the ETag.
   BanRequest:
-    description: Exactly one of client, user, address and network is required. Without expiresAt or durationSeconds,
-      the ban never expires.
+    description: Exactly one of client, user, address, network and certificate is required. Without expiresAt or
+      durationSeconds, the ban never expires.
     properties:
       client:
         minLength: 1
@@ -91,6 +93,8 @@ schemas:
         description: An IP address.
       network:
         description: A network such as 203.0.113.0/24.
+      certificate:
+        description: The SHA-256 of a client certificate in hexadecimal digits, with or without colons.
       tenant:
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
         description: An alternative to the query parameter.

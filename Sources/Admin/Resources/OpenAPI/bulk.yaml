@@ -46,6 +46,16 @@ operations:
       200: The number of sessions that were deleted.
     errors: [504]
 
+  POST /api/v1/expire/queued:
+    operationId: expireQueued
+    tags: [messages]
+    summary: Withdraw the messages of a topic filter from the queues of a tenant's persistent sessions.
+    description: Messages that a client may have been sent stay, and so do those of groups, sinks and streams. If
+      isComplete is false, repeat the request with the cursor.
+    responses:
+      200: What this request has withdrawn, or with dryRun has found.
+    errors: [409, 504]
+
   POST /api/v1/expire/retained:
     operationId: expireRetained
     tags: [messages]
@@ -120,6 +130,33 @@ schemas:
         description: The minimum time since the client disconnected. 0 selects all offline sessions.
       cursor:
         description: The cursor of the previous response, to continue the same request.
+  QueuedExpiry:
+    properties:
+      tenant:
+        description: Defaults to the tenant of the API key, or else to the tenant named default.
+      filter:
+        description: A topic filter.
+        minLength: 1
+      client:
+        description: Only the queue of this client ID.
+        minLength: 1
+      before:
+        type: [integer, string]
+        description: Later messages stay. An age such as 15m, a date, or milliseconds since 1970. The default is the
+          time of the first request.
+      dryRun:
+        description: Count the messages, and withdraw none. The default is false.
+      cursor:
+        description: The cursor of the previous response, to continue the same request.
+  QueuedPurge:
+    description: The numbers count only this request.
+    properties:
+      inFlight:
+        description: The selected messages that stay, because their client may have been sent them.
+      percent:
+        description: The part of all queues that has been searched.
+      retainedTopics:
+        description: In the last response, up to ten topics of the filter that have a retained message.
   RetainedExpiry:
     properties:
       tenant:

@@ -14,6 +14,7 @@ operations:
       topic: sessionTopic
       client: sessionClient
       details: sessionDetails
+      certificateExpiresWithinSeconds: sessionCertificate
     responses:
       200: One page of results.
     errors: [409, 422, 504]
@@ -57,6 +58,7 @@ operations:
       topic: sessionTopic
       client: sessionClient
       details: sessionDetails
+      certificateExpiresWithinSeconds: sessionCertificate
     responses:
       200: One page of results.
     errors: [409, 422, 504]
@@ -65,9 +67,10 @@ operations:
     operationId: rankClients
     tags: [sessions]
     summary: List the clients with the most traffic, highest first.
+    description: The connections that a client has closed in the last five minutes are added to its open one.
     parameters:
       sort:
-        enum: [messagesIn, messagesOut, bytesIn, bytesOut]
+        enum: [messagesIn, messagesOut, bytesIn, bytesOut, connects]
         description: The default is messagesIn.
       rate:
         description: Ranks by how fast the counter rises now, which takes one second to measure. Otherwise the order
@@ -77,9 +80,35 @@ operations:
       200: The result.
     errors: [504]
 
+  GET /api/v1/traffic/topics:
+    operationId: rankTopics
+    tags: [messages]
+    summary: Count the traffic of each topic for some seconds, and list the busiest first.
+    description: Publishes count even if they are denied or have no subscriber. Bytes are those of payloads.
+    parameters:
+      group:
+        description: A pattern such as cp/+/* that merges topics. + merges one level, * keeps one, and a final
+          number sign merges the rest. Other topics keep their own rows.
+        type: string
+        minLength: 1
+        maxLength: 256
+      sort:
+        enum: [messagesIn, messagesOut, bytesIn, bytesOut]
+        description: The default is messagesIn.
+      seconds:
+        description: How long to count. The default is 5.
+        type: integer
+        minimum: 1
+        maximum: 10
+    responses:
+      200: The result.
+    errors: [429, 504]
+
 schemas:
   Session:
     properties:
+      mountPoint:
+        description: The prefix of all topics of the client, if it has one.
       subscriptionCount:
         minimum: 0
       queuedMessages:
@@ -101,6 +130,13 @@ schemas:
         required: false
   Connection:
     properties:
+      certificate:
+        description: The client certificate, if the client presented one.
+        properties:
+          sha256:
+            description: The fingerprint, in hexadecimal digits.
+          expiresAt:
+            description: Milliseconds since 1970.
       protocolVersion:
         enum: ['3.1', 3.1.1, '5.0']
       keepAlive:
@@ -140,8 +176,11 @@ schemas:
   RankedClientList:
     name: ClientRanking
   RankedClient:
-    description: A connection with its traffic. Names are cut to 256 bytes.
+    description: A client with its traffic. Names are cut to 256 bytes.
     properties:
+      connects:
+        minimum: 1
+        description: The number of connections whose traffic is included.
       node:
         minimum: 0
       connectedAt:
@@ -150,9 +189,24 @@ schemas:
       rate:
         minimum: 0
         description: 'With rate=true: the rise of the sorted counter per second.'
+  TopicRanking:
+    properties:
+      other:
+        description: The traffic per second of all topics that are not listed.
+      errorBound:
+        minimum: 0
+        description: The sorted rate of a row is at most this much too low. It is 0 if every topic had a cell.
 
 components:
   parameters:
+    sessionCertificate:
+      name: certificateExpiresWithinSeconds
+      in: query
+      description: Only clients that are connected with a certificate that ends within this time.
+      schema:
+        type: integer
+        minimum: 0
+        maximum: 4294967295
     sessionPrefix:
       name: prefix
       in: query

@@ -5,8 +5,13 @@ operations:
     summary: List the tenants that have settings, a record, a session or a retained message.
     parameters:
       rates:
-        description: Include the traffic of each tenant.
+        description: Include the traffic of each tenant, as an average over ten recent seconds.
         type: boolean
+      seconds:
+        description: Include the traffic of each tenant, measured now for this long.
+        type: integer
+        minimum: 1
+        maximum: 10
     responses:
       200: One page of results.
 

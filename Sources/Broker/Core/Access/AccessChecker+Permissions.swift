@@ -26,6 +26,10 @@ extension AccessChecker {
                 : identity.login?.grant?.bytesPerConnection ?? 0
             return state
         }
+        guard services.certificateBan(of: session) == nil else {
+            session.pointee.access = state(.bannedCertificate, isAsked: false)
+            return false
+        }
         switch services.port.permissions(for: identity) {
         case .everything:
             // Keep the identity only if it cannot be reconstructed from the session alone.

@@ -40,6 +40,8 @@ extension AccessChecker {
 
     /// See `AttachCommand.login`.
     func sessionLogin(_ session: SessionHandle) -> [UInt8] {
-        SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0)
+        StoredLogin.encode(
+            SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0),
+            mountPoint: services.sessions.mounts[session]?.prefix)
     }
 }

@@ -42,7 +42,7 @@ extension AccessChecker {
         guard stored.count(of: .ban) > 0, let client = client(),
             stored.bansWill(of: client, services.wallTime)
         else { return nil }
-        return EventCause("the client's ban discards wills; see 'apus ctl bans list'")
+        return .willDiscardedByBan
     }
 
     /// Why a will that is due must be dropped; nil if it may be published. A will cannot wait, so a
@@ -81,5 +81,11 @@ extension AccessChecker {
         return CompiledPermissions(
             client.login?.grant?.rules, of: client, within: outer, needsCallback: false
         ).judge(action, of: client)
+    }
+}
+
+extension EventCause {
+    static var willDiscardedByBan: EventCause {
+        EventCause("the client's ban discards wills; see 'apus ctl bans list'")
     }
 }

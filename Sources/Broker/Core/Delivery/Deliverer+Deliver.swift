@@ -73,7 +73,7 @@ extension Deliverer {
         let version = session.pointee.windows.version
         let isPlain =
             options.subscriptionIDs.count == 0 && !options.dup
-            && !session.pointee.flags.contains(.hasAliases)
+            && !session.pointee.flags.contains(.rewritesTopics)
         let variant = FrameCache.variant(version, options.qos, retain: options.retain)
         let isShared = isFanOut || message.original.variant == variant
         let isWritten =
@@ -140,7 +140,7 @@ extension Deliverer {
     ) -> FrameCache.Frame {
         let none = UnsafeBufferPointer<UInt32>(start: nil, count: 0)
         let encoding = publishEncoding(
-            message, options, expiry, version, alias: .none, subscriptionIDs: none)
+            message, message.head, options, expiry, version, alias: .none, subscriptionIDs: none)
         let topic = message.topic
         let forwarded = message.forwarded
         let payload = message.payload
@@ -155,7 +155,7 @@ extension Deliverer {
 
     @inline(__always)
     private func publishEncoding(
-        _ message: borrowing Message, _ options: Delivery, _ expiry: UInt32?,
+        _ message: borrowing Message, _ head: MessageHead, _ options: Delivery, _ expiry: UInt32?,
         _ version: ProtocolVersion, alias: OutboundAliases.Choice,
         subscriptionIDs: UnsafeBufferPointer<UInt32>
     ) -> PublishEncoding {
@@ -163,8 +163,8 @@ extension Deliverer {
             PublishFields(
                 version: version, qos: options.qos, dup: options.dup, retain: options.retain,
                 packetID: options.packetID, topicAlias: alias.number, messageExpiry: expiry),
-            topicSize: alias.isKnown ? Self.emptyTopic.count : message.topic.count,
-            forwardedSize: message.forwarded.count, payloadSize: message.payload.count,
+            topicSize: alias.isKnown ? Self.emptyTopic.count : head.topic.count,
+            forwardedSize: head.forwarded.count, payloadSize: message.payload.count,
             subscriptionIDs: subscriptionIDs)
     }
 
@@ -182,7 +182,8 @@ extension Deliverer {
         return subscriptionIDs.withUnsafeBufferPointer {
             fits(
                 publishEncoding(
-                    message, options, message.expirySeconds, session.pointee.windows.version,
+                    message, message.head, options, message.expirySeconds,
+                    session.pointee.windows.version,
                     alias: .none, subscriptionIDs: $0), session)
         }
     }
@@ -193,18 +194,32 @@ extension Deliverer {
         _ message: inout Message, _ options: Delivery, _ expiry: UInt32?,
         _ version: ProtocolVersion, _ session: SessionHandle
     ) -> Bool {
+        guard session.pointee.isMounted else {
+            return writeUnshared(&message, message.head, options, expiry, version, session)
+        }
+        return withUnmounted(&message, session) {
+            writeUnshared(&$0, $1, options, expiry, version, session)
+        }
+    }
+
+    @inline(__always)
+    private func writeUnshared(
+        _ message: inout Message, _ head: MessageHead, _ options: Delivery, _ expiry: UInt32?,
+        _ version: ProtocolVersion, _ session: SessionHandle
+    ) -> Bool {
         let alias = outboundAlias(message, session)
-        let topic = alias.isKnown ? Self.emptyTopic : message.topic
+        let topic = alias.isKnown ? Self.emptyTopic : head.topic
         let byReference = message.payload.count >= WorkerLimits.sharedPayloadMin
         return options.subscriptionIDs.withAll { identifiers in
             var encoding = publishEncoding(
-                message, options, expiry, version, alias: alias, subscriptionIDs: identifiers)
+                message, head, options, expiry, version, alias: alias, subscriptionIDs: identifiers)
             if alias.isNew, !fits(encoding, session) {
                 // The alias property may be what exceeds the limit. Send without it; a later,
                 // smaller message can establish the alias.
                 session.pointee.cold?.outboundAliases?.removeNewest()
                 encoding = publishEncoding(
-                    message, options, expiry, version, alias: .none, subscriptionIDs: identifiers)
+                    message, head, options, expiry, version, alias: .none,
+                    subscriptionIDs: identifiers)
             }
             guard fits(encoding, session) else {
                 dropOversize(message, session)
@@ -213,7 +228,7 @@ extension Deliverer {
             let inPlace = byReference ? encoding.headerSize : encoding.totalSize
             let destination = services.output.reserve(inPlace, session)
             encoding.writeHeader(
-                to: destination, topic: topic, forwarded: message.forwarded,
+                to: destination, topic: topic, forwarded: head.forwarded,
                 subscriptionIDs: identifiers)
             if !byReference, let payload = message.payload.baseAddress {
                 (destination + encoding.headerSize).copyMemory(
@@ -273,7 +288,8 @@ extension Deliverer {
     private func outboundAlias(
         _ message: borrowing Message, _ session: SessionHandle
     ) -> OutboundAliases.Choice {
-        guard session.pointee.flags.contains(.hasAliases), let cold = session.pointee.cold else {
+        guard session.pointee.flags.contains(.rewritesTopics), let cold = session.pointee.cold
+        else {
             return .none
         }
         return cold.outboundAliases?.choose(message.topicName, services.hash) ?? .none

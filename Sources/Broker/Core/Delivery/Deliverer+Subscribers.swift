@@ -63,6 +63,10 @@ extension Deliverer {
         services.metrics.latency.recordDeliveries(
             copied, publishedAt: message.publishedAt, now: services.messageTime)
         services.events.count(.qos0Pushed, message.tenant, by: copied)
+        if services.tenants.topics.isActive, copied > 0 {
+            services.countTopic(
+                message.topicName, bytes: message.payload.count, message.tenant, sent: copied)
+        }
     }
 
     @inline(__always)

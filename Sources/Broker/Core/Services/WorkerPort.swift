@@ -71,6 +71,10 @@ package protocol WorkerPort: AnyObject {
     func tlsBytes(ofListener listener: UInt16, isCompact: Bool) -> Int
     /// Whether the connection uses TLS, and will not become compact.
     func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool
+    /// The certificate that TLS has verified. It is parsed for each call.
+    func certificate(of connection: ConnectionKey) -> CertificateSummary?
+    /// Its SHA-256, which costs far less.
+    func certificateFingerprint(of connection: ConnectionKey) -> [UInt8]?
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring

@@ -78,7 +78,7 @@ final class WorkerServices {
             turnDeliveries: options.fanOut.turnDeliveries, node: options.address.node,
             wakeUps: options.wakeUps)
         output = OutputWriter(port)
-        tenants = TenantRegistry(options, ledger: parts.usage)
+        tenants = TenantRegistry(options, ledger: parts.usage, hash: hash)
         events = EventReporter(wanted: options.wantedEvents)
         sendBuffer = parts.sendBuffer
         client = parts.client

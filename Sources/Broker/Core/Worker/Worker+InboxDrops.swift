@@ -26,13 +26,14 @@ extension Worker {
             case .groupEnded: .groupUnavailable
             case .mailboxFull: .mailboxFull
             case .notAuthorized: .noSubPermission
+            case .purged: .purged
             }
         let sessionID =
             String(decoding: dropped.principal, as: UTF8.self) + "/"
             + String(decoding: dropped.session.clientID, as: UTF8.self)
         let stop = SessionEvent.sessionStop(sessionID: sessionID, isStored: true)
         switch dropped.reason {
-        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized:
+        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized, .purged:
             report(.storedDropped(reason: reason), dropped, tenant, dropping: reason)
         case .leftBySession:
             let cause = EventCause("the session has ended")

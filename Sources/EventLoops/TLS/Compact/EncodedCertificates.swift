@@ -25,6 +25,17 @@ struct EncodedCertificates {
 
     var isEmpty: Bool { bytes.isEmpty }
 
+    /// The client's own certificate, without the cost of parsing it.
+    var own: [UInt8]? {
+        bytes.withUnsafeBufferPointer { all in
+            guard let start = all.baseAddress, !all.isEmpty else { return nil }
+            var (contents, length) = (Optional(start), 0)
+            var (tag, tagClass) = (Int32(0), Int32(0))
+            _ = ASN1_get_object(&contents, &length, &tag, &tagClass, all.count)
+            return contents.map { Array(all.prefix($0 - start + length)) }
+        }
+    }
+
     /// Calls `body` with the client's certificate and all certificates. Returns nil without one.
     func withParsed<Result>(_ body: (OpaquePointer, IntermediateChain) -> Result) -> Result? {
         let chain = bytes.withUnsafeBytes { IntermediateChain(encoded: $0) }

@@ -44,6 +44,7 @@ package enum InboxCommand: Equatable, Sendable {
     /// From `ClusterVersion.fingerprints`.
     indirect case handOver(HandOverCommand)
     indirect case purge(PurgeCommand)
+    indirect case withdraw(WithdrawCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -52,6 +53,7 @@ package enum InboxCommand: Equatable, Sendable {
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
         case audit, markStreamLoss, keepReplays, groupRemove, eraseStream, handOver, purge
+        case withdraw
     }
 
     var kind: Kind {
@@ -89,6 +91,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .eraseStream: .eraseStream
         case .handOver: .handOver
         case .purge: .purge
+        case .withdraw: .withdraw
         }
     }
 
@@ -134,6 +137,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .eraseStream(let command): command.encode(into: &writer)
         case .handOver(let command): command.encode(into: &writer)
         case .purge(let command): command.encode(into: &writer)
+        case .withdraw(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -191,6 +195,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .eraseStream: .eraseStream(EraseStreamCommand(&fields))
             case .handOver: .handOver(HandOverCommand(&fields))
             case .purge: .purge(PurgeCommand(&fields))
+            case .withdraw: .withdraw(WithdrawCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

@@ -58,6 +58,8 @@ package enum InboxQuery: Equatable, Sendable {
     case droppedRetained(SessionName)
     /// Returns a `ShortcutResponse`.
     case shortcut(ShortcutQuery)
+    /// Returns a `WithdrawalPage`.
+    indirect case withdrawals(WithdrawalQuery)
 
     enum Kind: UInt8 {
         case backlogs = 40
@@ -65,7 +67,7 @@ package enum InboxQuery: Equatable, Sendable {
         case groups, peek, keyedPublish, pendingWills, pendingSources, records, resubscribe
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
         case groupState
-        case streamReaders = 41, streamEnd, droppedRetained, shortcut
+        case streamReaders = 41, streamEnd, droppedRetained, shortcut, withdrawals
     }
 
     private var kind: Kind {
@@ -98,6 +100,7 @@ package enum InboxQuery: Equatable, Sendable {
         case .streamEnd: .streamEnd
         case .droppedRetained: .droppedRetained
         case .shortcut: .shortcut
+        case .withdrawals: .withdrawals
         }
     }
 
@@ -139,6 +142,7 @@ package enum InboxQuery: Equatable, Sendable {
             writer.append(bigEndian: skip)
         case .progress(let query): query.encode(into: &writer)
         case .shortcut(let query): query.encode(into: &writer)
+        case .withdrawals(let query): query.encode(into: &writer)
         case .outboxOutcome(let session, let packetID):
             session.encode(into: &writer)
             writer.append(bigEndian: packetID)
@@ -180,6 +184,7 @@ package enum InboxQuery: Equatable, Sendable {
             case .streamEnd: .streamEnd(SessionName(&fields))
             case .droppedRetained: .droppedRetained(SessionName(&fields))
             case .shortcut: .shortcut(ShortcutQuery(&fields))
+            case .withdrawals: .withdrawals(WithdrawalQuery(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(
@@ -273,6 +278,9 @@ package struct ClaimResponse: Equatable, Sendable {
     /// Entries up to this sequence number may have been sent before. The claimant passes it to
     /// `attach`.
     package var sentThrough: UInt64 = 0
+    /// Set if the claimant's user has had the persistent session before: the mount point of that
+    /// session, which is empty if it has none.
+    package var mountPoint: [UInt8]?
 
     package init(status: InboxStatus) { self.status = status }
 
@@ -291,6 +299,7 @@ package struct ClaimResponse: Equatable, Sendable {
             response.incarnation = fields.u64()
             response.expirySeconds = fields.u32()
             response.sentThrough = fields.u64()
+            if flags & 4 != 0 { response.mountPoint = flags & 8 != 0 ? fields.bytes16() : [] }
             return fields.isValid ? response : nil
         }
     }
@@ -299,10 +308,12 @@ package struct ClaimResponse: Equatable, Sendable {
         writer.append(status: status)
         guard status == .ok else { return }
         writer.append(bigEndian: ownerEpoch.rawValue)
-        writer.append((hasRecord ? 1 : 0) | (hasStoredSession ? 2 : 0))
+        let mountFlags: UInt8 = mountPoint.map { $0.isEmpty ? 4 : 12 } ?? 0
+        writer.append((hasRecord ? 1 : 0) | (hasStoredSession ? 2 : 0) | mountFlags)
         writer.append(bigEndian: incarnation)
         writer.append(bigEndian: expirySeconds)
         writer.append(bigEndian: sentThrough)
+        if let mountPoint, !mountPoint.isEmpty { writer.append(lengthPrefixed16: mountPoint) }
     }
 }
 
@@ -356,6 +367,8 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
     package var handOver = HandOverBacklog()
     /// See `AttachResult.isLeavingGroups`.
     package var isLeavingGroups = false
+    /// Empty if the session has none.
+    package var mountPoint: [UInt8] = []
 
     package init() {}
 
@@ -385,6 +398,7 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
         wire.field(&offlineSince)
         wire.flag(&isLeavingGroups, flags[16])
         if wire.has(flags[32], if: !handOver.isEmpty) { wire.field(&handOver) }
+        if wire.has(flags[64], if: !mountPoint.isEmpty) { wire.bytes16(&mountPoint) }
     }
 }
 

@@ -200,11 +200,13 @@ package enum InboxDropReason: UInt8, Sendable, CaseIterable {
     case nodeLost = 9
     /// The session has ended earlier, and these messages of its `HandOver` belong to no group.
     case leftBySession = 10
+    /// An operator has withdrawn the messages.
+    case purged = 11
 
     /// Whether the session itself has ended, in addition to its messages being dropped.
     var endsSession: Bool {
         switch self {
-        case .notAuthorized, .nodeLost, .leftBySession: false
+        case .notAuthorized, .nodeLost, .leftBySession, .purged: false
         case .sessionEnded, .sessionExpired: true
         case .messageExpired, .queueFull, .qos0Offline, .groupEnded, .mailboxFull,
             .queueNearlyFull:

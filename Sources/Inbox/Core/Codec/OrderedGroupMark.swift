@@ -14,6 +14,11 @@ package enum OrderedGroupMark {
         bit | UInt32(truncatingIfNeeded: groupID.withUnsafeBytes { BucketHash.hash($0) })
     }
 
+    /// Whether big-endian identifiers, as a command and a row have them, end with a mark.
+    static func isAmong(_ bytes: some Collection<UInt8>) -> Bool {
+        bytes.suffix(4).first ?? 0 >= 0x80
+    }
+
     /// Removes the mark from an entry's identifiers and returns it.
     @inlinable
     package static func remove(from identifiers: inout UnsafeBufferPointer<UInt32>) -> UInt32? {

@@ -26,7 +26,7 @@ package struct AttachCommand: Equatable, Sendable, WireRecord {
     /// before and get DUP.
     package var sentThrough: UInt64
     package var will: StoredWill?
-    /// A `SessionLogin`, with which the leader applies access rules to the queue. Empty if it is
+    /// A `StoredLogin`, with which the leader applies access rules to the queue. Empty if it is
     /// not known, as before `ClusterVersion.definitions`.
     package var login: [UInt8] = []
 

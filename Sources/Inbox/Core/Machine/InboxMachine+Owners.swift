@@ -107,6 +107,12 @@ extension InboxMachine {
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
             result.sentThrough = sentThrough(record)
+            let login = session.pointee.bytes.login
+            if version.hasMountPoints, result.hasStoredSession, !login.isEmpty,
+                session.pointee.bytes.principal.elementsEqual(owners.principal(owner))
+            {
+                result.mountPoint = [UInt8](StoredLogin(login).mountPoint)
+            }
         }
         output.respond(ticket) { result.encode(into: &$0) }
     }
@@ -114,7 +120,7 @@ extension InboxMachine {
     /// Returns the highest sequence number that may have been sent to the client. If the connection
     /// has detached, the replicated value is used. If it has not, this leader's push position is
     /// used. If this leader has no push position, every entry may have been sent.
-    private func sentThrough(_ record: Int32) -> UInt64 {
+    func sentThrough(_ record: Int32) -> UInt64 {
         let session = sessions[record]
         guard session.pointee.connection >= 0 else { return session.pointee.sentThrough }
         guard let pusher = pusher(of: record) else { return session.pointee.nextSequence - 1 }

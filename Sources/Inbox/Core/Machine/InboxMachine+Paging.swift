@@ -259,8 +259,7 @@ extension InboxMachine {
     }
 
     /// Deletes the row of a `PagedBlock`, if one may start at this entry.
-    private func deleteBlock(startingAt sequence: UInt64, of index: Int32, _ output: MachineOutput)
-    {
+    func deleteBlock(startingAt sequence: UInt64, of index: Int32, _ output: MachineOutput) {
         guard PagedBlock.starts(at: sequence) else { return }
         beginKey(index, .counters, sequence)
         delete(output)

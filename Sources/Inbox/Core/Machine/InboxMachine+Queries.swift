@@ -8,6 +8,7 @@ extension InboxMachine {
         var summary = SessionSummary()
         summary.clientID = [UInt8](session.pointee.bytes.clientID)
         summary.principal = [UInt8](session.pointee.bytes.principal)
+        summary.mountPoint = [UInt8](StoredLogin(session.pointee.bytes.login).mountPoint)
         summary.incarnation = session.pointee.incarnation
         summary.isStored = session.pointee.kind == .stored
         summary.isAttached = session.pointee.connection >= 0

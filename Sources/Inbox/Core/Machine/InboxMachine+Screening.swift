@@ -81,7 +81,7 @@ extension InboxMachine {
         _ receiver: InsertReceiver, in tenant: UInt32, named name: UnsafeRawBufferPointer
     ) -> QueueReader? {
         // A member hands a group's message on to another member, so it must get to see it.
-        let hasGroupMark = receiver.subscriptionIDs.suffix(4).first ?? 0 >= 0x80
+        let hasGroupMark = OrderedGroupMark.isAmong(receiver.subscriptionIDs)
         guard !hasGroupMark, !receiver.options.sparesOthers else { return nil }
         let index = sessions.find(tenant, receiver.clientID)
         guard index >= 0 else { return nil }
@@ -91,7 +91,8 @@ extension InboxMachine {
         else { return nil }
         return QueueReader(
             tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
-            login: session.pointee.bytes.login, isConnected: session.pointee.connection >= 0,
+            login: StoredLogin(session.pointee.bytes.login).identity,
+            isConnected: session.pointee.connection >= 0,
             hasBacklog: backlog(index).messages > 0)
     }
 
@@ -100,7 +101,8 @@ extension InboxMachine {
         let index = find(session)
         output.respond(ticket) { writer in
             writer.append(status: index < 0 ? .noSession : .ok)
-            if index >= 0 { writer.append(bytes16: sessions[index].pointee.bytes.login) }
+            guard index >= 0 else { return }
+            writer.append(bytes16: StoredLogin(sessions[index].pointee.bytes.login).identity)
         }
     }
 }

@@ -180,6 +180,7 @@ package final class InboxMachine: RangeMachine {
         case .keepReplays(let name, let epoch, let replays): keep(replays, of: name, epoch, output)
         case .audit(let command): audit(command, output)
         case .purge(let command): purge(command, position, output)
+        case .withdraw(let command): withdraw(command, output)
         case .markStreamLoss(let name, let wall): markStreamLoss(name, until: wall, output)
         }
     }
@@ -232,6 +233,7 @@ package final class InboxMachine: RangeMachine {
             case .streamEnd(let partition): streamEnd(partition, ticket, output)
             case .droppedRetained(let session): showDroppedRetained(session, ticket, output)
             case .shortcut(let query): shortcut(query, ticket, output)
+            case .withdrawals(let query): searchWithdrawals(query, ticket, output)
             case .login(let session): showLogin(session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
@@ -310,6 +312,9 @@ package final class InboxMachine: RangeMachine {
         if case .delayed(let page, let ticket) = read.purpose {
             output.respond(ticket) { page.respond(values, into: &$0) }
         }
+        if case .withdrawals(let search, let ticket) = read.purpose {
+            output.respond(ticket) { search.page(values).respond(into: &$0) }
+        }
         let index = read.parts.session
         if case .stream(let scan) = read.purpose { completeScan(scan, of: index, values, output) }
         guard leaderTerm != nil, index >= 0 else { return }
@@ -319,7 +324,7 @@ package final class InboxMachine: RangeMachine {
         case .group(let entries): completeGroupRead(index, entries, values, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
         case .handOver(let first): completeHandOverRead(index, first: first, values, output)
-        case .peek, .stream, .delayed: break
+        case .peek, .stream, .delayed, .withdrawals: break
         }
     }
 
@@ -387,6 +392,7 @@ struct PendingRead {
         /// Rows of a stream's partition. This response is always sent too.
         case stream(StreamScan)
         case delayed(DelayedPage, QueryTicket)
+        indirect case withdrawals(WithdrawalSearch, QueryTicket)
     }
 
     /// The parts of the record that requested the read. They hold the record's index for as long as

@@ -103,19 +103,25 @@ extension InboxMachine {
         _ page: inout EntryPage, _ peek: inout PendingPeek
     ) {
         let sequences = start..<min(paged.pageEnd(after: start), start + UInt64(limit))
-        let shared = paged.sharedBodies?.bodies(of: sequences)
-        for sequence in sequences where page.bytes < InboxLimits.indexPageBytes {
-            let body = shared?[Int(sequence - start)] ?? -1
-            // `hasIDs` makes the page include the entry's own row, which holds its flags.
-            let entry = SessionQueue.Entry(
-                sequence: sequence, expiresAt: 0, body: body,
-                byteCount: body < 0 ? 0 : bodies[body].pointee.byteCount,
-                flags: SessionQueue.Entry.hasIDs)
+        for entry in entries(sequences, of: paged) where page.bytes < InboxLimits.indexPageBytes {
             add(entry, of: index, to: &page)
             peek.flags.append(nil)
         }
         let end = start + UInt64(page.entries.count)
         page.bytes += InboxLimits.indexPageBytes
         peek.next = end < paged.end || !paged.recent.isEmpty ? end : 0
+    }
+
+    /// Stands in for paged entries, with just enough to find their rows and shared bodies.
+    func entries(_ sequences: Range<UInt64>, of paged: PagedEntries) -> [SessionQueue.Entry] {
+        let shared = paged.sharedBodies?.bodies(of: sequences)
+        return sequences.map { sequence in
+            let body = shared?[Int(sequence - sequences.lowerBound)] ?? -1
+            // `hasIDs` makes a page include the entry's own row, which holds its flags.
+            return SessionQueue.Entry(
+                sequence: sequence, expiresAt: 0, body: body,
+                byteCount: body < 0 ? 0 : bodies[body].pointee.byteCount,
+                flags: SessionQueue.Entry.hasIDs)
+        }
     }
 }

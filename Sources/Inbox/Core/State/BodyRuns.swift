@@ -63,6 +63,33 @@ final class BodyRuns {
         return run.first
     }
 
+    /// Removes the reference of one entry, which divides its run. Returns its body, if it has one.
+    func remove(sequence: UInt64) -> Int32? {
+        let at = runs.indices.partitionPoint { runs[$0].first.sequence > sequence } - 1
+        guard at >= runs.startIndex else { return nil }
+        let run = runs[at]
+        var (earlier, found, position) = (run.first, run.first, UInt32(0))
+        while found.sequence < sequence, position + 1 < run.count {
+            (earlier, found, position) = (found, links.next(after: found), position + 1)
+        }
+        guard found.sequence == sequence else { return nil }
+        var parts: [Run] = []
+        if position > 0 {
+            parts.append(Run(first: run.first, count: position))
+            links.release(from: earlier)
+        }
+        if position + 1 < run.count {
+            parts.append(Run(first: links.next(after: found), count: run.count - position - 1))
+            links.release(from: found)
+        }
+        runs.replaceSubrange(at...at, with: parts)
+        if last.sequence == sequence, let run = runs.last {
+            last = (1..<run.count).reduce(run.first) { reference, _ in links.next(after: reference)
+            }
+        }
+        return found.body
+    }
+
     /// The body of each of these entries, or -1.
     func bodies(of sequences: Range<UInt64>) -> [Int32] {
         var bodies = [Int32](repeating: -1, count: sequences.count)

@@ -6,7 +6,7 @@ import Base
 ///  SessionQueue.entries      paged: first ..< end        recent
 ///  [ in memory, oldest ]     [ rows in the store ]       [ in memory, newest ]
 /// ```
-/// No paged entry is removed before it is loaded again, and `PagedGaps` have rows of their own, so
+/// Every sequence has a row or belongs to one of the `PagedGaps`, which have rows of their own, so
 /// a few numbers describe them. `recent` lets a queue stop paging while messages keep arriving.
 ///
 /// Owned by one `SessionQueue`. `first`, `end` and `recent` are equal on all replicas. Memory is 8
@@ -207,6 +207,19 @@ final class PagedEntries {
         entry.body = sharedBodies?.firstSequence == first ? popSharedBody() ?? -1 : -1
         if lastBlock.count == span { lastBlock.removeFirst(entry) }
         advance(by: 1)
+    }
+
+    /// Makes a gap of each of these entries, and returns its shared body or -1. The caller writes
+    /// the rows.
+    func makeGaps(at sequences: [UInt64]) -> [Int32] {
+        for _ in sequences { gaps.add(length: 1) }
+        // A block with a gap gets no row.
+        if let last = sequences.last, end - last <= lastBlock.count {
+            lastBlock = PagedBlock.Builder()
+        }
+        let bodies = sequences.map { sharedBodies?.remove(sequence: $0) ?? -1 }
+        if sharedBodies?.firstSequence == nil { sharedBodies = nil }
+        return bodies
     }
 
     /// Removes the gap that starts at `first`.

@@ -63,7 +63,7 @@ final class SessionQueue {
     /// The total size of the `messages`, in bytes.
     private(set) var bytes: UInt64 = 0
     /// What they count towards the tenant's storage. `BodyTable` counts the shared bodies.
-    private var storedBytes = 0
+    private(set) var storedBytes = 0
     /// The memory that `line` has for this queue.
     private var indexBytes: UInt32 = 0
     /// The number of entries that hold a message, which excludes removed and released entries.
@@ -289,6 +289,19 @@ final class SessionQueue {
         guard let paged else { return }
         paged.removeGap(length: length)
         stopPagingIfDone(paged)
+    }
+
+    /// Turns paged entries into gaps, and returns their shared bodies. They must be in order.
+    func removePaged(_ rows: [WithdrawCommand.Entry]) -> [Int32] {
+        guard let paged else { return [] }
+        let bodies = paged.makeGaps(at: rows.map(\.sequence))
+        for (row, body) in zip(rows, bodies) {
+            let entry = Entry(
+                sequence: row.sequence, expiresAt: 0, body: body, byteCount: row.byteCount,
+                flags: row.flags)
+            countTotals(entry, -1)
+        }
+        return bodies
     }
 
     private func stopPagingIfDone(_ paged: PagedEntries) {

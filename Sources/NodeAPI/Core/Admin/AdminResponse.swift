@@ -76,6 +76,8 @@ package enum AdminFailure: UInt8, CaseIterable, Sendable, Error, WireValue {
     case storageFull
     /// A standalone node with `storage: memory` has no `system` range to hold cluster settings.
     case memoryStorage
+    /// The filter is outside the mount point of the session.
+    case outsideMountPoint
 }
 
 /// The outcome of a publish made through the admin API.
@@ -153,6 +155,8 @@ package struct AdminSession: Equatable, Sendable, WireRecord {
     package var offlineSince: UInt64 = 0
     /// The subscriptions that a search has selected; see `AdminSearch.listsSubscriptions`.
     package var subscriptions: [AdminSubscription] = []
+    /// That of a persistent session, or empty. It is not encoded: only workers' pages are.
+    package var mountPoint: [UInt8] = []
 
     package init(clientID: [UInt8]) { self.clientID = clientID }
 
@@ -197,6 +201,9 @@ package struct AdminConnection: Equatable, Sendable, WireRecord {
     package var queuedMessages: UInt32 = 0
     package var subscriptionCount: UInt32 = 0
     package var receiveMaximum: UInt16 = 0
+    /// These two are set from cluster version 9.
+    package var mountPoint: [UInt8] = []
+    package var certificate: CertificateSummary?
 
     package init() {}
 
@@ -213,6 +220,9 @@ package struct AdminConnection: Equatable, Sendable, WireRecord {
         wire.field(&queuedMessages)
         wire.field(&subscriptionCount)
         wire.field(&receiveMaximum)
+        guard wire.continues(if: !mountPoint.isEmpty || certificate != nil) else { return }
+        wire.bytes16(&mountPoint)
+        wire.field(&certificate)
     }
 }
 

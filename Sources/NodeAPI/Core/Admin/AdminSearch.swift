@@ -11,6 +11,9 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     /// The network from which the client is connected. Only workers know addresses, so with this
     /// condition `connectedSessions` also lists persistent sessions, by ID and connection only.
     package var network: IPNetwork?
+    /// The client is connected with a certificate that ends before this time. Only workers know
+    /// that too. Sent from `ClusterVersion.identifiesCertificates`.
+    package var certificateEnd: WallTime?
     /// The node to which the client is connected.
     package var node: NodeID?
     /// Whether the page includes the selected subscriptions of each session.
@@ -19,6 +22,9 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     package private(set) var selector: SubscriptionSelector?
 
     package init() {}
+
+    /// Whether it has a condition that no range can check.
+    package var needsConnection: Bool { network != nil || certificateEnd != nil }
 
     /// Requires any subscription.
     package mutating func requireSubscription() { selector = .all }
@@ -44,7 +50,9 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     package static var blank: Self { Self() }
 
     package mutating func code(_ wire: inout Wire) {
-        wire.field(&isExactID)
+        let flags = wire.flags(atMost: 3)
+        wire.flag(&isExactID, flags[1])
+        wire.field(&certificateEnd, flags[2])
         wire.bytes16(&user)
         wire.network(&network)
         wire.field(&node)
@@ -59,7 +67,7 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
 }
 
 extension AdminList {
-    /// The conditions that an inbox range can check, which are all but the network.
+    /// The conditions that an inbox range can check, which are all but those of a connection.
     package var criteria: SessionCriteria {
         var criteria = SessionCriteria()
         criteria.clientID = pattern

@@ -16,6 +16,9 @@ package typealias AdminPage<Item> = (items: [Item], cursor: [UInt8])
 /// How much one part of a bulk change has removed. The cursor is that of an `AdminPage`.
 package typealias AdminRemoval = (count: Int, cursor: [UInt8])
 
+/// What one step of `clients purge` has done, and where the next begins, if one is needed.
+package typealias AdminWithdrawal = (counts: WithdrawalCounts, next: WithdrawalPosition?)
+
 /// Some of a session's subscriptions.
 package typealias AdminSubscriptionPage = (items: [AdminSubscription], hasMore: Bool)
 
@@ -62,6 +65,9 @@ package protocol NodeControl {
     func queue(
         _ list: AdminList, isGroup: Bool,
         _ respond: @escaping Responder<AdminPage<AdminQueuedMessage>>)
+    /// Removes one page of the queued messages that the query selects, or only counts them.
+    func withdraw(
+        _ query: WithdrawalQuery, isDryRun: Bool, _ respond: @escaping Responder<AdminWithdrawal>)
     /// The space of each tenant that has queued at least `QueueShare.notableBytes`.
     func queueShares(_ respond: Responder<[TenantName: QueueShare]>)
     /// The state of the fan-out that `DataRequest.publishOnce` has started.

@@ -39,11 +39,17 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
     case baseline(RankingQuery)
     case rates(RankingQuery, since: TrafficBaseline)
     case backlogs(ConnectionBacklogs.Query)
+    /// The two steps of a survey of topics.
+    case startTopics(TopicQuery)
+    case finishTopics(TopicQuery)
+    /// See `RecentClient`. Nil stands for all tenants.
+    case recentClients(TenantName?)
 
     private enum Kind: UInt8, WireValue {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
         case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
         case traffic, ranking, tenantMetrics, tenantHistory, baseline, rates, backlogs
+        case startTopics, finishTopics, recentClients
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
@@ -53,6 +59,7 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
             .tenantMetrics, .tenantHistory, .baseline, .rates, .backlogs, .recentDrops, .refusals,
             .usage, .will, .startWatch, .journal, .lastSeen:
             nil
+        case .startTopics, .finishTopics, .recentClients: .purges
         }
     }
 
@@ -79,6 +86,9 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
         case .baseline(let query): wire.put(Kind.baseline, query)
         case .rates(let query, let baseline): wire.put(Kind.rates, query, baseline)
         case .backlogs(let query): wire.put(Kind.backlogs, query)
+        case .startTopics(let query): wire.put(Kind.startTopics, query)
+        case .finishTopics(let query): wire.put(Kind.finishTopics, query)
+        case .recentClients(let tenant): wire.put(Kind.recentClients, tenant)
         }
     }
 
@@ -107,6 +117,9 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
         case .baseline: .baseline(wire.read())
         case .rates: .rates(wire.read(), since: wire.read())
         case .backlogs: .backlogs(wire.read())
+        case .startTopics: .startTopics(wire.read())
+        case .finishTopics: .finishTopics(wire.read())
+        case .recentClients: .recentClients(wire.read())
         }
     }
 }

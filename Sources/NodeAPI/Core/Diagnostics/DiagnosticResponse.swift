@@ -33,12 +33,14 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
         /// The rates are those of the page's clients, in thousandths per second.
         case rates(RankingPage, [UInt64])
         case backlogs(ConnectionBacklogs)
+        case topics(TopicPage)
+        case recentClients([RecentClient])
     }
 
     private enum Kind: UInt8, WireValue {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
         case recentDrops, refusals, usage, will, entries, time, traffic, ranking, tenantMetrics
-        case baseline, rates, backlogs
+        case baseline, rates, backlogs, topics, recentClients
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -75,6 +77,8 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
         case .baseline(let baseline): wire.put(Kind.baseline, baseline)
         case .rates(let page, let rates): wire.put(Kind.rates, page, rates)
         case .backlogs(let page): wire.put(Kind.backlogs, page)
+        case .topics(let page): wire.put(Kind.topics, page)
+        case .recentClients(let clients): wire.put(Kind.recentClients, clients)
         }
     }
 
@@ -102,6 +106,8 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
             case .baseline: .baseline(wire.read())
             case .rates: .rates(wire.read(), wire.read())
             case .backlogs: .backlogs(wire.read())
+            case .topics: .topics(wire.read())
+            case .recentClients: .recentClients(wire.read())
             }
         return Self(workers: workers, outcome)
     }

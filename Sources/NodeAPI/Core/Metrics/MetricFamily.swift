@@ -66,8 +66,10 @@ package struct MetricFamily: Sendable {
                 [
                     tenantConnections, tenantBytesIn, tenantBytesOut, events, drops, quotaUsed,
                     quotaLimit, tenantBuffered, tenantMemory, tenantDisk, tenantDelayed,
+                    tenantExpiringCertificates,
                 ]
             ),
+            ("By topic", [topicMessages, topicBytes]),
             ("Direct delivery", [handedBack]),
             ("By listener", [listenerConnections, listenerBytesIn, listenerBytesOut]),
             ("By range", [rangeLeader, rangeBytes, rangeKeys, rangeMessages, rangeLag]),
@@ -97,6 +99,15 @@ package struct MetricFamily: Sendable {
         "All of the tenant's stored messages in the cluster, without replicas.")
     package static let tenantDelayed = Self(
         "tenant_delayed_bytes", .gauge, ["tenant"], "The tenant's delayed messages in the cluster.")
+    package static let tenantExpiringCertificates = Self(
+        "tenant_expiring_certificates", .gauge, ["tenant"],
+        "Connected clients whose certificate expires within 30 days.")
+    package static let topicMessages = Self(
+        "topic_messages_total", .counter, ["tenant", "name", "direction"],
+        "Messages that match a filter of TopicMetrics: published (in) and sent to clients (out).")
+    package static let topicBytes = Self(
+        "topic_bytes_total", .counter, ["tenant", "name", "direction"],
+        "The payload bytes of those messages.")
     package static let tenantBytesIn = Self(
         "tenant_received_bytes_total", .counter, ["tenant"], "Bytes of MQTT packets received.")
     package static let tenantBytesOut = Self(

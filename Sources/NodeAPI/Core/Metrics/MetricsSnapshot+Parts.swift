@@ -9,6 +9,7 @@ import Policy
 ///   listener:   name s16 | connections u64 | bytes in u64 | bytes out u64
 ///   replica:    range id | is leader u8 | log index u64 | bytes u64 | keys u64
 ///               | optional lag u64 | stored: list of (metric u8, value u64)
+///   topic:      tenant s16 | name s16 | traffic
 ///   histogram:  buckets: list of u64 | seconds, IEEE 754 u64
 /// ```
 extension MetricsSnapshot {
@@ -46,6 +47,26 @@ extension MetricsSnapshot {
             wire.field(&connections)
             wire.field(&bytesIn)
             wire.field(&bytesOut)
+        }
+    }
+
+    /// A worker's share of one of a tenant's `TopicMetrics`.
+    package struct Topic: Equatable, Sendable, WireRecord {
+        package private(set) var tenant, name: String
+        package var traffic: Traffic
+
+        package init(tenant: String, name: String, traffic: Traffic) {
+            self.tenant = tenant
+            self.name = name
+            self.traffic = traffic
+        }
+
+        package static var blank: Self { Self(tenant: "", name: "", traffic: Traffic()) }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&tenant)
+            wire.field(&name)
+            wire.field(&traffic)
         }
     }
 
@@ -118,7 +139,7 @@ extension MetricsSnapshot.Tenant: WireRecord {
         wire.field(&bytesIn)
         wire.field(&bytesOut)
         var rows = quotas.map { (number: $0.resource.rawValue, used: $0.used, limit: $0.limit) }
-        for (position, gauge) in Self.gauges.enumerated() where self[keyPath: gauge] > 0 {
+        for (position, gauge) in Self.encodedGauges.enumerated() where self[keyPath: gauge] > 0 {
             rows.append((.max - UInt8(position), self[keyPath: gauge], 0))
         }
         wire.list(&rows, .u32, blank: (0, 0, 0)) { wire, row in
@@ -127,7 +148,7 @@ extension MetricsSnapshot.Tenant: WireRecord {
             wire.field(&row.limit)
         }
         for (number, used, limit) in rows where wire.isReading {
-            if let gauge = Self.gauges.dropFirst(Int(UInt8.max - number)).first {
+            if let gauge = Self.encodedGauges.dropFirst(Int(UInt8.max - number)).first {
                 self[keyPath: gauge] = used
             }
             // Skips a resource that only a later release knows.

@@ -9,6 +9,7 @@ import Policy
 ///      (name s16 | connections u64 | events: list of (kind u8, count u64) | drops: likewise
 ///       | bytes in u64 | bytes out u64 | list of quota)
 ///   | aggregated tenants u32 | list of listener | list of replica | list of histogram
+///   | [list of topic]
 /// ```
 package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
     /// A worker's counters for one tenant. Event kinds and drop reasons with a count of zero are
@@ -28,9 +29,15 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
         package var memoryBytes: UInt64 = 0
         package var diskBytes: UInt64 = 0
         package var delayedBytes: UInt64 = 0
+        /// The worker's connections whose certificate expires soon. It is encoded as resource 251.
+        package var expiringCertificates: UInt64 = 0
 
         package static var gauges: [WritableKeyPath<Tenant, UInt64>] {
             [\.bufferedBytes, \.memoryBytes, \.diskBytes, \.delayedBytes]
+        }
+
+        static var encodedGauges: [WritableKeyPath<Tenant, UInt64>] {
+            gauges + [\.expiringCertificates]
         }
 
         package init(name: String) { self.name = name }
@@ -38,7 +45,7 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
         /// Adds everything but the quotas.
         package mutating func add(_ other: Tenant) {
             connections &+= other.connections
-            for gauge in Self.gauges { self[keyPath: gauge] &+= other[keyPath: gauge] }
+            for gauge in Self.encodedGauges { self[keyPath: gauge] &+= other[keyPath: gauge] }
             events.merge(other.events, uniquingKeysWith: &+)
             drops.merge(other.drops, uniquingKeysWith: &+)
             bytesIn &+= other.bytesIn
@@ -55,6 +62,8 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
     package var aggregatedTenants: UInt32 = 0
     package var listeners: [Listener] = []
     package var replicas: [Replica] = []
+    /// Empty before `ClusterVersion.reportsTopicMetrics`.
+    package var topics: [Topic] = []
     /// Indexed by the raw value of `LatencyID`.
     private var latency = LatencyID.allCases.map { _ in LatencyHistogram() }
 
@@ -83,6 +92,7 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
         wire.field(&listeners)
         wire.field(&replicas)
         Self.code(known: &latency, &wire)
+        if wire.continues(if: !topics.isEmpty) { wire.field(&topics) }
     }
 
     /// Another release may have fewer or more metrics. The list keeps its length.

@@ -8,13 +8,23 @@ import Base
 /// ```
 package struct RankingPage: Equatable, Sendable, WireRecord {
     /// One connection. Its names are cut to `DiagnosticLimits.nameBytes`.
-    package struct Client: Equatable, Sendable {
+    package struct Client: Equatable, Sendable, WireRecord {
         package var tenant = "", clientID = "", user = ""
         /// Milliseconds since 1970.
         package var connectedAt: UInt64 = 0
         package var traffic = Traffic()
 
         package init() {}
+
+        package static var blank: Self { Self() }
+
+        package mutating func code(_ wire: inout Wire) {
+            wire.field(&tenant)
+            wire.field(&clientID)
+            wire.field(&user)
+            wire.field(&connectedAt)
+            wire.field(&traffic)
+        }
     }
 
     package private(set) var worker: WorkerIndex
@@ -29,12 +39,6 @@ package struct RankingPage: Equatable, Sendable, WireRecord {
     package mutating func code(_ wire: inout Wire) {
         wire.field(&worker)
         wire.field(&nextCell)
-        wire.list(&clients, .u32, blank: Client()) { wire, client in
-            wire.field(&client.tenant)
-            wire.field(&client.clientID)
-            wire.field(&client.user)
-            wire.field(&client.connectedAt)
-            wire.field(&client.traffic)
-        }
+        wire.list(&clients, .u32)
     }
 }

@@ -37,6 +37,20 @@ package struct Traffic: Equatable, Sendable, BitwiseCopyable, WireRecord {
         }
     }
 
+    package mutating func add(_ other: Traffic) {
+        messagesIn &+= other.messagesIn
+        messagesOut &+= other.messagesOut
+        bytesIn &+= other.bytesIn
+        bytesOut &+= other.bytesOut
+    }
+
+    /// Each counter, changed by `transform`.
+    package func map(_ transform: (Counter, UInt64) -> UInt64) -> Traffic {
+        var result = Traffic()
+        for counter in Counter.allCases { result[counter] = transform(counter, self[counter]) }
+        return result
+    }
+
     package static var blank: Self { Self() }
 
     package mutating func code(_ wire: inout Wire) {

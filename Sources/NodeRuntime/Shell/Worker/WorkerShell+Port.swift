@@ -179,6 +179,18 @@ extension WorkerShell {
             listener: listenerName(listener), isWebSocket: stageOf(connection) >= 0)
     }
 
+    func certificate(of connection: ConnectionKey) -> CertificateSummary? {
+        loop.peerCertificate(of: id(connection)).map {
+            CertificateSummary(
+                sha256: $0.fingerprint, serial: $0.serial, issuer: $0.issuer,
+                expiresAt: $0.expiresAtSeconds * 1_000)
+        }
+    }
+
+    func certificateFingerprint(of connection: ConnectionKey) -> [UInt8]? {
+        loop.peerFingerprint(of: id(connection))
+    }
+
     func listenerName(_ listener: UInt16) -> String {
         Int(listener) < listeners.count ? listeners[Int(listener)].name : ""
     }

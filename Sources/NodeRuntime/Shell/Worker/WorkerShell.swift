@@ -186,6 +186,9 @@ final class WorkerShell: LoopHandler, WorkerPort {
             name.certificate = loop.peerCertificate(of: connection).map {
                 Policy.PeerCertificate($0)
             }
+            if name.certificate != nil, accessInspector?.rule.fromCertificate == .authority {
+                name.certificate?.authorities = loop.peerAuthorities(of: connection)
+            }
         }
         let slot = worker.accepted(
             ConnectionKey(connection.rawValue), listener: UInt16(listener), peer: name,

@@ -214,7 +214,7 @@ package struct Configuration: Equatable, Sendable {
             rule.fromUsername = fromUsername
             rule.serviceVerifiesPrefix = isFromUsernameExplicit
             rule.fromCertificate = fromCertificate
-            rule.map = map
+            rule.map = fromCertificate == .authority ? map.byAuthority ?? map : map
             rule.fallback = TenantName(fallback)
             rule.isRequired = isRequired
             rule.checksPrefix = isRequired || unknown == .refuse

@@ -363,6 +363,13 @@ extension ConfigurationDecoder {
             fail(origin(option), problem)
         }
         checkTenants(configuration.tenancy)
+        if configuration.tenancy.fromCertificate == .authority,
+            configuration.tenancy.map.byAuthority == nil
+        {
+            fail(
+                origin("tenancy.fromCertificate"),
+                "tenancy.map: must give one tenant to each CA, by " + CertificateFingerprint.form)
+        }
         outcome.warnings += TenancyWarnings.all(configuration, outcome.origins)
         checkKeys(configuration)
         let problems =

@@ -222,8 +222,9 @@ package enum OptionTable {
                 + "`tenancy.unknown: refuse` is set."),
         .choice(
             "tenancy.fromCertificate", \.tenancy.fromCertificate, .reload,
-            "The field of the client certificate that names the tenant. A login is refused if "
-                + "the field is missing or unusable; see Docs/Secure/TENANTS.md."),
+            "The field of the client certificate that names the tenant, or with `authority` its "
+                + "CA. A login is refused if that is missing or unusable; see "
+                + "Docs/Secure/TENANTS.md."),
         OptionRow(
             name: "tenancy.map", valid: "a mapping of values to tenants, or a list of VALUE=TENANT",
             change: .reload,

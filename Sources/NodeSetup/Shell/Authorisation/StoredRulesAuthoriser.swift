@@ -23,9 +23,8 @@ package final class StoredRulesAuthoriser: Authoriser {
             countMax: FileAuthoriser.sharedMax)
     }
 
-    private static let purged = CompiledPermissions(
-        [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
-        disconnectCause: EventCause("the tenant or the user was deleted, and is being purged"))
+    private static let purged = CompiledPermissions.noAccess(
+        EventCause("the tenant or the user was deleted, and is being purged"))
 
     private let file: any Authoriser
     private let store: ConfigurationStore

@@ -13,7 +13,7 @@ package enum APIRole: String, CaseIterable, Codable, Sendable {
     case admin
     /// Only reads metrics.
     case metrics
-    /// Only publishes messages.
+    /// Only publishes messages, and gets the replies to its own requests.
     case publisher
 
     /// The names, for help and error messages.

@@ -20,6 +20,19 @@ package struct TenantMap: Equatable, Sendable {
         isEmpty ? TenantName(value.text) : tenants[value]
     }
 
+    /// The map with the usual spelling of each value that is a `CertificateFingerprint`. Nil if it
+    /// has none, or gives one to two tenants.
+    package var byAuthority: TenantMap? {
+        var (map, count) = (self, 0)
+        for (value, tenant) in tenants {
+            guard let fingerprint = CertificateFingerprint(value.text) else { continue }
+            let known = map.tenants.updateValue(tenant, forKey: ExactName(fingerprint.description))
+            guard known ?? tenant == tenant else { return nil }
+            count += 1
+        }
+        return count > 0 ? map : nil
+    }
+
     /// Adds or replaces an entry. Returns an error message if it is invalid.
     package mutating func set(_ value: String, to tenant: String) -> String? {
         guard !value.isEmpty else { return "a value is empty; use tenancy.fallback for that" }

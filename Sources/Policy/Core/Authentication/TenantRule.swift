@@ -11,6 +11,8 @@ package struct TenantRule: Equatable, Sendable {
         case none
         case organization
         case organizationalUnit
+        /// The SHA-256 of the nearest CA that `map` has.
+        case authority
     }
 
     /// How a login was verified.
@@ -227,7 +229,14 @@ package struct TenantRule: Equatable, Sendable {
         case .none: nil
         case .organization: request.certificate?.organization
         case .organizationalUnit: request.certificate?.organizationalUnit
+        case .authority: request.certificate.map(mappedAuthority)
         }
+    }
+
+    /// Without a mapped CA, the result is the issuing one, so that the refusal names it.
+    private func mappedAuthority(of certificate: PeerCertificate) -> String {
+        let chain = certificate.authorities.map { String(hexEncoding: $0) }
+        return chain.first { map.tenant(for: ExactName($0)) != nil } ?? chain.first ?? ""
     }
 
     private func prefix(of username: String) throws(AuthenticationRefusal) -> TenantName? {

@@ -44,6 +44,7 @@ extension AccessRule {
                 || !others.isEmpty && others.allSatisfy { item in own.contains { test($0, item) } }
         }
         return (!isMosquittoPattern || other.isMosquittoPattern && filters == other.filters)
+            && (!isClientUser || other.isClientUser)
             && zip(namePatterns, other.namePatterns).allSatisfy { own, others in
                 own == others || covers(own, others) { $0.covers($1) }
             }

@@ -59,6 +59,8 @@ package struct AccessRule: Equatable, Sendable {
     package var tenants: [NamePattern] = []
     package var listeners: [NamePattern] = []
     package var networks: [IPNetwork] = []
+    /// `client=%u`: the client ID must equal the user name.
+    package var isClientUser = false
     /// Bit n is set if the rule applies to QoS n.
     package var qosMask = AccessRule.everyQoS
     /// The retain flag that the rule applies to, or nil if it applies to both values.
@@ -103,6 +105,7 @@ package struct AccessRule: Equatable, Sendable {
         }
         return user.isNamed(by: self) && isInNetwork && isAtListener
             && holds(clients, client.clientID)
+            && (!isClientUser || ExactName(client.clientID) == user.name)
             && holds(tenants, client.tenant.text)
     }
 
@@ -126,6 +129,7 @@ package struct AccessRule: Equatable, Sendable {
 
     var conditionCount: Int {
         users.count + clients.count + tenants.count + networks.count + listeners.count
+            + (isClientUser ? 1 : 0)
     }
 
     /// A measure of the rule's memory and of the time to evaluate it; 2 for a simple rule.

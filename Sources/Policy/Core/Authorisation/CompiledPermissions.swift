@@ -350,3 +350,15 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
         return nil
     }
 }
+
+extension CompiledPermissions {
+    package static let bannedCertificate = noAccess(
+        .ban("the client's certificate is banned; see 'apus ctl bans list'"))
+
+    /// The permissions of a client that may no longer be connected.
+    package static func noAccess(_ cause: EventCause) -> CompiledPermissions {
+        CompiledPermissions(
+            [AccessRule(isAllowing: false, actions: .connect, line: 0)], isDefaultAllow: false,
+            disconnectCause: cause)
+    }
+}

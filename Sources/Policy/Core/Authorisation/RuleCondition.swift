@@ -82,6 +82,7 @@ package enum RuleCondition: String, CaseIterable {
         let isQuoted = value.quotedCount > 0
         switch self {
         case .user: rule.users += try names(items, isQuoted: isQuoted, line)
+        case .client where value.text == "%u" && !isQuoted: rule.isClientUser = true
         case .client: rule.clients += try names(items, isQuoted: isQuoted, line)
         case .tenant: rule.tenants += try Self.tenants(items, line)
         case .listener: rule.listeners += try names(items, isQuoted: isQuoted, line)

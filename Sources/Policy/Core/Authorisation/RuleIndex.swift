@@ -30,6 +30,7 @@ final class RuleIndex: Sendable {
         let names: [[[UInt8]]]
         let networks: [IPNetwork]
         let listeners: [[UInt8]]
+        let isClientUser: Bool
         let allowsAtListener: Bool
         /// See `RuleUser`.
         let allowsQualifiedUser: Bool
@@ -39,6 +40,7 @@ final class RuleIndex: Sendable {
             names = rule.namePatterns.map { $0.map(\.bytes) }
             networks = rule.networks
             listeners = rule.listeners.map(\.bytes)
+            isClientUser = rule.isClientUser
             allowsAtListener = rule.isAllowing && !rule.listeners.isEmpty
             allowsQualifiedUser = rule.isAllowing && rule.users.contains(where: \.hasSlash)
             if rule.isMosquittoPattern, let bytes = rule.filters.first?.bytes {

@@ -55,6 +55,8 @@ public enum DropReason: UInt8, CaseIterable, Sendable {
     /// The queue's backlog was among the largest while the budget for queued bytes or the disk was
     /// nearly full.
     case queueBudget
+    /// An operator withdrew the queued message with `clients purge`.
+    case purged
 
     /// The name in metrics, logs and the API.
     public var name: String { String(describing: self) }

@@ -18,6 +18,15 @@ public struct EventCause: Equatable, Sendable {
         return cause
     }
 
+    /// The name under which the end of a banned client's connection is reported.
+    package static let banName = "BANNED"
+
+    package static func ban(_ text: String, option: String? = nil) -> EventCause {
+        var cause = EventCause(text).named(banName)
+        cause.options = option.map { [$0] } ?? []
+        return cause
+    }
+
     /// A topic or topic filter exceeds one of the tenant's topic limits.
     package static func topicLimits(_ subject: String) -> EventCause {
         EventCause(
@@ -88,6 +97,7 @@ extension DropReason {
                 "space for queued messages is low, and this backlog or its tenant is among the "
                     + "largest",
                 "limits.queuedBytes", "limits.diskReserve", "TotalPersistentSessionSpaceBytes")
+        case .purged: EventCause("an operator withdrew the message with 'apus ctl clients purge'")
         }
     }
 }

@@ -35,6 +35,7 @@ package struct PlatformEvent: Equatable, Sendable {
         var keepAlive: Int
         var cleanStart: Bool
         var sessionPresent: Bool
+        package var certificate: CertificateSummary?
 
         package init(protocolVersion: Int, keepAlive: Int, cleanStart: Bool, sessionPresent: Bool) {
             self.protocolVersion = protocolVersion
@@ -164,6 +165,9 @@ package struct PlatformEvent: Equatable, Sendable {
             object.add("keepAlive", number: values.keepAlive)
             object.add("cleanStart", flag: values.cleanStart)
             object.add("sessionPresent", flag: values.sessionPresent)
+            if let certificate = values.certificate {
+                object.add("certificate", object: certificate.json)
+            }
         case .disconnected(let reason, let detail):
             object.add("reason", reason)
             object.add("detail", detail.map(CredentialMask.apply(to:)))
@@ -185,8 +189,9 @@ extension PlatformEvent.Detail {
     /// Describes the end of an established connection, given the event that the log gets.
     package init(closedBy event: Event, cause: EventCause?) {
         let isLost = event == .disconnect(.byClient(withoutDisconnect: true))
+        let name = cause?.eventName == EventCause.banName ? EventCause.banName : event.kind.name
         self = .disconnected(
-            reason: isLost ? "CONNECTION_LOST" : event.kind.name,
+            reason: isLost ? "CONNECTION_LOST" : name,
             detail: (cause ?? event.standardCause)?.text ?? event.firstText)
     }
 }

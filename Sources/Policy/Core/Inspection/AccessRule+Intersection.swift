@@ -39,6 +39,7 @@ extension AccessRule {
         var rule = self
         (rule.users, rule.clients, rule.tenants) = (users, clients, tenants)
         (rule.listeners, rule.networks) = (listeners, networks)
+        rule.isClientUser = isClientUser || other.isClientUser
         return rule
     }
 }

@@ -23,10 +23,12 @@ struct RuleExample {
             case .prefix(let start): start.text + Self.anyName
             }
         }
+        let user = name(part.users) ?? name(part.isClientUser ? part.clients : []) ?? Self.anyName
         let client = node.identity(
-            login: name(part.users) ?? Self.anyName,
+            login: user,
             in: tenant ?? name(part.tenants).flatMap { TenantName($0) } ?? .standard,
-            clientID: name(part.clients) ?? Self.anyName, address: part.networks.first?.address,
+            clientID: part.isClientUser ? user : name(part.clients) ?? Self.anyName,
+            address: part.networks.first?.address,
             listener: name(part.listeners) ?? node.listeners.first ?? "")
         guard part.isAllowing, let pattern = part.filters.first, !pattern.namesPrefix,
             tenant == nil || client.tenant == tenant,

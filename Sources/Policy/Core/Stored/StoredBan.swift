@@ -1,9 +1,11 @@
 import Base
 
-/// A ban of a client ID, a user or a network. The `system` range deletes it when it has expired.
+/// A ban of a client ID, a user, a network or a certificate. The `system` range deletes it when it
+/// has expired.
 ///
 /// ```
 ///   name:   1 | client ID      2 | user      3 | prefix length u8 (of 128) | address, 16 bytes
+///           4 | SHA-256
 ///   value:  until u64 (milliseconds since 1970) | 1 (only if locked)
 ///           | 3 (only if it discards wills) | 2 and a BanOrigin (only for flapping) | reason
 /// ```
@@ -14,6 +16,8 @@ package struct StoredBan: StoredRecord {
         /// Matches like a user in a ban file: by the name within the tenant, or as `tenant/user`.
         case user(String)
         case network(IPNetwork)
+        /// Needs `ClusterVersion.identifiesCertificates`.
+        case certificate(CertificateFingerprint)
     }
 
     package static let kind = StoredKind.ban
@@ -53,7 +57,7 @@ package struct StoredBan: StoredRecord {
                 return "the banned name must have 1 to \(StoredLimits.nameBytesMax) bytes"
             }
             if Self.hasControls(name) { return "the banned name cannot contain control characters" }
-        case .network: break
+        case .network, .certificate: break
         }
         guard reason.utf8.count <= StoredLimits.reasonBytesMax else {
             return "the reason cannot be longer than \(StoredLimits.reasonBytesMax) bytes"
@@ -63,6 +67,9 @@ package struct StoredBan: StoredRecord {
 
     /// Why a cluster with this version cannot store the ban; nil if it can.
     package func refusal(in version: ClusterVersion) -> String? {
+        if case .certificate = target, !version.identifiesCertificates {
+            return ClusterVersion.purges.refusal(of: "bans of certificates")
+        }
         guard discardsWills, !version.bansWills else { return nil }
         return ClusterVersion.purges.refusal(of: "bans that discard wills")
     }
@@ -104,6 +111,7 @@ extension StoredBan.Target {
     private static let clientTag: UInt8 = 1
     private static let userTag: UInt8 = 2
     static let networkTag: UInt8 = 3
+    private static let certificateTag: UInt8 = 4
 
     package static func == (left: Self, right: Self) -> Bool { left.bytes == right.bytes }
 
@@ -115,6 +123,7 @@ extension StoredBan.Target {
         case .user(let name): [Self.userTag] + Array(name.utf8)
         case .network(let network):
             [Self.networkTag] + Self.bytes(of: network.address, prefixCount: network.prefixCount)
+        case .certificate(let fingerprint): [Self.certificateTag] + fingerprint.bytes
         }
     }
 
@@ -138,6 +147,10 @@ extension StoredBan.Target {
                 return nil
             }
             self = .network(network)
+        } else if bytes.first == Self.certificateTag,
+            let fingerprint = CertificateFingerprint(bytes: Array(bytes.dropFirst()))
+        {
+            self = .certificate(fingerprint)
         } else {
             return nil
         }

@@ -21,6 +21,16 @@ extension StoredConfiguration {
         bans(client, BanTest(now: now, isForWill: true))
     }
 
+    /// The ban of a certificate in the whole cluster, or else in the tenant.
+    package func ban(ofCertificate fingerprint: [UInt8], in tenant: TenantName?, _ now: WallTime)
+        -> StoredBan?
+    {
+        guard let target = CertificateFingerprint(bytes: fingerprint) else { return nil }
+        let bans = [nil, tenant].compactMap { ban(.certificate(target), in: $0)?.record }
+            .filter { now < $0.until }
+        return bans.first(where: \.discardsWills) ?? bans.first
+    }
+
     /// Which of the bans with a matching target count.
     private struct BanTest {
         let now: WallTime

@@ -46,4 +46,21 @@ let backendSettingRows: [SettingRow] = [
         206, "RefuseWhenQueuesFull", .flag(\.refusesWhenQueuesFull), .none, .nextPacket,
         "With the policy `isolate`, refuse a publish (0x97) if the queues of all its subscribers "
             + "are full. If false, it is acknowledged unless one of them is essential."),
+    SettingRow(
+        207, "MountPoints",
+        .text(
+            \.mountPoints,
+            valid: "up to \(MountRule.countMax) comma-separated prefixes that end in / and may "
+                + "have %c and %u, each optionally followed by user=NAME or listener=NAME"
+        ) { MountRule.list($0) == nil ? nil : $0 },
+        .none, .nextConnect,
+        "The first entry that applies to a client is the prefix of all its topics."),
+    SettingRow(
+        208, "TopicMetrics",
+        .text(
+            \.topicMetrics,
+            valid: "up to \(TopicMetric.countMax) comma-separated pairs NAME=FILTER, with "
+                + "different names of letters, digits, '-', '_' and '.'"
+        ) { TopicMetric.list($0) == nil ? nil : $0 },
+        .none, .nextPacket, "The topic filters whose messages and bytes /metrics counts."),
 ]

@@ -150,6 +150,8 @@ package struct TenantSettings: Equatable, Sendable {
     package var refusesWhenQueuesFull = true
     package var responseInformation = ""
     package var autoSubscribe = ""
+    package var mountPoints = ""
+    package var topicMetrics = ""
 
     // Declared last because they are large and rarely read.
     package var essentialSubscribers = EssentialSubscribers()

@@ -95,6 +95,45 @@ package struct TopicSyntax: Sendable {
         return shared
     }
 
+    // MARK: Mount points
+
+    /// The full form of a topic that a mounted client has written. An invalid one stays invalid.
+    package func mount(topic: [UInt8], at mountPoint: MountPoint) -> [UInt8] {
+        guard isExtended, TopicPrefix(of: topic) == .delayed else {
+            return mountPoint.prefix + topic
+        }
+        guard let parsed = try? parse(topic: topic) else { return topic }
+        return topic.dropLast(parsed.inner.count) + mountPoint.prefix + parsed.inner
+    }
+
+    /// The same for a filter. The caller must check that the mount point contains the parsed
+    /// result, because `$queue/NAME` stands for a filter that the client has not written.
+    package func mount(filter: [UInt8], at mountPoint: MountPoint) -> [UInt8] {
+        guard TopicFilter.isValid(filter) else { return filter }
+        guard let prefix = TopicPrefix(of: filter), let count = argumentCount(of: prefix) else {
+            return mountPoint.prefix + filter
+        }
+        var levels = prefix.split(filter, levels: count)
+        if prefix == .stream, levels.count == count { levels.append(Array("#".utf8)) }
+        guard levels.count > count, !levels[count].isEmpty else { return filter }
+        levels[count] = mountPoint.prefix + levels[count]
+        return prefix.bytes + levels.joined(separator: "/".utf8)
+    }
+
+    /// The levels between a prefix and its filter. Nil if the prefix is an ordinary level.
+    private func argumentCount(of prefix: TopicPrefix) -> Int? {
+        switch prefix {
+        case .share, .orderedShare: 1
+        case .queue: namesQueues ? 1 : isExtended ? 0 : nil
+        case .exclusive: isExtended ? 0 : nil
+        case .replay: hasStreams ? 3 : nil
+        case .stream: hasStreams ? 1 : nil
+        case .delayed: nil
+        }
+    }
+
+    // MARK: Streams and declared groups
+
     /// Whether a replay gets the messages on a topic: its stream keeps them and its filter matches.
     package func delivers(_ topic: [UInt8], to replay: ParsedTopic) -> Bool {
         guard case .replay(let name, _, _) = replay.kind,

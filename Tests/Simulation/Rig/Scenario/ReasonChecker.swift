@@ -168,7 +168,7 @@ final class ReasonChecker {
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)
         case .noPubPermission: return workload == .fleet && follows(.denyTopic)
         case .noLocal, .oversize, .mailboxFull, .publishRate, .fanoutLimit,
-            .invalidTopic, .retainRefused, .loopLate, .receiverRefused:
+            .invalidTopic, .retainRefused, .loopLate, .receiverRefused, .purged:
             return false
         }
     }

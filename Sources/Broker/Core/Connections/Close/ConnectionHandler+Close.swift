@@ -145,6 +145,8 @@ extension ConnectionHandler {
     private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
             services.metrics[.sessionsLive] &-= 1
+            services.events.recentClients.recordClose(
+                of: session, at: services.now, services.wallTime)
             if session.pointee.windows.isStored { services.metrics[.storedSessionsAttached] &-= 1 }
             // A queued message can go back to its group only while the session is a member.
             groupHandler.recordSessionEnd(session)
@@ -196,10 +198,7 @@ extension ConnectionHandler {
             ) { services.record(session) { .session(.storedDropped(reason: .sessionClosed)) } }
         }
         session.pointee.cold?.reservation.release(for: session.pointee.tenant, in: services.tenants)
-        if session.pointee.flags.contains(.hasWill) {
-            services.chargeClient(-services.sessions.wills.size(of: session), session)
-            services.sessions.wills.remove(session)
-        }
+        forgetWill(session)
         let isCompact =
             services.sessions.withOpenSSL.isEmpty
             || services.sessions.withOpenSSL.remove(session.index) == nil
@@ -299,7 +298,8 @@ extension ConnectionHandler {
         let suppression = accessChecker.suppression(ofWillIn: session.pointee.tenant) {
             accessChecker.identity(session)
         }
-        if let suppression {
+        let isBanned = services.certificateBan(of: session)?.discardsWills == true
+        if let suppression = suppression ?? (isBanned ? .willDiscardedByBan : nil) {
             dropWill(will, .willSuppressed, session, because: suppression)
             return true
         }

@@ -19,6 +19,9 @@ extension ConnectionHandler {
         services.coldState(session).peer = peer
         session.pointee.peerAddress = peer.address
         session.pointee.peerPort = peer.port
+        if let certificate = peer.certificate {
+            services.sessions.certificates.add(certificate, at: index)
+        }
         services.metrics[.connectionsAccepted] &+= 1
         if isTooFast { session.pointee.flags.insert(.tooFast) }
         armConnectTimer(

@@ -8,7 +8,7 @@ extension ConnectionHandler {
         var actions = [AccessAction.connect]
         // A callback cannot be asked when the will is due, because that check cannot wait.
         if session.pointee.access?.permissions != nil,
-            let will = session.pointee.cold?.handshake.packet?.will,
+            let will = accessChecker.requestedWill(session),
             accessChecker.permitsWill(will, session)
         {
             actions.append(AccessAction(will))
@@ -32,7 +32,7 @@ extension ConnectionHandler {
         if !accessChecker.loadPermissions(accessChecker.identity(session), session) {
             verdict = .denied(reason: "the rules have changed")
         }
-        if case .allowed = verdict, let will = session.pointee.cold?.handshake.packet?.will,
+        if case .allowed = verdict, let will = accessChecker.requestedWill(session),
             session.pointee.access?.permissions != nil
         {
             // Without a second verdict, the rules denied the will when the callback was asked.

@@ -64,7 +64,7 @@ extension ConnectionHandler {
 
     /// Checks the CONNECT of an authenticated client against its tenant's settings.
     func checkTenantRules(_ principal: Principal, _ session: SessionHandle) {
-        guard let packet = session.pointee.cold?.handshake.packet else { return }
+        guard var packet = session.pointee.cold?.handshake.packet else { return }
         guard services.tenants.admits(principal.tenant) else {
             var cause = EventCause(
                 "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
@@ -89,6 +89,8 @@ extension ConnectionHandler {
             return
         }
         reportDerivedTenant(principal, packet, session)
+        guard applyMountRules(to: principal, session) else { return }
+        if session.pointee.isMounted { packet.will = accessChecker.requestedWill(session) }
         let size = Int(session.pointee.cold?.handshake.packetSize ?? 0)
         if let refusal = ConnectRefusal.check(
             packet, size: size, &services.tenants[tenant].pointee.settings)
@@ -197,7 +199,7 @@ extension ConnectionHandler {
         session.pointee.agreed.isBridge = packet.isBridge
         cold.handshake.expirySeconds = packet.sessionExpirySeconds(within: settings)
         if packet.clientID.isEmpty { session.pointee.flags.insert(.hasAssignedID) }
-        if let will = packet.will { keepWill(will, session) }
+        if let will = accessChecker.requestedWill(session) { keepWill(will, session) }
         cold.authentication.keepMethod(of: packet)
         let isStored = cold.handshake.expirySeconds > 0
         if isStored { session.pointee.flags.insert(.hasExpiry) }
@@ -213,14 +215,15 @@ extension ConnectionHandler {
             cold.outboundAliases = OutboundAliases(
                 clientMaximum: min(
                     packet.properties.topicAliasMaximum, UInt16(clamping: settings.topicAliasMax)))
-            session.pointee.flags.insert(.hasAliases)
+            session.pointee.flags.insert(.rewritesTopics)
         }
     }
 
     /// Keeps a will, unless its topic is reserved or delayed, or the rules deny it. The client is
     /// accepted either way.
-    private func keepWill(_ will: WillMessage, _ session: SessionHandle) {
-        if ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
+    func keepWill(_ will: WillMessage, _ session: SessionHandle) {
+        if will.topic.count > UInt16.max
+            || ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
             || will.topic.withUnsafeBytes({ router.isDelayed($0, session) })
         {
             return dropWill(will, .invalidTopic, session)
@@ -230,6 +233,12 @@ extension ConnectionHandler {
         }
         services.sessions.wills.add(will, to: session)
         services.chargeClient(services.sessions.wills.size(of: session), session)
+    }
+
+    func forgetWill(_ session: SessionHandle) {
+        guard session.pointee.flags.contains(.hasWill) else { return }
+        services.chargeClient(-services.sessions.wills.size(of: session), session)
+        services.sessions.wills.remove(session)
     }
 
     // MARK: Ownership and persistent session
@@ -304,6 +313,9 @@ extension ConnectionHandler {
         session.pointee.ownerEpoch = response.ownerEpoch
         session.pointee.flags.insert(.owned)
         guard services.admitUnderMemoryPressure(response.hasRecord, session) else { return }
+        if let prefix = response.mountPoint, !session.pointee.flags.contains(.cleanStart) {
+            keepMountPoint(prefix, session)
+        }
         if session.pointee.windows.isStored || response.hasRecord
             || session.pointee.flags.contains(.hasWill)
             || services.isWanted(.disconnected, session.pointee.tenant)

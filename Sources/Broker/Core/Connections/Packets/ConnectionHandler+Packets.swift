@@ -193,6 +193,7 @@ extension ConnectionHandler {
         case .publish:
             let options = decodeOptions(session)
             let packet = try PublishPacket.decode(header, bytes, options)
+            if session.pointee.isMounted { return handleMounted(packet, bytes, session) }
             router.handlePublish(packet, header, bytes, session)
         case .puback, .pubrec, .pubrel, .pubcomp:
             let packet = try AckPacket.decode(header, bytes, decodeOptions(session))
@@ -206,6 +207,18 @@ extension ConnectionHandler {
             .pingresp:
             try handleControl(header, bytes, session)
         }
+    }
+
+    @inline(never)
+    private func handleMounted(_ packet: PublishPacket, _ bytes: RawSpan, _ session: SessionHandle)
+    {
+        let isHandled = accessChecker.withMounted(packet, bytes, decodeOptions(session), session) {
+            router.handlePublish($0, $1, $2, session)
+        }
+        // The fast paths would compare the next packet with bytes that are gone.
+        router.forgetPublisher()
+        guard !isHandled else { return }
+        router.refusePublish(packet, router.prefixedTopic(packet, bytes), .topicInvalid, session)
     }
 
     /// The rare packets have a function of their own, so that the frequent ones are inlined.

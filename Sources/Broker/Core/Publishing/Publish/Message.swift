@@ -64,6 +64,9 @@ struct Message: ~Copyable {
         UnsafeRawBufferPointer(rebasing: topic[2...])
     }
 
+    @inline(__always)
+    var head: MessageHead { MessageHead(topic: topic, forwarded: forwarded) }
+
     /// Identifies the messages that must stay in order.
     var orderKey: UInt64 { publisherHash ^ UInt64(series) }
 
@@ -133,6 +136,13 @@ struct Message: ~Copyable {
         let encoding = encoding
         writer.append(count: encoding.size) { write(encoding, to: $0) }
     }
+}
+
+/// The topic and the properties of a message, as one client sees them.
+struct MessageHead {
+    /// With its two length bytes.
+    var topic: UnsafeRawBufferPointer
+    var forwarded: UnsafeRawBufferPointer
 }
 
 extension Message {

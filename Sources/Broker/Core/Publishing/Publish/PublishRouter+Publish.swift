@@ -307,6 +307,11 @@ extension PublishRouter {
         _ session: SessionHandle, because cause: @autoclosure () -> EventCause? = nil
     ) {
         let size = Int(packet.payload.count)
+        if services.tenants.topics.isActive {
+            Array(topic().utf8).withUnsafeBytes {
+                services.countTopic($0, bytes: size, session.pointee.tenant, received: 1)
+            }
+        }
         let kind: EventKind =
             packet.qos == .atMostOnce
             ? .qos0DistError : packet.qos == .atLeastOnce ? .qos1DistError : .qos2DistError

@@ -115,6 +115,11 @@ extension PublishRouter {
         services.metrics[.packetsIn] &+= UInt64(batch.count)
         services.metrics[.publishesIn] &+= UInt64(batch.count)
         services.events.count(.disted, session.pointee.tenant, by: batch.count)
+        if services.tenants.topics.isActive {
+            services.countTopics(
+                of: .init(rebasing: bytes.borrowedBytes[start.offset..<batch.end]),
+                session.pointee.windows.version, session.pointee.tenant, received: 1)
+        }
         return batch
     }
 
@@ -219,6 +224,10 @@ extension PublishRouter {
         services.metrics[.publishesOut] &+= UInt64(count &* receivers.count)
         services.metrics[.publishBytesOut] &+= UInt64(packets.count &* receivers.count)
         services.events.count(qos.pushed, tenant, by: count &* receivers.count)
+        if services.tenants.topics.isActive, let first = receivers.first {
+            let version = services.sessions[first.session].pointee.windows.version
+            services.countTopics(of: packets, version, tenant, sent: receivers.count)
+        }
     }
 
     /// Sends a PUBACK or PUBREC for each packet, after its receivers have it.

@@ -14,6 +14,7 @@ package struct EventReporter: ~Copyable {
     /// The tenants whose entries are being removed from these two. Bounded by the stored purges.
     var purgedTenants: Set<TenantName> = []
     var lastSeen = LastSeenTable()
+    var recentClients = RecentClients()
     /// Nil unless a trace is running.
     var tracer: Tracer?
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.

@@ -13,6 +13,10 @@ extension WorkerServices {
     @inline(__always)
     func recordPushed(_ message: borrowing Message, _ options: Delivery, _ session: SessionHandle) {
         events.count(options.qos.pushed, session.pointee.tenant)
+        if tenants.topics.isActive {
+            countTopic(
+                message.topicName, bytes: message.payload.count, session.pointee.tenant, sent: 1)
+        }
         if tenants.isAnyDebugged { describePush(message, options, session) }
     }
 
@@ -84,6 +88,9 @@ extension WorkerServices {
         if tenants.isAnyObserved { describeDist(&message, plan) }
         if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
         events.count(.disted, message.tenant)
+        if tenants.topics.isActive {
+            countTopic(message.topicName, bytes: message.payload.count, message.tenant, received: 1)
+        }
     }
 
     @inline(never)

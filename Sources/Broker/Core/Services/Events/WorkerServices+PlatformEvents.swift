@@ -33,10 +33,11 @@ extension WorkerServices {
 
     func raiseConnected(_ session: SessionHandle, cleanStart: Bool, sessionPresent: Bool) {
         guard isWanted(.connected, session.pointee.tenant) else { return }
-        let values = PlatformEvent.Connection(
+        var values = PlatformEvent.Connection(
             protocolVersion: Int(session.pointee.windows.version.rawValue),
             keepAlive: Int(session.pointee.keepAlive), cleanStart: cleanStart,
             sessionPresent: sessionPresent)
+        values.certificate = certificate(of: session)
         raise(.connected(values), session)
     }
 

@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// The connections of one worker, each with its session.
 ///
@@ -13,6 +14,8 @@ struct LocalSessionTable: ~Copyable {
     /// Bytes of the client IDs and user names of all sessions.
     private(set) var nameBytes = 0
     var wills = WillTable()
+    var mounts = MountTable()
+    var certificates = CertificateExpiries()
     /// The sessions that are charged for a TLS connection that is not compact. Never iterated.
     var withOpenSSL: Set<Int32> = []
     private var coldStateCount = 0
@@ -75,6 +78,8 @@ struct LocalSessionTable: ~Copyable {
     mutating func remove(_ index: Int32) {
         let session = slab[pointer: index]
         generations[Int(index)] = 0
+        mounts[self[index]] = nil
+        certificates.remove(index)
         countByListener.add(-1, at: Int(session.pointee.listener))
         nameBytes -= session.pointee.names.byteCount
         if session.pointee.cold != nil { coldStateCount -= 1 }
@@ -112,10 +117,23 @@ struct LocalSessionTable: ~Copyable {
         session.pointee.traffic.messagesIn &+= messages
     }
 
+    func countExpiringCertificates(at now: WallTime) -> [TenantSlot: UInt64] {
+        let end = now.advanced(bySeconds: CertificateExpiries.noticeSeconds)
+        var counts: [TenantSlot: UInt64] = [:]
+        for index in certificates.cells(expiringBefore: end)
+        where self[index].pointee.phase == .live {
+            counts[self[index].pointee.tenant, default: 0] += 1
+        }
+        return counts
+    }
+
     // MARK: Memory
 
     /// Bytes of the cells, without the names, the wills and the cold states.
-    var byteCount: Int { slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride }
+    var byteCount: Int {
+        slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride + mounts.byteCount
+            + certificates.byteCount
+    }
     var coldStateBytes: Int { coldStateCount * SessionColdState.byteCount }
 
     // MARK: Self-checks

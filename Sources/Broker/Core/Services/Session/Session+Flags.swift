@@ -17,7 +17,8 @@ extension Session {
         /// The client sent no client id, so it is assigned a different one on each connection.
         static let hasAssignedID = Flags(rawValue: 1 << 1)
         static let problemInformation = Flags(rawValue: 1 << 4)
-        static let hasAliases = Flags(rawValue: 1 << 11)
+        /// The client has a mount point or accepts topic aliases, so it shares no frames.
+        static let rewritesTopics = Flags(rawValue: 1 << 11)
         /// The session was granted an expiry interval above 0.
         static let hasExpiry = Flags(rawValue: 1 << 23)
         /// The client can resume its session after a rebalance: it has chosen its ID, and the

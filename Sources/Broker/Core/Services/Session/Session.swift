@@ -18,6 +18,8 @@ struct Session: ~Copyable {
     /// The largest packet that the client accepts, in bytes [MQTT-3.1.2-24].
     var packetSizeMax: UInt32 = .max
     private(set) var phase = SessionPhase.awaitsConnect
+    /// See `MountTable`. Declared here to use the padding after `phase`.
+    var isMounted = false
     var pause = InputPause()
     let generation: UInt32
     /// Since the connection was accepted.
@@ -63,7 +65,7 @@ struct Session: ~Copyable {
     var acceptsPlainCopies: Bool {
         phase == .live
             && flags.isDisjoint(with: [
-                .outputFull, .outputHeld, .hasAliases, .checksDelivery, .metersOutput,
+                .outputFull, .outputHeld, .rewritesTopics, .checksDelivery, .metersOutput,
                 .metersFanOut,
             ])
     }

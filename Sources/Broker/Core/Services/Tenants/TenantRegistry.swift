@@ -21,6 +21,7 @@ struct TenantRegistry: ~Copyable {
     /// By name. Like an account, an entry is never removed.
     private var usages: [[UInt8]: WorkerUsage] = [:]
     var replicaMemory = ReplicaMemory()
+    var topics: TopicLoad
     private var settingChangesSeen: UInt64 = 0
     private var debugged: Set<TenantSlot> = []
     /// Whether any tenant is in debug mode. Per-message events are built only then.
@@ -34,7 +35,8 @@ struct TenantRegistry: ~Copyable {
     /// Whether `isObserved` can be true. The message path checks only this flag.
     private(set) var isAnyObserved = false
 
-    init(_ options: WorkerOptions, ledger: UsageLedger) {
+    init(_ options: WorkerOptions, ledger: UsageLedger, hash: TableHash) {
+        topics = TopicLoad(hash: hash)
         store = options.tenants
         accounts = options.accounts
         load = options.load
@@ -69,6 +71,7 @@ struct TenantRegistry: ~Copyable {
         guard let slot = found else { return nil }
         if Int(slot.index) == names.count {
             names.append(Array(name.text.utf8))
+            topics.configure(slot, cache[slot].pointee.settings.topicMetrics)
             if isDebugged(slot) { debugged.insert(slot) }
             isAnyDebugged = !debugged.isEmpty
         }
@@ -142,6 +145,7 @@ struct TenantRegistry: ~Copyable {
         let changed = cache.refresh(epoch: epoch, tenants: store.changed(since: cache.epoch)) {
             store.settings(for: $0)
         }
+        for slot in changed { topics.configure(slot, cache[slot].pointee.settings.topicMetrics) }
         debugged = debugged.union(changed).filter { isDebugged($0) }
         isAnyDebugged = !debugged.isEmpty
         return changed

@@ -59,6 +59,12 @@ struct ReplayFilter {
             .replay(stream: Array(name), start: hasPrefix ? levels[1] : nil, showsPosition: false))
     }
 
+    /// The bytes of a message's topic that precede its original topic; 0 unless it is replayed.
+    static func prefixSize(of message: borrowing Message) -> Int {
+        guard QueueRole(message.publisher).publishesReplays else { return 0 }
+        return message.topicName.count - origin(of: message).inner.count
+    }
+
     /// The record that tells a gap if no message does. It has no payload, and its topic is the
     /// filter with `gap` for each wildcard.
     func notice(at now: WallTime) -> [UInt8] {

@@ -25,7 +25,7 @@ extension SubscriptionHandler {
         _ page: [StoredSubscription], skip: Int, hasMore: Bool, _ session: SessionHandle
     ) {
         session.pointee.cold?.handshake.pending?.keep(page) {
-            accessChecker.subscription(meantBy: $0, session)
+            accessChecker.subscription(meantBy: accessChecker.mounted(filter: $0, session), session)
         }
         guard hasMore else { return subscribeAutomatically(session) }
         // If the query fails, the connect timeout ends the connection.

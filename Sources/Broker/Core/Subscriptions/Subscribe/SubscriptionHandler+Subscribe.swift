@@ -60,7 +60,7 @@ extension SubscriptionHandler {
         _ entry: SubscribeEntry, _ packet: SubscribePacket, _ bytes: RawSpan,
         _ settings: TenantSettings, _ session: SessionHandle
     ) -> SubscribeTask.Entry {
-        let filter = bytes.array(entry.filter)
+        let filter = accessChecker.mounted(filter: bytes.array(entry.filter), session)
         let options = options(of: entry, bytes, session)
         var judged = SubscribeTask.Entry(filter: filter, options: options, code: .success)
         if filter.first == UInt8(ascii: "$") {
@@ -110,7 +110,8 @@ extension SubscriptionHandler {
         let requested = entry.options.maximumQoS
         entry.code = filter.withRawSpan { grant($0, requested, packet, settings, session) }
         if !entry.code.isFailure,
-            !accessChecker.permits(.subscribe, parsed, entry.grantedQoS, session)
+            !accessChecker.isWithinMountPoint(parsed, session)
+                || !accessChecker.permits(.subscribe, parsed, entry.grantedQoS, session)
         {
             entry.code = .notAuthorized
         }

@@ -21,10 +21,10 @@ extension SubscriptionHandler {
         var position = 0
         while let filter = packet.next(bytes, &position) {
             if disconnectIfMalformed(filter, bytes, session) { return }
-            let isFilter = (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil
+            let name = accessChecker.mounted(filter: bytes.array(filter), session)
+            let isFilter = name.count <= UInt16.max && TopicFilter.isValid(name)
             let code: ReasonCode =
                 isInUse ? .packetIdentifierInUse : isFilter ? .success : .topicFilterInvalid
-            let name = bytes.array(filter)
             task.entries.append(
                 SubscribeTask.Entry(
                     filter: accessChecker.subscription(meantBy: name, session),

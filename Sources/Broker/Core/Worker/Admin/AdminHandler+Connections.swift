@@ -10,7 +10,7 @@ extension AdminHandler {
     func listConnected(_ list: AdminList, _ ticket: UInt64) {
         var page = AdminSessionPage()
         var bytes = 0
-        let listsStored = list.search.network != nil
+        let listsStored = list.search.needsConnection
         let hasCandidates =
             listsStored
             || services.metrics[.sessionsLive] > services.metrics[.storedSessionsAttached]
@@ -81,7 +81,8 @@ extension AdminHandler {
                 }
                 if let session = services.sessions.session(at: index),
                     session.pointee.phase == .live,
-                    session.pointee.tenant == tenant, list.admits(session)
+                    session.pointee.tenant == tenant,
+                    list.admits(session, services.sessions.certificates)
                 {
                     goesOn = visit(session, &cost)
                 }
@@ -113,12 +114,15 @@ extension AdminHandler {
 }
 
 extension AdminList {
-    /// Whether a connection has the client ID, user and address that the search asks for.
-    func admits(_ session: SessionHandle) -> Bool {
+    /// Whether a connection has the client ID, user, address and certificate that the search asks for.
+    func admits(_ session: SessionHandle, _ certificates: CertificateExpiries) -> Bool {
         let clientID = session.pointee.names.clientID
         guard search.isExactID ? clientID.elementsEqual(pattern) : clientID.starts(with: pattern),
             search.user?.elementsEqual(session.pointee.names.principal) != false
         else { return false }
+        if let end = search.certificateEnd, certificates[session.index] ?? end >= end {
+            return false
+        }
         guard let network = search.network else { return true }
         return session.pointee.peerAddress.map(network.contains) ?? false
     }

@@ -3,8 +3,9 @@ import Inbox
 import NodeAPI
 import Retain
 
-/// Removes a tenant's idle sessions and old retained messages. The range decides when it applies
-/// the command, so a session that has reconnected or a message that was replaced is never removed.
+/// Removes a tenant's idle sessions, queued messages and old retained messages. The range decides
+/// when it applies the command, so a session that has reconnected or a message that was replaced is
+/// never removed.
 extension AdminHandler {
     /// The cursor is the first key of a bucket.
     func expireSessions(
@@ -23,6 +24,29 @@ extension AdminHandler {
             }
             let cursor = expired.nextBucket.map(InboxKeys.bucketStart) ?? []
             respond(.success((Int(expired.count), cursor)))
+        }
+    }
+
+    func withdraw(
+        _ wanted: WithdrawalQuery, isDryRun: Bool, _ respond: @escaping Responder<AdminWithdrawal>
+    ) {
+        let key = InboxKeys.bucketStart(wanted.position.bucket)
+        query(InboxQuery.withdrawals(wanted).encoded, at: key, respond) { [self] result in
+            let response = result.array
+            guard let page = WithdrawalPage.decode(response) else {
+                let isCrowded = InboxResult.status(of: response) == .crowded
+                return respond(.failure(isCrowded ? .busy : .unavailable))
+            }
+            if isDryRun || page.command.isEmpty {
+                return respond(.success((page.found, page.next)))
+            }
+            propose(InboxCommand.withdraw(page.command).encoded, at: key, respond) { result in
+                guard let done = WithdrawResult.decode(result.array) else {
+                    return respond(.failure(.unavailable))
+                }
+                respond(
+                    .success((page.removed(by: done), done.isStale ? wanted.position : page.next)))
+            }
         }
     }
 

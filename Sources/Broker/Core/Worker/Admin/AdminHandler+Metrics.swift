@@ -108,15 +108,25 @@ extension AdminHandler {
     }
 
     private func fillTenants(_ snapshot: inout MetricsSnapshot) {
+        let expiring = services.sessions.countExpiringCertificates(at: services.wallTime)
         for index in services.tenants.slotsForMetrics {
             var tenant = metrics(of: TenantSlot(index))
+            tenant.expiringCertificates = expiring[TenantSlot(index)] ?? 0
             tenant.quotas.removeAll { $0.limit == 0 }
             if snapshot.tenants.count < NodeRequestLimits.tenantsInMetrics {
                 snapshot.tenants.append(tenant)
+                snapshot.topics += topicMetrics(of: TenantSlot(index), named: tenant.name)
             } else {
                 snapshot.hide(tenant)
             }
         }
+    }
+
+    private func topicMetrics(of slot: TenantSlot, named tenant: String) -> [MetricsSnapshot.Topic]
+    {
+        guard services.sendBuffer.versions.active.reportsTopicMetrics else { return [] }
+        let readings = services.tenants.topics.counters(of: slot)?.readings ?? []
+        return readings.map { .init(tenant: tenant, name: $0.name, traffic: $0.traffic) }
     }
 
     private func metrics(of slot: TenantSlot) -> MetricsSnapshot.Tenant {

@@ -133,6 +133,10 @@ extension AdminHandler {
         connection.subscriptionCount = UInt32(
             session.pointee.filters.count + replays(of: session).count)
         connection.receiveMaximum = session.pointee.windows.receiveMaximum
+        connection.mountPoint = services.sessions.mounts[session]?.prefix ?? []
+        if services.sendBuffer.versions.active.identifiesCertificates {
+            connection.certificate = services.certificate(of: session)
+        }
         return connection
     }
 
@@ -174,6 +178,7 @@ extension AdminSession {
     init(_ summary: SessionSummary, _ clock: TurnClock) {
         self.init(clientID: summary.clientID)
         user = summary.principal
+        mountPoint = summary.mountPoint
         isStored = summary.isStored
         isOnline = summary.isAttached
         expirySeconds = summary.expirySeconds

@@ -74,7 +74,15 @@ extension AdminHandler {
         _ name: AdminSessionName, _ wanted: AdminSubscription,
         _ respond: @escaping Responder<AdminGrant>
     ) {
-        subscribe(name, wanted, until: services.now + NodeRequestLimits.changeWaitsMax, respond)
+        let deadline = services.now + NodeRequestLimits.changeWaitsMax
+        let show = InboxQuery.show(name.inboxName).encoded
+        query(show, at: InboxKeys.routingKey(name.inboxName), respond) { [self] record in
+            let prefix = SessionSummary.decode(record.array)?.mountPoint ?? []
+            guard prefix.isEmpty || MountPoint(prefix).contains(wanted.filter) else {
+                return respond(.failure(.outsideMountPoint))
+            }
+            subscribe(name, wanted, until: deadline, respond)
+        }
     }
 
     private func subscribe(
@@ -214,6 +222,9 @@ extension AdminHandler {
                     worker.accessChecker.syntax(of: session.pointee.tenant))
             else {
                 return respond(ticket, .refused(.filterInvalid))
+            }
+            guard worker.accessChecker.isWithinMountPoint(parsed, session) else {
+                return respond(ticket, .refused(.outsideMountPoint))
             }
             switch subscription.granted(by: settings) {
             case .failure(let refusal): respond(ticket, .refused(refusal))

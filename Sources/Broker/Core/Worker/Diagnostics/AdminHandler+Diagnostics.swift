@@ -55,6 +55,13 @@ extension AdminHandler {
         case .baseline(let query): finish(baseline(query))
         case .rates(let query, let baseline): finish(rates(query, since: baseline))
         case .backlogs(let query): finish(backlogs(query))
+        case .startTopics(let query):
+            let isStarted = services.tenants.topics.startSurvey(query, now: services.now)
+            finish(isStarted ? .done : .tooManyTraces)
+        case .finishTopics(let query):
+            let page = services.tenants.topics.finishSurvey(query, now: services.now)
+            finish(page.map { .topics($0) } ?? .noTrace)
+        case .recentClients(let tenant): finish(recentClients(of: tenant))
         case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
         case .tenantHistory(let name, let time):
             let journal = services.port.journal(.tenantSamples)
@@ -65,6 +72,11 @@ extension AdminHandler {
             }
             finish(.entries(journal.entries(from: time)))
         }
+    }
+
+    private func recentClients(of tenant: TenantName?) -> DiagnosticResponse.Outcome {
+        .recentClients(
+            services.events.recentClients.clients(of: tenant, at: services.now, services.tenants))
     }
 
     private func tablePart(from cell: UInt32, of tenant: TenantName?) -> SessionTablePart {

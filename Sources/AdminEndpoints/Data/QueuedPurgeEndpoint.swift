@@ -1,0 +1,95 @@
+import APIModel
+import Admin
+import Base
+import Inbox
+import MQTT
+import NodeAPI
+import Policy
+
+/// Withdraws the messages of a topic filter from the queues of persistent sessions. Like the
+/// requests of `BulkEndpoint`, it returns a cursor if work is left after `DataLimits.bulkTime`.
+enum QueuedPurgeEndpoint {
+    static let routes = [Route("POST /api/v1/expire/queued", .operator, .tenant, purge)]
+
+    private static let retainedTopicsMax = 10
+
+    static func purge(_ request: AdminRequest, _ input: Input<QueuedExpiryBody>)
+        async throws(Problem) -> Output<QueuedPurgeBody>
+    {
+        let body = try input.decode()
+        let tenant = try request.tenant(named: body.tenant)
+        var query = try query(body, tenant, now: request.wallTime)
+        let isDryRun = body.dryRun == true
+        try await request.requireVersion(\.withdrawsMessages, for: "purges of queued messages")
+        var total = WithdrawalCounts()
+        defer {
+            let client = body.client.map { ", client \($0)" } ?? ""
+            request.audit.describe(
+                "\(isDryRun ? "counted" : "purged") \(total.messages), filter \(body.filter)\(client)"
+            )
+        }
+        let end = request.client.limit(DataLimits.bulkTime)
+        repeat {
+            let (counts, next) = try await request.client.call { [query] in
+                $0.withdraw(query, isDryRun: isDryRun, $1)
+            }
+            total.add(counts)
+            guard let next else {
+                var result = QueuedPurgeBody(total, percent: 100, cursor: nil)
+                result.retainedTopics = await retainedTopics(query.filter, tenant, request.client)
+                return .json(result)
+            }
+            query.position = next
+        } while Instant.current < end
+        let cursor = PageCursor(inner: Wire.encode { $0.put(query.before, query.position) })
+        return .json(QueuedPurgeBody(total, percent: query.position.percent, cursor: cursor.text))
+    }
+
+    /// The cursor has the time of the first request, so that a message published since then stays.
+    private static func query(_ body: QueuedExpiryBody, _ tenant: TenantName, now: WallTime)
+        throws(Problem) -> WithdrawalQuery
+    {
+        let filter = Array(body.filter.utf8)
+        guard filter.count <= UInt16.max, TopicFilter.isValid(filter),
+            TopicPrefix(of: filter)?.isShared != true
+        else { throw .member("filter", "a topic filter without a group, such as firmware/#") }
+        guard (1...Int(UInt16.max)).contains(body.client?.utf8.count ?? 1) else {
+            throw .member("client", "a client ID of 1 to 65,535 bytes")
+        }
+        let text = body.before.map { $0.text ?? $0.integer.map(String.init) ?? "" } ?? "now"
+        guard var before = text == "now" ? now : WallTime(moment: text, now: now) else {
+            throw .member("before", "now, " + StreamEndpoint.momentForms)
+        }
+        var position: WithdrawalPosition?
+        if let cursor = body.cursor {
+            let fields = Wire.decode(try PageCursor(cursor).inner) {
+                (WallTime.read(from: &$0), WithdrawalPosition.read(from: &$0))
+            }
+            guard let fields else { throw .cursorInvalid }
+            (before, position) = fields
+        }
+        var query = WithdrawalQuery(
+            tenant: tenant.bytes, filter: filter, clientID: Array((body.client ?? "").utf8),
+            before: before)
+        query.position = position ?? query.position
+        return query
+    }
+
+    /// A client that subscribes gets these again. A failure must not hide what was purged.
+    private static func retainedTopics(
+        _ filter: [UInt8], _ tenant: TenantName, _ client: AdminClient
+    )
+        async -> [String]?
+    {
+        var list = AdminList(tenant: tenant)
+        (list.pattern, list.limit) = (filter, retainedTopicsMax)
+        for _ in 0..<AdminLimits.queriesPerPage {
+            let page = try? await client.call { [list] in $0.retainedTopics(list, $1) }
+            guard let page, page.items.isEmpty, !page.cursor.isEmpty else {
+                return page?.items.map(\.text).nonEmpty
+            }
+            list.cursor = page.cursor
+        }
+        return nil
+    }
+}

@@ -1,0 +1,20 @@
+import Base
+import Policy
+
+/// Reads the certificate of a connection.
+extension WorkerServices {
+    func certificate(of session: SessionHandle) -> CertificateSummary? {
+        guard sessions.certificates[session.index] != nil else { return nil }
+        return port.certificate(of: session.pointee.connection)
+    }
+
+    /// The ban of the connection's certificate, if it has one.
+    func certificateBan(of session: SessionHandle) -> StoredBan? {
+        guard sessions.certificates[session.index] != nil,
+            let stored = options.configurationStore?.snapshot, stored.count(of: .ban) > 0,
+            let fingerprint = port.certificateFingerprint(of: session.pointee.connection)
+        else { return nil }
+        return stored.ban(
+            ofCertificate: fingerprint, in: tenants[session.pointee.tenant].pointee.name, wallTime)
+    }
+}

@@ -1,0 +1,84 @@
+"""Client certificates as identities on three nodes: tenants by CA, bans, expiry and bound client IDs."""
+
+import json
+import unittest
+
+import harness
+from certificates import fingerprint, issue, listener, presenting
+from harness import wait_until
+
+NOT_AUTHORIZED, BANNED = 0x87, 0x8A
+
+
+def digits(certificate):
+    return fingerprint(certificate).split("=")[1].replace(":", "").lower()
+
+
+class IdentityTests(harness.ClusterTest):
+    node_count = 3
+
+    @classmethod
+    def options(cls):
+        cls.server, cls.root = cls.cluster.certificate(), issue(cls.cluster, "root", "/CN=Root")
+        cls.branch = issue(cls.cluster, "branch", "/CN=Branch", issuer=cls.root)
+        cls.unmapped = issue(cls.cluster, "unmapped", "/CN=Unmapped")
+        cls.below = issue(cls.cluster, "below", "/CN=Below", issuer=cls.branch)
+        trusted = "".join(one.chain.read_text() for one in (cls.root, cls.branch, cls.unmapped, cls.below))
+        return {"authentication.order": "certificate", "tenancy.fromCertificate": "authority",
+                f"tenancy.map.{digits(cls.root)}": "north", f"tenancy.map.{digits(cls.branch).upper()}": "south",
+                "admin.apiKeyFile": cls.cluster.add_key() and cls.cluster.directory / "keys",
+                } | listener("tls", cls.server, clientCertificate="required",
+                             authorities=cls.cluster.write("trusted", trusted))
+
+    def device(self, name, issuer, **options):
+        certificate = issue(self.cluster, name, f"/O=north/CN={name}", issuer=issuer, **options)
+        return certificate, {"listener": "tls", "tls": presenting(certificate, self.server)}
+
+    def ctl(self, *arguments, **options):
+        done = self.node.ctl(*arguments, **options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def test_the_nearest_mapped_authority_names_the_tenant(self):
+        for issuer, tenant in [(self.root, "north"), (self.branch, "south"), (self.below, "south")]:
+            with self.nodes[1].connect("placed", **self.device("placed", issuer)[1]):
+                self.assertEqual(self.node.api("GET", f"/sessions/placed?tenant={tenant}").status, 200)
+        self.assertEqual(self.node.login("placed", **self.device("placed", self.unmapped)[1]), NOT_AUTHORIZED)
+
+    def test_a_ban_keeps_one_certificate_out_of_every_node(self):
+        certificate, stolen = self.device("cp-1", self.root)
+        thief = self.connect(self.nodes[2], "cp-1", **stolen)
+        shown = self.node.api("GET", "/sessions/cp-1?tenant=north").json["connection"]["certificate"]
+        self.assertEqual((shown["sha256"], shown["issuer"]), (digits(certificate), "CN=Root"))
+        printed = fingerprint(certificate)
+        self.ctl("bans", "add", "certificate", "--of-client", "cp-1", "--tenant", "north")
+        thief.wait_closed()
+        wait_until(lambda: "BANNED" in self.nodes[2].log, "the log names the ban")
+        for node in self.nodes:
+            wait_until(lambda: node.login("cp-1", **stolen) == BANNED)
+        self.assertEqual(self.node.login("cp-1", **self.device("cp-1", self.root)[1]), 0)
+        exported = self.ctl("export", "-")
+        self.assertIn(shown["sha256"], exported)
+        self.ctl("bans", "delete", "certificate", printed, "--tenant", "north")
+        self.assertEqual(self.node.login("cp-1", **stolen), 0)
+
+    def test_certificates_that_expire_soon_are_listed_and_counted(self):
+        for name, days in [("soon", 10), ("later", 60)]:
+            self.connect(self.nodes[1], name, **self.device(name, self.branch, days=days)[1])
+        listed = self.ctl("clients", "list", "--tenant", "south", "--certificate-expires-within", "30d", "--json")
+        self.assertEqual([item["clientID"] for item in json.loads(listed)["items"]], ["soon"])
+        wait_until(lambda: self.nodes[1].metrics().get('apus_tenant_expiring_certificates{tenant="south"}') == 1)
+
+    def test_converted_rules_bind_the_client_id_to_the_common_name(self):
+        source = self.cluster.write("acl.conf", '{allow, all, all, ["cp/${cert_common_name}/#"]}.\n{deny, all}.\n')
+        rules = harness.apus("migrate", "emqx", "--client-is-user", source).stdout
+        self.assertLess(self.node.api("PUT", "/rules?tenant=south", {"text": rules}).status, 300)
+        self.addCleanup(self.node.api, "DELETE", "/rules?tenant=south")
+        options = self.device("cp-2", self.branch)[1]
+        self.assertEqual(self.node.login("cp-3", **options), NOT_AUTHORIZED)
+        device = self.connect(self.node, "cp-2", **options)
+        self.assertEqual([device.subscribe(f"cp/{name}/#") for name in ("cp-2", "cp-3")], [1, NOT_AUTHORIZED])
+
+
+if __name__ == "__main__":
+    unittest.main()
