@@ -145,10 +145,7 @@ extension Problem {
         case .nodeLast: self.init(.conflict, code, Self.lastNodeText)
         case .clusterExists: self.init(.conflict, code, Self.clusterExistsText)
         case .nodeNeeded:
-            self.init(
-                .conflict, code,
-                "a range has no majority without the node; restart the node or, if its disk is "
-                    + "lost, accept the data loss with POST /api/v1/cluster/recover")
+            self.init(.conflict, code, Self.nodeNeededText)
         case .tenantUnknown:
             self.init(
                 .notFound, code,
@@ -192,6 +189,9 @@ extension Problem {
         }
     }
 
+    private static let nodeNeededText =
+        "a range has no majority without the node; restart the node or, if its disk is lost, "
+        + "accept the data loss with POST /api/v1/cluster/recover"
     private static let lastNodeText =
         "this is the last live node that stores data, or the last that serves clients; no other "
         + "node could take over. Start or undrain another node with the same cluster.role first"

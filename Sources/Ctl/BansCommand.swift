@@ -103,7 +103,8 @@ struct BansCommand: ParsableCommand {
             guard let sha256 = shown.session.connection?.certificate?.sha256 else {
                 throw CtlError(
                     .refused,
-                    "client \(ofClient.printable) is not connected with a certificate; give the SHA-256"
+                    "client \(ofClient.printable) is not connected with a certificate; "
+                        + "give the SHA-256"
                 )
             }
             return sha256

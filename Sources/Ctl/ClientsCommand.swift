@@ -78,8 +78,8 @@ struct ClientsCommand: ParsableCommand {
                 let other = try? page.items(of: SessionBody.self).first
             else { return [] }
             return [
-                "note: this is tenant 'default', and '\(other.cell(\.tenant))' has such clients; add "
-                    + "--tenant NAME or --all-tenants"
+                "note: this is tenant 'default', and '\(other.cell(\.tenant))' has such clients; "
+                    + "add --tenant NAME or --all-tenants"
             ]
         }
 

@@ -21,7 +21,8 @@ struct SessionArgument: ParsableArguments {
         else { return error.suggesting(tenants) }
         return CtlError(
             error.kind,
-            "\(error.text); a client ID does not name its tenant, so try: --tenant \(head) \(tail.printable)"
+            "\(error.text); a client ID does not name its tenant, so try: "
+                + "--tenant \(head) \(tail.printable)"
         )
     }
 

@@ -43,8 +43,9 @@ struct TopicsCommand: ParsableCommand {
             var notes = try client.warnings(ifUnknown: tenant.one.tenant)
             if response[\.errorBound] != .integer(0) {
                 notes.append(
-                    "note: there are more topics than cells, so \(ranking.sort) of a row may be up to "
-                        + "\(response.cell(\.errorBound)) per second too low; merge topics with --group"
+                    "note: there are more topics than cells, so \(ranking.sort) of a row may "
+                        + "be up to \(response.cell(\.errorBound)) per second too low; "
+                        + "merge topics with --group"
                 )
             }
             notes += NodeNames.ifAllowed(client).apply(to: response).gaps.missingTraffic

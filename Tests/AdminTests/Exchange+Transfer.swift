@@ -14,6 +14,8 @@ extension Exchange {
     static let ofTraffic: [Exchange] = [
         Exchange("rankClients", 200), Exchange("rankClients", 400, query: "?sort=name"),
         Exchange("rankClients", 200, query: "?rate=true"),
+        Exchange("rankTopics", 200, query: "?seconds=1&group=a/*"),
+        Exchange("rankTopics", 400, query: "?seconds=11"),
         Exchange("listConsumers", 200), Exchange("listConsumers", 200, query: "?allTenants=true"),
         Exchange("listConsumers", 200, query: "?kind=group&name=$share/team/jobs"),
         Exchange("listConsumers", 400, query: "?kind=source"),

@@ -210,6 +210,8 @@ struct OpenAPITests {
         Exchange("expireSessions", 400, json: "{}"),
         Exchange("expireRetained", 200, json: #"{"ageSeconds": 0, "filter": "r/#"}"#),
         Exchange("expireRetained", 422, json: #"{"ageSeconds": 0, "filter": "r#"}"#),
+        Exchange("expireQueued", 200, json: #"{"filter": "r/#", "before": "5s"}"#),
+        Exchange("expireQueued", 422, json: #"{"filter": "r#"}"#),
     ]
 
     private static let configurationExchanges: [Exchange] = [

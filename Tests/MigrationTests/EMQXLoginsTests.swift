@@ -44,6 +44,18 @@ import Testing
         }
     }
 
+    @Test("mount points and logins by certificate are converted")
+    func fleets() throws {
+        let text = """
+            mqtt {peer_cert_as_username = cn, peer_cert_as_clientid = cn}
+            listeners.ssl.default.mountpoint = "legacy/${username}/"
+            """
+        let result = try EMQXLogins(Array(text.utf8), path: "emqx.conf")
+        #expect(result.text.contains(#""legacy/%u/ listener=tls""#))
+        #expect(result.text.contains("certificate"))
+        #expect(result.warnings.joined().contains("--client-is-user"))
+    }
+
     @Test("what may restrict access, or cannot be read, is an error")
     func refusals() {
         let logins = [

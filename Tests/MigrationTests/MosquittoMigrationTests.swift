@@ -25,6 +25,7 @@ import Testing
         max_keepalive 0 => tenantDefaults.MaxSendWindow: 20
         max_packet_size 900; message_size_limit 800 => tenantDefaults.MaxUserPayloadBytes: 800
         max_keepalive 90 => tenantDefaults.MaxKeepAliveSeconds: 90
+        mount_point a/ => tenantDefaults.MountPoints: "a/ listener=tcp"
         max_qos 1 => tenantDefaults.MaximumQoS: 1
         retain_available false => tenantDefaults.RetainEnabled: false
         sys_interval 30 => sysTopicsInterval: 30s
@@ -50,7 +51,7 @@ import Testing
         clientid_prefixes a => may restrict access
         acl_file /absent => give --root
         certfile /pem => without keyfile
-        mount_point a/ => no other is left
+        mount_point a => no other is left
         persistence true; persistence_location /absent => --no-database
         """)
 

@@ -28,6 +28,23 @@ struct BackendSettingTests {
         }
     }
 
+    @Test("[setting MountPoints] a prefix is one or more plain levels, with known conditions")
+    func mountPoints() {
+        #expect(MountRule.list("legacy/%u/ user=old-* listener=tls, b/")?.count == 2)
+        for text in ["a", "a/+/", "$a/", "a/%x/", "a/ client=b", "a/ user=", "a/ user=*b"] {
+            #expect(settings("MountPoints", text) == nil)
+        }
+    }
+
+    @Test("[setting TopicMetrics] each filter has a name of its own")
+    func topicMetrics() {
+        #expect(TopicMetric.list("meter=cp/+/a=b, all=#")?.map(\.name) == ["meter", "all"])
+        let many = (0...100).map { "m\($0)=#" }.joined(separator: ",")
+        for text in ["a/#", "a=", "a=b,a=c", "a\"=b", "a=#/b", "a=$share/g/b", many] {
+            #expect(settings("TopicMetrics", text) == nil)
+        }
+    }
+
     @Test("[setting AutoSubscribe] entries have options, and a wrong one is refused")
     func automatic() {
         let list = AutoSubscription.list("living room/%c qos=2 nl=1, b")

@@ -49,7 +49,7 @@ struct SettingTests {
         var settings = TenantSettings()
         let values =
             [0, 1, 2, 23, 1_024].map(SettingValue.number)
-            + ["jobs", "user", "named"].map(SettingValue.text)
+            + ["jobs", "user", "named", "a/", "a=b"].map(SettingValue.text)
         let other = values.first { $0 != row.defaultValue && row.allows($0) }
         row.write(other ?? row.defaultValue, to: &settings)
         #expect(row.read(settings) == other)

@@ -56,6 +56,8 @@ extension Codec {
         all["ExpiryResult"] = Codec(ExpiryResult.decode)
         all["AuditPage"] = Codec(AuditPage.decode)
         all["PurgeResult"] = Codec(PurgeResult.decode)
+        all["WithdrawalPage"] = Codec(WithdrawalPage.decode)
+        all["WithdrawResult"] = Codec(WithdrawResult.decode)
         all["FeedResult"] = Codec(FeedResult.decode)
         all["ClaimResponse"] = Codec(ClaimResponse.decode)
         all["OwnerResponse"] = Codec(OwnerResponse.decode)

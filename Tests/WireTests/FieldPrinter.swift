@@ -20,6 +20,10 @@ struct FieldPrinter {
         "HandOverCommand.finished": "(messages=0 bytes=0)", "HandOverCommand.groupsToLeave": "[]",
         "HandOverCommand.member": "''", "StoredBan.discardsWills": "false",
         "StoredConnector.isPausedByRestore": "false", "AttachResult.hasCancelledWill": "false",
+        "ClaimResponse.mountPoint": "nil", "SessionSummary.mountPoint": "''",
+        "AdminSearch.certificateEnd": "nil", "AdminSession.mountPoint": "''",
+        "AdminConnection.mountPoint": "''", "AdminConnection.certificate": "nil",
+        "MetricsSnapshot.topics": "[]", "Tenant.expiringCertificates": "0",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -24,8 +24,9 @@ enum QueuedPurgeEndpoint {
         var total = WithdrawalCounts()
         defer {
             let client = body.client.map { ", client \($0)" } ?? ""
+            let verb = isDryRun ? "counted" : "purged"
             request.audit.describe(
-                "\(isDryRun ? "counted" : "purged") \(total.messages), filter \(body.filter)\(client)"
+                "\(verb) \(total.messages), filter \(body.filter)\(client)"
             )
         }
         let end = request.client.limit(DataLimits.bulkTime)

@@ -5,7 +5,7 @@ import Policy
 
 extension AdminClient {
     /// Takes a sample of all tenants on each node now. Those in the nodes' journals are averages
-    /// over ten seconds, which show a surge late. Adds the nodes that do not respond to `responses`.
+    /// over ten seconds, which show a surge late. Adds silent nodes to `responses`.
     func measureTenants(for seconds: Int, _ responses: inout ClusterResponses) async throws(Problem)
         -> [JournalEntry]
     {

@@ -22,7 +22,7 @@ enum TopicEndpoint {
         if let group = request.query("group"), !query.merge(by: Array(group.utf8)) {
             throw .badRequest(
                 "queryInvalid",
-                "'group' must be a topic filter such as cp/+/*, in which + merges a level and * keeps it"
+                "'group' must be a topic filter such as cp/+/*; + merges a level, and * keeps it"
             )
         }
         let seconds = try request.number("seconds", TopicQuery.seconds) ?? secondsDefault

@@ -48,8 +48,8 @@ package struct MountPoint: Equatable, Sendable {
         return nil
     }
 
-    /// Encodes a client's PUBLISH again, with `topic` and a mounted Response Topic, and calls `body`
-    /// with the result. Returns false if MQTT cannot encode that.
+    /// Encodes a client's PUBLISH again, with `topic` and a mounted Response Topic, and calls
+    /// `body` with the result. Returns false if MQTT cannot encode that.
     package func withMounted(
         _ packet: PublishPacket, _ bytes: RawSpan, topic: [UInt8], _ options: DecodeOptions,
         _ body: (PublishPacket, FixedHeader, RawSpan) -> Void

@@ -12,7 +12,7 @@ enum EMQXMountPoints {
                 entries.append(try entry(value, listener: own))
                 output.note(
                     value.line.error(
-                        "the mount point applies to the listener that has the name '\(own)' in Apus",
+                        "the mount point applies to the listener with the name '\(own)' in Apus",
                         "give the listener that name, or its clients get no prefix"))
             }
         }

@@ -238,7 +238,7 @@ class AccessTests(MigrationTest):
         self.write("passwd", passwords("app")), self.write("other", passwords("guest"))
         self.write("acl", "pattern %u/#\n")
         sections = {local: "allow_anonymous true", other: "password_file other",
-                    mounted: "allow_anonymous true\nmount_point a/",
+                    mounted: "allow_anonymous true\nmount_point a",
                     mutual: tls + "\nuse_identity_as_username true\ntls_version tlsv1.3\nacl_file acl",
                     both: tls + "\npassword_file passwd", web: "protocol websockets\npassword_file passwd"}
         self.configure("per_listener_settings true", "password_file passwd", "acl_file acl", "memory_limit 5",

@@ -4,7 +4,7 @@ import Base
 package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertible {
     /// For error messages.
     package static let form =
-        "a SHA-256 of 64 hexadecimal digits, as 'openssl x509 -noout -fingerprint -sha256' prints it"
+        "a SHA-256 of 64 hexadecimal digits, as from 'openssl x509 -noout -fingerprint -sha256'"
 
     package let bytes: [UInt8]
 

@@ -114,7 +114,7 @@ extension AdminHandler {
 }
 
 extension AdminList {
-    /// Whether a connection has the client ID, user, address and certificate that the search asks for.
+    /// Whether a connection has the client ID, user, address and certificate of the search.
     func admits(_ session: SessionHandle, _ certificates: CertificateExpiries) -> Bool {
         let clientID = session.pointee.names.clientID
         guard search.isExactID ? clientID.elementsEqual(pattern) : clientID.starts(with: pattern),
