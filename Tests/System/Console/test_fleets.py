@@ -32,7 +32,7 @@ class FleetTests(ConsoleTest):
         browser.click("Ban certificate")
         browser.fill(reason="stolen" + Keys.ENTER)
         device.wait_closed()
-        self.open("Bans").expect(self.node.api("GET", "/bans?allTenants=true").json["items"][0]["certificate"])
+        self.open("Bans").expect("stolen")
 
     def test_the_busiest_topics_are_ranked_and_merged(self):
         device = self.connect(self.node, "talker")

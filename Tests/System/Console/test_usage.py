@@ -38,7 +38,12 @@ class UsageTests(ConsoleTest):
         earlier.ping()
         self.sign_in(self.tenant_key)
         browser = self.open("Clients", "Traffic")
-        wait_until(lambda: flooding.publish("flood") and browser.column("Client ID") == ["flooding", "earlier"])
+
+        def order():
+            """The clients of other tests are listed too, because they have closed a connection recently."""
+            return [name for name in browser.column("Client ID") if name in ("flooding", "earlier")]
+
+        wait_until(lambda: flooding.publish("flood") and order() == ["flooding", "earlier"])
         self.screenshots("traffic-now")
 
     def test_a_key_for_metrics_expires_and_cannot_sign_in(self):
