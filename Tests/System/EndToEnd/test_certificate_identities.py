@@ -54,8 +54,7 @@ class IdentityTests(harness.ClusterTest):
         self.ctl("bans", "add", "certificate", "--of-client", "cp-1", "--tenant", "north")
         thief.wait_closed()
         wait_until(lambda: "BANNED" in self.nodes[2].log, "the log names the ban")
-        for node in self.nodes:
-            wait_until(lambda: node.login("cp-1", **stolen) == BANNED)
+        wait_until(lambda: {node.login("cp-1", **stolen) for node in self.nodes} == {BANNED})
         self.assertEqual(self.node.login("cp-1", **self.device("cp-1", self.root)[1]), 0)
         exported = self.ctl("export", "-")
         self.assertIn(shown["sha256"], exported)

@@ -18,7 +18,8 @@ class MountPointTests(harness.ClusterTest):
                 "tenants.auto.AutoSubscribe": "config qos=1", "cluster.balancer.enabled": False}
 
     def clients(self, tenant, *users, **options):
-        return [self.connect(node, user, user=f"{tenant}/{user}", **options) for node, user in zip(self.nodes, users)]
+        return [self.connect(self.nodes[number], user, user=f"{tenant}/{user}", **options)
+                for number, user in enumerate(users)]
 
     def test_devices_with_the_same_topics_are_kept_apart(self):
         backend, one, two = self.clients("apart", "backend", "old-1", "old-2")
