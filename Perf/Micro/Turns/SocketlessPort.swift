@@ -68,7 +68,7 @@ final class SocketlessPort: WorkerPort {
     func ticketSecretsReceived(_: RawSpan) {}
     func restrictedTenants(since _: UInt64) -> [TenantName]? { nil }
     func certificate(of _: ConnectionKey) -> CertificateSummary? { nil }
-    func certificateFingerprint(of _: ConnectionKey) -> [UInt8]? { nil }
+    func encodedCertificate(of _: ConnectionKey) -> [UInt8]? { nil }
     func listenerName(_: UInt16) -> String { "" }
     func export(_: BackupRequest, ticket: UInt64) -> BackupResponse.Refusal? { .noStore }
     func fill(_: inout MetricsSnapshot) {}

@@ -193,14 +193,14 @@ final class ClientTrust {
             ?? "not verified"
     }
 
-    /// The SHA-256 of each CA in the verified chain of a connection, nearest first. A resumed
+    /// The fingerprints of each CA in the verified chain of a connection, nearest first. A resumed
     /// session has no such chain, so its certificate is verified again.
     func authorities(of connection: OpaquePointer) -> [[UInt8]] {
         func fingerprints(_ stack: OpaquePointer?) -> [[UInt8]] {
             let chain = IntermediateChain.certificates(in: stack)
             // A self-signed certificate in the CA file is its own CA.
             return chain.dropFirst(chain.count > 1 ? 1 : 0).compactMap(PeerCertificate.der)
-                .map { Digest.sha256($0) }
+                .flatMap(CertificateFingerprints.all)
         }
         guard let own = SSL_get0_peer_certificate(connection) else { return [] }
         guard SSL_session_reused(connection) == 1 else {

@@ -292,12 +292,12 @@ extension EventLoop {
         sealedSlot(of: connection).flatMap { tls.peerCertificate($0) }
     }
 
-    /// The SHA-256 of that certificate, for a fraction of its cost.
-    package func peerFingerprint(of connection: ConnectionID) -> [UInt8]? {
-        sealedSlot(of: connection).flatMap { tls.peerFingerprint($0) }
+    /// The DER of that certificate, for a fraction of its cost.
+    package func encodedPeerCertificate(of connection: ConnectionID) -> [UInt8]? {
+        sealedSlot(of: connection).flatMap { tls.encodedPeerCertificate($0) }
     }
 
-    /// The SHA-256 of each CA in its verified chain, nearest first. Call this before any input.
+    /// The fingerprints of each CA in its verified chain, nearest first. Call this before any input.
     package func peerAuthorities(of connection: ConnectionID) -> [[UInt8]] {
         sealedSlot(of: connection).map { tls.peerAuthorities($0) } ?? []
     }

@@ -572,13 +572,11 @@ package final class TLSEngine {
         return PeerCertificate(certificate)
     }
 
-    /// The SHA-256 of `peerCertificate`.
-    func peerFingerprint(_ slot: Int32) -> [UInt8]? {
+    /// The DER of `peerCertificate`.
+    func encodedPeerCertificate(_ slot: Int32) -> [UInt8]? {
         let session = sessions[pointer: slot].pointee
-        let der =
-            session.compact?.takeUnretainedValue().certificates.own
+        return session.compact?.takeUnretainedValue().certificates.own
             ?? session.ssl.flatMap(SSL_get0_peer_certificate).flatMap(PeerCertificate.der)
-        return der.map { Digest.sha256($0) }
     }
 
     /// See `ClientTrust.authorities`. Call this before the session becomes compact.

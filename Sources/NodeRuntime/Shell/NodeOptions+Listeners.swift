@@ -182,7 +182,8 @@ extension Policy.PeerCertificate {
         organization = certificate.organization ?? ""
         organizationalUnit = certificate.organizationalUnit ?? ""
         alternativeNames = certificate.alternativeNames
-        fingerprint = Digest.sha256(certificate.der)
+        der = certificate.der
+        fingerprint = Digest.sha256(der)
         expiresAtSeconds = max(UInt32(clamping: certificate.expiresAtSeconds), 1)
     }
 

@@ -322,7 +322,7 @@ package final class RigPort: WorkerPort {
     }
 
     package func certificate(of _: ConnectionKey) -> CertificateSummary? { nil }
-    package func certificateFingerprint(of _: ConnectionKey) -> [UInt8]? { nil }
+    package func encodedCertificate(of _: ConnectionKey) -> [UInt8]? { nil }
 
     package func describe(_ connection: ConnectionKey, listener: UInt16) -> ConnectionDetails {
         ConnectionDetails(

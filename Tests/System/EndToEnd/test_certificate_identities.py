@@ -4,7 +4,7 @@ import json
 import unittest
 
 import harness
-from certificates import fingerprint, issue, listener, presenting
+from certificates import fingerprint, issue, listener, presenting, twin
 from harness import wait_until
 
 NOT_AUTHORIZED, BANNED = 0x87, 0x8A
@@ -23,9 +23,11 @@ class IdentityTests(harness.ClusterTest):
         cls.branch = issue(cls.cluster, "branch", "/CN=Branch", issuer=cls.root)
         cls.unmapped = issue(cls.cluster, "unmapped", "/CN=Unmapped")
         cls.below = issue(cls.cluster, "below", "/CN=Below", issuer=cls.branch)
+        cls.reseller = issue(cls.cluster, "reseller", "/CN=Reseller", issuer=cls.root)
         trusted = "".join(one.chain.read_text() for one in (cls.root, cls.branch, cls.unmapped, cls.below))
         return {"authentication.order": "certificate", "tenancy.fromCertificate": "authority",
                 f"tenancy.map.{digits(cls.root)}": "north", f"tenancy.map.{digits(cls.branch).upper()}": "south",
+                f"tenancy.map.{digits(cls.reseller)}": "resold",
                 "admin.apiKeyFile": cls.cluster.add_key() and cls.cluster.directory / "keys",
                 } | listener("tls", cls.server, clientCertificate="required",
                              authorities=cls.cluster.write("trusted", trusted))
@@ -44,6 +46,20 @@ class IdentityTests(harness.ClusterTest):
             with self.nodes[1].connect("placed", **self.device("placed", issuer)[1]):
                 self.assertEqual(self.node.api("GET", f"/sessions/placed?tenant={tenant}").status, 200)
         self.assertEqual(self.node.login("placed", **self.device("placed", self.unmapped)[1]), NOT_AUTHORIZED)
+
+    def with_chain(self, certificate, text):
+        chain = self.cluster.write("chain.crt", text)
+        return {"listener": "tls", "tls": presenting(certificate._replace(chain=chain), self.server)}
+
+    def test_an_equivalent_signature_changes_neither_tenant_nor_ban(self):
+        certificate = self.device("cp-5", self.reseller)[0]
+        own, issuer = certificate.chain.read_text(), self.reseller.chain.read_text()
+        options = self.with_chain(certificate, twin(own) + twin(issuer))
+        device = self.connect(self.node, "cp-5", **options)
+        self.assertEqual(self.node.api("GET", "/sessions/cp-5?tenant=resold").status, 200)
+        self.ctl("bans", "add", "certificate", fingerprint(certificate))
+        device.wait_closed()
+        self.assertEqual(self.node.login("cp-5", **options), BANNED)
 
     def test_a_ban_keeps_one_certificate_out_of_every_node(self):
         certificate, stolen = self.device("cp-1", self.root)

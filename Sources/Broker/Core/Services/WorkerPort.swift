@@ -73,8 +73,8 @@ package protocol WorkerPort: AnyObject {
     func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool
     /// The certificate that TLS has verified. It is parsed for each call.
     func certificate(of connection: ConnectionKey) -> CertificateSummary?
-    /// Its SHA-256, which costs far less.
-    func certificateFingerprint(of connection: ConnectionKey) -> [UInt8]?
+    /// Its DER, which costs far less.
+    func encodedCertificate(of connection: ConnectionKey) -> [UInt8]?
     /// Sets the size of the largest incomplete packet that may be buffered.
     func setInputLimit(_ connection: ConnectionKey, _ byteCount: Int)
     /// The bytes of mail from earlier turns that this worker's loop still holds, because the ring

@@ -187,8 +187,8 @@ extension WorkerShell {
         }
     }
 
-    func certificateFingerprint(of connection: ConnectionKey) -> [UInt8]? {
-        loop.peerFingerprint(of: id(connection))
+    func encodedCertificate(of connection: ConnectionKey) -> [UInt8]? {
+        loop.encodedPeerCertificate(of: id(connection))
     }
 
     func listenerName(_ listener: UInt16) -> String {

@@ -24,7 +24,7 @@ struct BanningAuthenticator: Authenticator {
     /// The ban checks before (`bansRequest`) and after (`bansClient`) authentication.
     let bansRequest: @Sendable (AuthenticationRequest) -> BanSource?
     let bansClient: @Sendable (ClientIdentity) -> BanSource?
-    /// Whether a fingerprint is banned in the whole cluster or in a tenant.
+    /// Whether a certificate in DER is banned in the whole cluster or in a tenant.
     let bansCertificate: @Sendable ([UInt8], TenantName?) -> Bool
 
     var methods: [String] { inner.methods }
@@ -35,15 +35,15 @@ struct BanningAuthenticator: Authenticator {
         if let source = bansRequest(request) {
             return .refused(source.refusal("banned by client ID or address"))
         }
-        let fingerprint = request.certificate?.fingerprint ?? []
+        let certificate = request.certificate?.der ?? []
         let certificateRefusal = BanSource.store.refusal("banned by certificate")
-        if bansCertificate(fingerprint, nil) { return .refused(certificateRefusal) }
+        if bansCertificate(certificate, nil) { return .refused(certificateRefusal) }
         let (clientID, address) = (request.clientID, request.address)
         let check = LoginCheck { [bansClient, bansCertificate] principal in
             var refusal = bansClient(
                 ClientIdentity(principal, clientID: clientID, address: address))?
                 .refusal("banned by name")
-            if bansCertificate(fingerprint, principal.tenant) { refusal = certificateRefusal }
+            if bansCertificate(certificate, principal.tenant) { refusal = certificateRefusal }
             refusal?.principal = principal
             return refusal
         }

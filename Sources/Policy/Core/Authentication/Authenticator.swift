@@ -56,7 +56,9 @@ public struct PeerCertificate: Equatable, Sendable {
     public var alternativeNames: [String] = []
     /// SHA-256 of the certificate.
     public var fingerprint: [UInt8] = []
-    /// The SHA-256 of each CA in the verified chain, nearest first, if they name the tenant.
+    /// Empty if a proxy has verified the certificate.
+    package var der: [UInt8] = []
+    /// The fingerprints of each CA in the verified chain, nearest first, if they name the tenant.
     package var authorities: [[UInt8]] = []
     /// In seconds since 1970; 0 if a proxy has verified the certificate.
     package var expiresAtSeconds: UInt32 = 0

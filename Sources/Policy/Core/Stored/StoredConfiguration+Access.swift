@@ -21,13 +21,17 @@ extension StoredConfiguration {
         bans(client, BanTest(now: now, isForWill: true))
     }
 
-    /// The ban of a certificate in the whole cluster, or else in the tenant.
-    package func ban(ofCertificate fingerprint: [UInt8], in tenant: TenantName?, _ now: WallTime)
+    /// The ban of a certificate, which is in DER, in the whole cluster or else in the tenant.
+    package func ban(ofCertificate der: [UInt8], in tenant: TenantName?, _ now: WallTime)
         -> StoredBan?
     {
-        guard let target = CertificateFingerprint(bytes: fingerprint) else { return nil }
-        let bans = [nil, tenant].compactMap { ban(.certificate(target), in: $0)?.record }
-            .filter { now < $0.until }
+        guard self[.ban].count > 0, !der.isEmpty else { return nil }
+        let bans = CertificateFingerprints.all(of: der).compactMap(
+            CertificateFingerprint.init(bytes:)
+        )
+        .flatMap { target in [nil, tenant].compactMap { ban(.certificate(target), in: $0)?.record }
+        }
+        .filter { now < $0.until }
         return bans.first(where: \.discardsWills) ?? bans.first
     }
 

@@ -12,9 +12,9 @@ extension WorkerServices {
     func certificateBan(of session: SessionHandle) -> StoredBan? {
         guard sessions.certificates[session.index] != nil,
             let stored = options.configurationStore?.snapshot, stored.count(of: .ban) > 0,
-            let fingerprint = port.certificateFingerprint(of: session.pointee.connection)
+            let der = port.encodedCertificate(of: session.pointee.connection)
         else { return nil }
         return stored.ban(
-            ofCertificate: fingerprint, in: tenants[session.pointee.tenant].pointee.name, wallTime)
+            ofCertificate: der, in: tenants[session.pointee.tenant].pointee.name, wallTime)
     }
 }
