@@ -164,6 +164,24 @@ struct DirectDeliveryTests {
         #expect(pair.copies(of: payload).count == 2)
     }
 
+    @Test(
+        "a node that was declared dead does not send both a message and its copy",
+        arguments: filters)
+    func declaredDead(filter: String) {
+        let pair = Pair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(5))
+        // It hangs, and then reads what the others have sent it before they knew.
+        pair.rig.paused = [1]
+        pair.settle { pair.publisher.sending.isEmpty }
+        pair.rig.paused = []
+        pair.wait(.milliseconds(300))
+        #expect(pair.metric(.handedBackNodeLost) == 1 && pair.copies(of: payload).count == 1)
+        pair.reconnect(to: 2)
+        #expect(pair.copies(of: payload).count == 2)
+    }
+
     @Test("a retained message waits for the direct one before it", arguments: filters)
     func order(filter: String) {
         let pair = Pair(filter: filter)

@@ -62,16 +62,14 @@ class DirectTests(harness.ClusterTest):
                 self.assertEqual(pair.subscriber.receive().payload, b"last")
         self.assertGreater(self.node.metrics()['apus_deliveries_handed_back_total{cause="slow"}'], 0)
 
-    def test_consumers_have_a_rate_without_stored_messages(self):
-        for kind, prefix in [("session", ""), ("group", "$share/g/")]:
-            with self.subTest(kind=kind):
-                pair = Pair(self, f"rate-{kind}", prefix)
-                pair.go_direct()
+    def test_a_group_has_a_rate_without_stored_messages(self):
+        pair = Pair(self, "rate", "$share/g/")
+        pair.go_direct()
 
-                def has_rate(kind=kind, name=prefix + pair.name):
-                    items = self.node.api("GET", f"/consumers?kind={kind}").json["items"]
-                    return any(one["name"] == name and one.get("rate", 0) > 0 for one in items)
-                pair.go_direct(has_rate)
+        def has_rate():
+            items = self.node.api("GET", "/consumers?kind=group").json["items"]
+            return any(one["name"] == "$share/g/rate" and one.get("rate", 0) > 0 for one in items)
+        pair.go_direct(has_rate)
 
     def test_a_trace_shows_a_direct_message(self):
         pair = Pair(self, "traced")

@@ -27,6 +27,14 @@ package struct DirectMark: Equatable, Sendable {
         self.packetID = packetID
     }
 
+    /// For a message whose subscriber's node was declared dead. That node may still be running,
+    /// and nobody knows whether it has sent the message.
+    package init(lostOn connection: UInt64) {
+        self.init(connection: connection, serial: 0, packetID: 0)
+    }
+
+    package var isLost: Bool { packetID == 0 }
+
     /// A hash of 62 bits, which is the same on every node.
     package static func connection(_ address: WorkerAddress, token: UInt64, _ epoch: OwnerEpoch)
         -> UInt64

@@ -100,6 +100,7 @@ extension DirectDeliverer {
         _ mark: DirectMark, _ entry: PushedEntry, _ stored: StoredState, _ session: SessionHandle
     ) -> Bool {
         guard mark.connection == markedConnection(session) else { return false }
+        if mark.isLost { return closeLost(session) }
         stored.depthEstimate.add(entry.record.count)
         if bind(mark, to: entry.sequence, session) {
             stored.openSizes.insert(entry.sequence, size: entry.record.count)
@@ -116,9 +117,19 @@ extension DirectDeliverer {
         _ session: SessionHandle
     ) -> Bool {
         guard mark.connection == markedConnection(session) else { return false }
+        if mark.isLost { return closeLost(session) }
         if membership.held.insert(sequence).inserted, !bind(mark, to: sequence, session) {
             services.groupAcknowledgements.add(membership, sequence, .acknowledged)
         }
+        return true
+    }
+
+    /// This node has been declared dead, and has not learnt it yet. The connection may have got the
+    /// message or not, so only a later one can be sent the entry. Returns true.
+    private func closeLost(_ session: SessionHandle) -> Bool {
+        services.disconnect(
+            session, .serverShuttingDown, .disconnect(.byServer),
+            because: EventCause("the cluster has declared this node dead"))
         return true
     }
 
@@ -137,7 +148,7 @@ extension DirectDeliverer {
     @inline(never)
     func reuseID(of mark: DirectMark, _ stored: StoredState, _ session: SessionHandle) -> UInt16? {
         CoverageMark.directCopyResent.reach()
-        guard stored.direct?.oldest == nil, session.pointee.freeLeasedIDs > 1,
+        guard !mark.isLost, stored.direct?.oldest == nil, session.pointee.freeLeasedIDs > 1,
             session.pointee.openLeased(mark.packetID, stored)
         else { return nil }
         return mark.packetID

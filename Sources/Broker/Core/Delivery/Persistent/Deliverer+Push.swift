@@ -124,7 +124,7 @@ extension Deliverer {
                 if let mark = DirectMark(identifiers: entry.subscriptionIDs),
                     direct.takeCopy(mark, entry, stored, session)
                 {
-                    return true
+                    return session.pointee.phase != .closing
                 }
                 if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session)
                 {

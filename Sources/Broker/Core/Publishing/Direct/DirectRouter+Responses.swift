@@ -57,7 +57,7 @@ extension DirectRouter {
         if let cause = response.cause {
             services.metrics[cause.metric] &+= 1
             if leg.way.isCurrent { shortcuts.close(leg.shortcut) }
-            store(leg, response.mark)
+            store(leg, cause == .nodeLost ? leg.way.lostMark : response.mark)
         } else {
             recordDone(leg)
         }
@@ -84,5 +84,13 @@ extension DirectRouter {
 
     func findLeftovers(_ findings: inout Findings) {
         findings.expectNone(legs.count, "direct messages")
+    }
+}
+
+extension Shortcut.Way {
+    fileprivate var lostMark: DirectMark {
+        DirectMark(
+            lostOn: DirectMark.connection(
+                connection.address, token: connection.token, connection.ownerEpoch))
     }
 }
