@@ -14,6 +14,8 @@ struct BansCommand: ParsableCommand {
     /// What a ban applies to. The raw value is the name of its member in the API.
     enum Kind: String, CaseIterable, ExpressibleByArgument {
         case client, user, address, network, certificate
+
+        static let names = allCases.map(\.rawValue)
     }
 
     /// `apus ctl bans list`.
@@ -26,7 +28,7 @@ struct BansCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let report = try page.fetch(client, scope.add(to: APIPath("bans")))
             let rows = try report.json.items(of: BanBody.self).map { ban in
-                let kind = Kind.allCases.map(\.rawValue).first { ban.json[$0] != nil } ?? "-"
+                let kind = Kind.names.first { ban.json[$0] != nil } ?? "-"
                 return [kind, ban.json.cell(kind)]
                     + ban.cells(\.tenant, \.expiresAt, \.reason, \.locked, \.noWill)
             }

@@ -30,15 +30,8 @@ extension ClientsCommand {
                         \.dryRun: .flag(dryRun), \.tenant: tenant.tenant.json,
                         \.cursor: pages.last?[\.progress.fields.cursor],
                     ])
-                do throws(CtlError) {
-                    pages.append(
-                        try client.send(.post, "expire/queued", body: body).view(
-                            QueuedPurgeBody.self))
-                } catch {
-                    throw pages.isEmpty || dryRun
-                        ? error
-                        : CtlError(error.kind, "\(error.text); a part is done, so repeat it")
-                }
+                pages.append(
+                    try client.send(.post, "expire/queued", body: body).view(QueuedPurgeBody.self))
                 bar.show(percent: pages.last?.percent ?? 0)
             } while pages.last?.progress.cursor != nil
             var report = report(pages)
@@ -59,10 +52,15 @@ extension ClientsCommand {
             if inFlight > 0 {
                 lines.append("Messages that stay, because they may have been sent: \(inFlight).")
             }
-            let notes = (retained?.list ?? []).compactMap(\.text).map {
-                "warning: \($0.printable) has a retained message, which new subscribers still get; "
-                    + "see 'apus ctl retained delete'"
-            }
+            let topics = (retained?.list ?? []).compactMap(\.text).map(\.printable)
+            let notes =
+                topics.nonEmpty.map {
+                    [
+                        "warning: new subscribers still get retained messages, such as those of "
+                            + $0.joined(separator: ", ")
+                            + "; see 'apus ctl retained list' and 'delete'"
+                    ]
+                } ?? []
             let json = JSONValue.body(
                 QueuedPurgeBody.self,
                 [

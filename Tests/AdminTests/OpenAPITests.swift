@@ -211,7 +211,7 @@ struct OpenAPITests {
         Exchange("expireRetained", 200, json: #"{"ageSeconds": 0, "filter": "r/#"}"#),
         Exchange("expireRetained", 422, json: #"{"ageSeconds": 0, "filter": "r#"}"#),
         Exchange("expireQueued", 200, json: #"{"filter": "r/#", "before": "5s"}"#),
-        Exchange("expireQueued", 422, json: #"{"filter": "r#"}"#),
+        Exchange("expireQueued", 400, json: #"{"filter": "r#"}"#),
     ]
 
     private static let configurationExchanges: [Exchange] = [

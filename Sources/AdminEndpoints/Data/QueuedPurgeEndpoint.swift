@@ -31,9 +31,16 @@ enum QueuedPurgeEndpoint {
         }
         let end = request.client.limit(DataLimits.bulkTime)
         repeat {
-            let (counts, next) = try await request.client.call { [query] in
+            let result = await request.client.result { [query] in
                 $0.withdraw(query, isDryRun: isDryRun, $1)
             }
+            // The range is reading other queues.
+            if result.failure == .busy {
+                await request.client.pause()
+                continue
+            }
+            let (counts, next) = try result.mapError { problem($0, isDryRun ? nil : query.before) }
+                .get()
             total.add(counts)
             guard let next else {
                 var result = QueuedPurgeBody(total, percent: 100, cursor: nil)
@@ -44,6 +51,16 @@ enum QueuedPurgeEndpoint {
         } while Instant.current < end
         let cursor = PageCursor(inner: Wire.encode { $0.put(query.before, query.position) })
         return .json(QueuedPurgeBody(total, percent: query.position.percent, cursor: cursor.text))
+    }
+
+    /// A plain repetition would also take what has been published since.
+    private static func problem(_ failure: AdminFailure, _ before: WallTime?) -> Problem {
+        var problem = Problem(failure)
+        if let before {
+            problem.detail +=
+                "; a part may be done, so repeat it with before \(before.milliseconds)"
+        }
+        return problem
     }
 
     /// The cursor has the time of the first request, so that a message published since then stays.
@@ -84,13 +101,14 @@ enum QueuedPurgeEndpoint {
     {
         var list = AdminList(tenant: tenant)
         (list.pattern, list.limit) = (filter, retainedTopicsMax)
+        var topics: [String] = []
         for _ in 0..<AdminLimits.queriesPerPage {
-            let page = try? await client.call { [list] in $0.retainedTopics(list, $1) }
-            guard let page, page.items.isEmpty, !page.cursor.isEmpty else {
-                return page?.items.map(\.text).nonEmpty
-            }
+            guard let page = try? await client.call({ [list] in $0.retainedTopics(list, $1) })
+            else { break }
+            topics += page.items.map(\.text)
+            guard topics.count < retainedTopicsMax, !page.cursor.isEmpty else { break }
             list.cursor = page.cursor
         }
-        return nil
+        return Array(topics.prefix(retainedTopicsMax)).nonEmpty
     }
 }

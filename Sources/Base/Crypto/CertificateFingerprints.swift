@@ -69,7 +69,7 @@ package enum CertificateFingerprints {
     }
 
     private static func element(_ tag: UInt8, _ contents: some Collection<UInt8>) -> [UInt8] {
-        let digits = Array(UInt64(contents.count).bigEndianBytes.drop { $0 == 0 })
+        let digits = withUnsafeBytes(of: contents.count.bigEndian) { Array($0.drop { $0 == 0 }) }
         let length =
             contents.count < 0x80 ? [UInt8(contents.count)] : [0x80 | UInt8(digits.count)] + digits
         return [tag] + length + contents

@@ -35,7 +35,7 @@ struct ExportedRecord {
 
     /// Names the record in a report, without any secret.
     var subject: String {
-        let member = ["name", "store", "client", "user", "address", "network"].first {
+        let member = (["name", "store"] + BansCommand.Kind.names).first {
             json[$0] != nil
         }
         let name = member.map { (kind == .bans ? " \($0)" : "") + " '\(json.cell($0))'" }

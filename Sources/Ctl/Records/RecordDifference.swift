@@ -8,9 +8,7 @@ struct RecordDifference {
     private typealias Field = (name: String, old: String?, new: String?)
 
     /// The subject of the record shows these members.
-    private static let naming: Set = [
-        "name", "tenant", "store", "client", "user", "address", "network",
-    ]
+    private static let naming = Set(["name", "tenant", "store"] + BansCommand.Kind.names)
     /// Aligning two texts takes quadratic time. A longer passage is shown whole.
     private static let alignedLinesMax = 2_000
 

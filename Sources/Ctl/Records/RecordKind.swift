@@ -33,10 +33,7 @@ enum RecordKind: String, CaseIterable, ExpressibleByArgument {
         switch self {
         case .tenants: ["name", "settings"]
         case .bans:
-            [
-                "client", "user", "address", "network", "tenant", "expiresAt", "reason", "locked",
-                "noWill",
-            ]
+            BansCommand.Kind.names + ["tenant", "expiresAt", "reason", "locked", "noWill"]
         case .rules: ["tenant", "format", "text", "locked"]
         case .streams, .groups: ["name", "tenant", "definition"]
         case .sinks, .sources: ["name", "paused", "definition"]

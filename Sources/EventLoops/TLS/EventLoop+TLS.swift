@@ -297,7 +297,7 @@ extension EventLoop {
         sealedSlot(of: connection).flatMap { tls.encodedPeerCertificate($0) }
     }
 
-    /// The fingerprints of each CA in its verified chain, nearest first. Call this before any input.
+    /// The fingerprints of each CA in its verified chain, nearest first. Call it before any input.
     package func peerAuthorities(of connection: ConnectionID) -> [[UInt8]] {
         sealedSlot(of: connection).map { tls.peerAuthorities($0) } ?? []
     }

@@ -32,7 +32,7 @@ def twin(pem):
         return bytes([tag, *([0x80 | len(length)] if len(contents) > 127 else [])]) + length + contents
 
     der = ssl.PEM_cert_to_DER_cert(pem)
-    start = max(at for at in range(len(der) - 4) if der[at:at + 4] == bytes([3, len(der) - at - 2, 0, 0x30]))
+    start = len(der) - max(size for size in range(60, 80) if der[-size:][:4] == bytes([3, size - 2, 0, 0x30]))
     pair = der[start + 5:]
     r, s = pair[:2 + pair[1]], P256_ORDER - int.from_bytes(pair[4 + pair[1]:], "big")
     signature = element(0x30, r + element(2, s.to_bytes(s.bit_length() // 8 + 1, "big")))

@@ -72,10 +72,13 @@ class IdentityTests(harness.ClusterTest):
         wait_until(lambda: "BANNED" in self.nodes[2].log, "the log names the ban")
         wait_until(lambda: {node.login("cp-1", **stolen) for node in self.nodes} == {BANNED})
         self.assertEqual(self.node.login("cp-1", **self.device("cp-1", self.root)[1]), 0)
-        exported = self.ctl("export", "-")
-        self.assertIn(shown["sha256"], exported)
-        self.ctl("bans", "delete", "certificate", printed, "--tenant", "north")
+        exported = self.cluster.write("export.json", self.ctl("export", "-", "--only", "bans"))
+        lift = ("bans", "delete", "certificate", printed, "--tenant", "north")
+        self.ctl(*lift)
         self.assertEqual(self.node.login("cp-1", **stolen), 0)
+        self.ctl("import", exported)
+        self.assertEqual(self.node.login("cp-1", **stolen), BANNED)
+        self.ctl(*lift)
 
     def test_certificates_that_expire_soon_are_listed_and_counted(self):
         for name, days in [("soon", 10), ("later", 60)]:

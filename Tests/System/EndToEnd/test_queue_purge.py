@@ -45,6 +45,12 @@ class Purges:
         sample = 'apus_messages_dropped_total{tenant="north",reason="purged"}'
         wait_until(lambda: sum(node.metrics().get(sample, 0) for node in self.nodes) == 30, "the drops are counted")
 
+    def test_several_retained_messages_are_named(self):
+        office, topics = self.offline("models", 0), [f"firmware/model-{number}" for number in range(6)]
+        for topic in topics:
+            office.publish(topic, "bad", retain=True)
+        self.assertCountEqual(self.purge("models", "--filter", "firmware/#")["retainedTopics"], topics)
+
     def test_a_message_in_flight_stays(self):
         office = self.offline("busy", 1)
         for payload in "123":

@@ -74,6 +74,7 @@ extension AdminHandler {
         _ name: AdminSessionName, _ wanted: AdminSubscription,
         _ respond: @escaping Responder<AdminGrant>
     ) {
+        if let refusal = Self.refusal(of: wanted.filter, name) { return respond(.failure(refusal)) }
         let deadline = services.now + NodeRequestLimits.changeWaitsMax
         let show = InboxQuery.show(name.inboxName).encoded
         query(show, at: InboxKeys.routingKey(name.inboxName), respond) { [self] record in
@@ -89,7 +90,6 @@ extension AdminHandler {
         _ name: AdminSessionName, _ wanted: AdminSubscription, until deadline: Instant,
         _ respond: @escaping Responder<AdminGrant>
     ) {
-        if let refusal = Self.refusal(of: wanted.filter, name) { return respond(.failure(refusal)) }
         var granted = wanted
         guard let parsed = granted.parse(worker.accessChecker.syntax(of: name.tenant)) else {
             return respond(.failure(.filterInvalid))
