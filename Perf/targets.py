@@ -100,12 +100,12 @@ def refuse_to_mix(results: Results, options: argparse.Namespace) -> None:
 
 def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     """The --broker argument of each broker of the row that is installed."""
-    loops = ",loops=auto" * row.has_default_loops
-    apus = f"apus={options.build.absolute() / 'apus'}{row.options}{loops}"
+    loops = ",loops=auto" if row.has_default_loops else ",loops=1"
+    apus = f"apus={options.build.absolute() / 'apus'}{loops}{row.options}"
     known = {
         rows.APUS: f"apus:{apus}",
         rows.TWO_LOOPS: f"apus-2-loops:{apus},loops=2",
-        rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{row.options}{loops}",
+        rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{loops}{row.options}",
         rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
         rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}{loops}",
         rows.RABBITMQ: options.rabbitmq and f"rabbitmq:rabbitmq={options.rabbitmq}",

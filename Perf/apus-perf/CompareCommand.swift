@@ -31,7 +31,8 @@ struct CompareCommand: ParsableCommand {
             discussion: """
                 The form is [NAME:]KIND[=PROGRAM][,OPTION=VALUE...]. KIND is apus, mosquitto, \
                 flashmq, rabbitmq, nats or forwarder. nodes=3 starts a cluster of apus or nats. \
-                loops=N or loops=auto gives apus or flashmq more than one thread. \
+                loops=N sets the threads of apus or flashmq, and nodelay=true or false that \
+                option of mosquitto. \
                 Other options are passed to apus with --set.
                 """))
     var brokers: [String] = []
@@ -43,7 +44,7 @@ struct CompareCommand: ParsableCommand {
     var keepGoing = false
 
     @Option(help: "Number of rounds; each round runs every broker once.")
-    var rounds = 5
+    var rounds = 8
 
     @Option(help: "Order of the brokers: mirrored (A B, B A) or alternating (A B, A B).")
     var order = Comparison.Order.mirrored
@@ -86,29 +87,39 @@ struct CompareCommand: ParsableCommand {
         // The brokers inherit the limit, and not all of them raise it themselves.
         _ = DescriptorLimit.raise()
         var hasFailed = false
-        let comparison = Comparison(
-            brokers: try specs(),
-            options: .init(rounds: rounds, order: order, keepsBrokers: keep))
         let generator = GeneratorProcess(scenario, showsProgress: progress)
-        let count = comparison.turns.count
-        let records = try comparison.run(
-            signals: [SIGINT, SIGTERM, SIGHUP],
-            onSignal: { number in
-                generator.end()
-                _exit(128 + number)
-            },
-            onFailure: { error in
-                guard keepGoing else { throw error }
-                say("Error: \(error)")
-                hasFailed = true
+        func measure(_ comparison: Comparison, _ label: String, json: String?) throws -> [RunRecord]
+        {
+            try comparison.run(
+                signals: [SIGINT, SIGTERM, SIGHUP],
+                onSignal: { number in
+                    generator.end()
+                    _exit(128 + number)
+                },
+                onFailure: { error in
+                    guard keepGoing else { throw error }
+                    say("Error: \(error)")
+                    hasFailed = true
+                }
+            ) { broker, number in
+                say("\(label) \(number) of \(comparison.turns.count): \(broker.spec.name)")
+                let record = try generator.run(broker)
+                if let json { try Self.append(record, broker, to: json) }
+                return record
             }
-        ) { broker, number in
-            say("run \(number) of \(count): \(broker.spec.name)")
-            let record = try generator.run(broker)
-            if let json { try Self.append(record, broker, to: json) }
-            return record
         }
-        let text = "\n" + Verdict(records).text() + "\n" + RatioTable(records).text()
+        let comparison = try Comparison(
+            brokers: try specs(), options: .init(rounds: rounds, order: order, keepsBrokers: keep)
+        ).choosingSettings { try measure($0, "setting", json: nil) }
+        generator.forgetFaults()
+        let records = try measure(comparison, "run", json: json)
+        let conditions = comparison.brokers.compactMap { spec in
+            records.first { $0.head.broker.name == spec.name }?.head.broker.conditions
+        }
+        let text =
+            "\n"
+            + [Verdict(records).text(), RatioTable(records).text(), conditions.joined()].joined(
+                separator: "\n")
         TextOutput.standardOutput.write(text)
         if let html { try PageFile.write(records, title: nil, to: html) }
         if generator.hasFoundFault || hasFailed { throw ExitCode(1) }
@@ -173,6 +184,8 @@ final class GeneratorProcess: Sendable {
 
     /// Whether any run found a fault in a broker.
     var hasFoundFault: Bool { state.withLock { $0.hasFoundFault } }
+
+    func forgetFaults() { state.withLock { $0.hasFoundFault = false } }
 
     /// Runs the scenario against the broker and returns the recorded run.
     func run(_ broker: StartedBroker) throws -> RunRecord {

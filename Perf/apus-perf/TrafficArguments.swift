@@ -63,6 +63,12 @@ struct TrafficArguments: ParsableArguments {
     @Option(help: "Time in the middle of the run in which persistent subscribers are offline.")
     var offline = Seconds(0)
 
+    @Option(help: "Time by which a subscriber's acknowledgement is late, such as 20ms.")
+    var roundTrip = Seconds(0)
+
+    @Option(help: "Time that a subscriber takes for each message before it acknowledges it.")
+    var work = Seconds(0)
+
     @Flag(help: "With several hosts, connects subscriber i to the host after that of publisher i.")
     var crossNodes = false
 
@@ -185,6 +191,7 @@ extension LoadOptions {
         subscribers = traffic.subscribers
         topics = traffic.topics
         storesSessions = traffic.persistent
+        (responseTime.roundTrip, responseTime.work) = (traffic.roundTrip.value, traffic.work.value)
         crossesNodes = traffic.crossNodes
         publishesAsDevices = traffic.devices
         payloadBytes = traffic.size

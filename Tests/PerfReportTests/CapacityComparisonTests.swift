@@ -21,7 +21,8 @@ import Testing
         #expect(
             Verdict(runs).entries.map(\.text) == [
                 "Baseline. The capacity is 1,000 messages per second.",
-                "Relative to a: 1.5 times the capacity. The capacity is 1,500 messages per second.",
+                "Relative to a: perhaps 1.5 times the capacity. That is uncertain after 1 round. "
+                    + "The capacity is 1,500 messages per second.",
             ])
         #expect(Verdict(runs).entries.map(\.isCorrect) == [true, true])
     }

@@ -24,11 +24,28 @@ import Testing
                 "cluster.nodes=127.0.0.1:{port2},127.0.0.2:{port2},127.0.0.3:{port2}"))
     }
 
-    @Test(arguments: [("", 1), (",loops=3", 3), (",loops=auto", 4)])
+    @Test(arguments: [("", 4), (",loops=3", 3), (",loops=auto", 4)])
     func `flashmq gets as many threads as apus gets loops`(option: String, count: Int) throws {
         let flashMQ = try spec("flashmq=/bin/true" + option)
         #expect(flashMQ.files["flashmq.conf"]?.contains("thread_count \(count)\n") == true)
         #expect(try flashMQ.loops == count && spec("apus=/bin/true" + option).loops == count)
+    }
+
+    @Test(arguments: [(nil, "false"), (1_000, "true")] as [(Double?, String)])
+    func `mosquitto gets the setting that suits the scenario`(rate: Double?, nodelay: String) throws
+    {
+        let comparison = Comparison(brokers: [try spec("mosquitto=/bin/true")], options: .init())
+        let chosen = comparison.choosingSettings { trial in
+            trial.brokers.map { broker in
+                let isPrompt = broker.files["mosquitto.conf"]?.contains("nodelay true") == true
+                var run = SampleRuns.run("mosquitto", latency: isPrompt ? 100 : 40_000)
+                run.head.offeredPerSecond = rate
+                run.end?.cpuPerMessage =
+                    RatioTableTests.run("", 1, isPrompt ? 20 : 14).end?.cpuPerMessage
+                return run
+            }
+        }
+        #expect(chosen.brokers[0].files["mosquitto.conf"]?.contains("nodelay \(nodelay)") == true)
     }
 
     @Test func `the forwarder is the generator itself`() throws {

@@ -202,7 +202,7 @@ import Testing
         #expect(sections[1].hasPrefix("Verdict"))
         #expect(sections[1].contains("Baseline. No delivery faults."))
         #expect(sections[1].contains("Relative to apus: "))
-        #expect(sections[1].contains("times the CPU per message. Delivery faults in 1 of 5 runs."))
+        #expect(sections[1].contains("uncertain after 5 rounds. Delivery faults in 1 of 5 runs."))
         for title in ["Latency by percentile", "Throughput over time"] {
             let section = try #require(sections.first { $0.hasPrefix(title) })
             let plot = section.components(separatedBy: "</figcaption>")[1]
@@ -216,6 +216,19 @@ import Testing
             [SampleRuns.run("apus", latency: 120), SampleRuns.run("mosquitto", latency: $0)]
         }
         #expect(Verdict(runs).text().contains("no clear difference in median latency"))
+    }
+
+    @Test(arguments: [
+        (8, 123.0, "no clear difference in"), (5, 240, "perhaps 2 times the"),
+        (8, 240, "2 times the"),
+    ])
+    func `a plain ratio needs a clear difference in enough rounds`(
+        rounds: Int, latency: Double, words: String
+    ) {
+        let runs = (0..<rounds).flatMap { _ in
+            [SampleRuns.run("apus", latency: 120), SampleRuns.run("mosquitto", latency: latency)]
+        }
+        #expect(Verdict(runs).entries[1].text.contains(", \(words) median latency"))
     }
 
     @Test func `the title has the load that all runs share`() {

@@ -149,15 +149,23 @@ extension LoadWorker {
         switch qos {
         case .atMostOnce: break
         case .atLeastOnce:
-            if groups[Int(client.pointee.group)].acknowledges { acknowledge(.puback, packetID) }
+            if groups[Int(client.pointee.group)].acknowledges { respond(.puback, packetID, client) }
         case .exactlyOnce:
-            acknowledge(.pubrec, packetID)
+            respond(.pubrec, packetID, client)
             guard client.pointee.receivedIDs.insert(packetID) else {
                 state.pointee.counters.redelivered += 1
                 return false
             }
         }
         return true
+    }
+
+    @inline(__always)
+    private func respond(
+        _ type: PacketType, _ packetID: UInt16, _ client: UnsafeMutablePointer<LoadClient>
+    ) {
+        groups[Int(client.pointee.group)].respondsLate
+            ? acknowledgeLater(type, packetID, client) : acknowledge(type, packetID)
     }
 
     @inline(__always)
@@ -168,7 +176,7 @@ extension LoadWorker {
         }
     }
 
-    private func sendResponses(_ client: UnsafeMutablePointer<LoadClient>) {
+    func sendResponses(_ client: UnsafeMutablePointer<LoadClient>) {
         let bytes = state.pointee.responses.bytes
         guard let start = bytes.baseAddress, bytes.count > 0 else { return }
         if client.pointee.phase != .silent {

@@ -154,6 +154,7 @@ package struct ClientGroup: Sendable {
     package var addressOffset = 0
     /// If false, the clients read their messages but never acknowledge one of QoS 1.
     package var acknowledges = true
+    package var responseTime = ResponseTime()
     /// Whether each connection attempt sends a new random password.
     package var guessesPasswords = false
     /// Replaces the plan's target.

@@ -52,6 +52,8 @@ final class LoadWorker: LoopHandler {
         static let tick: UInt64 = 2 << 40
         /// Added to the position of a client that may read again.
         static let read: UInt64 = 3 << 40
+        /// Added to the position of a client that has an acknowledgement due.
+        static let respond: UInt64 = 4 << 40
     }
 
     static let tickTime = Duration.milliseconds(100)
@@ -131,6 +133,7 @@ final class LoadWorker: LoopHandler {
             advanceLedger()
             if loop.now < state.pointee.readingUntil { state.pointee.counters.readingTicks += 1 }
             _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
+        case Timer.respond...: sendLateResponses(clients + Int(token - Timer.respond))
         case Timer.read...: resumeReading(clients + Int(token - Timer.read))
         default: reopen(Int(token))
         }

@@ -38,6 +38,7 @@ struct WorkerLayout {
             openNext: clients)
         state.checks = StreamCheck(group)
         state.acknowledges = group.acknowledges
+        state.respondsLate = !group.responseTime.isInstant
         state.decodeOptions = .client((group.target ?? plan.target).version)
         if state.checks.kind == .shared {
             state.checks.sharedBase = Int32(trackerCount)

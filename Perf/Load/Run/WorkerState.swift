@@ -36,6 +36,7 @@ struct WorkerState: ~Copyable {
     var refused: [Int: [UInt32]] = [:]
     /// By client, the large message that it is receiving.
     var downloads: [Int: Download] = [:]
+    var lateResponses: [Int: LateResponses] = [:]
     /// By group, the rates before the current one.
     var earlierPaces: [Int: [Pace]] = [:]
     var stages = StageTallies()
@@ -95,6 +96,7 @@ struct GroupState {
     /// Whether clients connect with a clean start in order to delete their persistent sessions.
     var forgets = false
     var acknowledges = true
+    var respondsLate = false
     var decodeOptions = DecodeOptions.client(.v311)
     var hasNotedTLS = false
 

@@ -38,6 +38,7 @@ package struct LoadOptions: Sendable {
     package var limit = 0
     package var countsSystemCalls = false
     package var comparesPayload = true
+    package var responseTime = ResponseTime()
     /// Whether subscribers use persistent sessions while they are connected.
     package var storesSessions = false
     /// How long the persistent subscribers are disconnected, in the middle of `duration`.
@@ -87,8 +88,10 @@ package struct LoadOptions: Sendable {
     }
 
     func group(_ name: String, _ count: Int) -> ClientGroup {
-        ClientGroup(
+        var group = ClientGroup(
             name: name, count: count, clientID: TextPattern("\(prefix)-\(name)-\(seed)-%i"))
+        group.responseTime = responseTime
+        return group
     }
 
     func subscribePlan(_ filter: String) -> SubscribePlan {

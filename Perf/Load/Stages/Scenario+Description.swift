@@ -66,6 +66,12 @@ extension ClientGroup {
         }
         if let will { parts.append("will on \(will.topic)") }
         if let birth { parts.append("birth message on \(birth.topic)") }
+        if responseTime.roundTrip > 0 {
+            parts.append("round trip \(NumberText.time(responseTime.roundTrip))")
+        }
+        if responseTime.work > 0 {
+            parts.append("works \(NumberText.time(responseTime.work)) on each message")
+        }
         if reading.bytes > 0 { parts.append("reads \(NumberText.bytes(reading.bytes))/s") }
         if reading.messages > 0 {
             parts.append("reads \(NumberText.number(reading.messages)) messages/s")

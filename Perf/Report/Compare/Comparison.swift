@@ -29,7 +29,7 @@ package struct Comparison: Sendable {
         package var directory: String
 
         package init(
-            rounds: Int = 5, order: Order = .mirrored, keepsBrokers: Bool = false,
+            rounds: Int = 8, order: Order = .mirrored, keepsBrokers: Bool = false,
             directory: String = FileManager.default.temporaryDirectory.path
         ) {
             self.rounds = rounds

@@ -104,6 +104,9 @@ package struct BrokerSpec: Sendable, Equatable {
     /// Values that reports show for the broker.
     package var loops: Int?
     package var poller: String?
+    package var stores: String?
+    /// Other plausible contents of `files`. See `Comparison.choosingSettings`.
+    package var otherFiles: [String: String]?
 
     package init(name: String, start: [String]) {
         self.name = name
@@ -190,7 +193,7 @@ extension ComparisonFile: Decodable {
 
 extension BrokerSpec: Decodable {
     private enum CodingKeys: String, CodingKey, CaseIterable {
-        case comment, name, start, files, environment, version, loops, poller, nodes, tls
+        case comment, name, start, files, environment, version, loops, poller, stores, nodes, tls
         case settleSeconds = "settle_seconds"
         case readySeconds = "ready_seconds"
         case endSeconds = "end_seconds"
@@ -214,6 +217,7 @@ extension BrokerSpec: Decodable {
         usesTLS = try container.decodeIfPresent(Bool.self, forKey: .tls) ?? false
         loops = try container.decodeIfPresent(Int.self, forKey: .loops)
         poller = try container.decodeIfPresent(String.self, forKey: .poller)
+        stores = try container.decodeIfPresent(String.self, forKey: .stores)
     }
 }
 

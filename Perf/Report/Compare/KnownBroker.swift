@@ -3,8 +3,8 @@ import Glibc
 
 /// A broker that `compare` can configure and start without a comparison file.
 ///
-/// Each serves clients on one thread where it has such a setting, unless the option `loops` says
-/// otherwise. Each has its queue limits raised so that it drops nothing under the presets.
+/// Apus has its defaults, and FlashMQ as many threads as Apus has loops. The others have their
+/// queue limits raised so that they drop nothing under the presets.
 package enum KnownBroker: String, CaseIterable, Sendable {
     case apus, mosquitto, flashmq, rabbitmq, nats, forwarder
 
@@ -26,10 +26,10 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         let nodes = options.last { $0.hasPrefix("nodes=") }.map { Int($0.dropFirst(6)) ?? 0 }
         guard parts.dropFirst().allSatisfy({ $0.count == 2 }), kind.accepts(options) else {
             throw failure(
-                "only apus takes options, in the form ,OPTION=VALUE; nats takes nodes, and "
-                    + "flashmq takes loops")
+                "only apus takes options, in the form ,OPTION=VALUE; nats takes nodes, "
+                    + "mosquitto takes nodelay=true or false, and flashmq takes loops")
         }
-        let loopsText = options.last { $0.hasPrefix("loops=") }?.dropFirst(6) ?? "1"
+        let loopsText = options.last { $0.hasPrefix("loops=") }?.dropFirst(6) ?? "auto"
         let loops = loopsText == "auto" ? defaultLoops : Int(loopsText)
         guard kind != .flashmq || loops ?? 0 > 0 else {
             throw failure("loops must be auto or a number above 0")
@@ -44,7 +44,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         var spec: BrokerSpec =
             switch kind {
             case .apus: apus(program, options, usesTLS, loops: loops)
-            case .mosquitto: mosquitto(program, usesTLS)
+            case .mosquitto: mosquitto(program, usesTLS, option: options.first)
             case .flashmq: flashMQ(program, usesTLS, threads: loops ?? 1)
             case .rabbitmq: rabbitMQ(program)
             case .nats: nats(program, nodes: nodes ?? 1)
@@ -52,6 +52,9 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             }
         spec.name = String(names[0])
         spec.usesTLS = usesTLS
+        spec.stores =
+            options.contains { $0.hasPrefix("storage") || $0.hasPrefix("fsync") }
+            ? "see its settings" : kind.stores
         // The data is discarded, so an orderly shutdown would only cost time.
         spec.endSeconds = 0.1
         if let reason = spec.fault { throw failure(reason) }
@@ -63,7 +66,16 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         case .apus: true
         case .nats: options.count <= 1 && options.allSatisfy { $0.hasPrefix("nodes=") }
         case .flashmq: options.count <= 1 && options.allSatisfy { $0.hasPrefix("loops=") }
-        case .mosquitto, .rabbitmq, .forwarder: options.isEmpty
+        case .mosquitto: [[], ["nodelay=true"], ["nodelay=false"]].contains(options)
+        case .rabbitmq, .forwarder: options.isEmpty
+        }
+    }
+
+    private var stores: String {
+        switch self {
+        case .apus: "sessions and their messages, synced, unless a subscriber acknowledges at once"
+        case .rabbitmq, .nats: "sessions and their messages, synced"
+        case .mosquitto, .flashmq, .forwarder: "nothing"
         }
     }
 
@@ -105,7 +117,6 @@ package enum KnownBroker: String, CaseIterable, Sendable {
                 "listeners.tls.certificates={data}/certificate.pem",
             ]
         }
-        if value("loops") == nil { settings.append("loops=1") }
         if spec.nodes > 1, spec.nodes <= BrokerSpec.nodesMax {
             let members = (1...spec.nodes).map { "127.0.0.\($0):{port2}" }.joined(separator: ",")
             settings += ["listeners.links={host}:{port2}", "cluster.nodes=\(members)"]
@@ -116,7 +127,8 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         return spec
     }
 
-    private static func mosquitto(_ program: String, _ tls: Bool) -> BrokerSpec {
+    /// Without TCP_NODELAY, mosquitto takes less CPU at saturation, but can delay a lone message.
+    private static func mosquitto(_ program: String, _ tls: Bool, option: String?) -> BrokerSpec {
         var spec = BrokerSpec(name: "", start: [program, "-c", "{data}/mosquitto.conf"])
         var lines = ["listener {port} {host}"]
         // Started by root, mosquitto would switch to a user that cannot read the key.
@@ -124,10 +136,14 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             lines += ["certfile {data}/certificate.pem", "keyfile {data}/key.pem", "user root"]
         }
         lines += [
-            "allow_anonymous true", "set_tcp_nodelay true", "max_inflight_messages 0",
+            "allow_anonymous true", "max_inflight_messages 0",
             "max_queued_messages 0", "persistence false", "log_type error",
         ]
-        spec.files = ["mosquitto.conf": lines.joined(separator: "\n") + "\n"]
+        func files(nodelay: Bool) -> [String: String] {
+            ["mosquitto.conf": lines.joined(separator: "\n") + "\nset_tcp_nodelay \(nodelay)\n"]
+        }
+        spec.files = files(nodelay: option != "nodelay=false")
+        if option == nil { spec.otherFiles = files(nodelay: false) }
         spec.version = [program, "-h"]
         spec.loops = 1
         return spec

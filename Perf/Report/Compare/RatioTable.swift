@@ -28,8 +28,10 @@ package struct RatioTable: Sendable {
         package var other: Spread
         /// Nil if the first broker's value is zero.
         package var ratio: Spread?
-        package var above = 0
-        package var below = 0
+        /// One for each round.
+        var ratios: [Double]
+        package var above: Int { ratios.count { $0 > 1 } }
+        package var below: Int { ratios.count { $0 < 1 } }
         /// The p-value of the sign test: the probability of a split this uneven by chance.
         package var chance: Double { Statistics.signTest(above: above, below: below) }
     }
@@ -91,8 +93,7 @@ package struct RatioTable: Sendable {
             }
             let ratios = values.filter { $0.0 > 0 }.map { $0.1 / $0.0 }
             return Row(
-                metric: metric, base: base, other: other, ratio: Spread(ratios),
-                above: ratios.count { $0 > 1 }, below: ratios.count { $0 < 1 })
+                metric: metric, base: base, other: other, ratio: Spread(ratios), ratios: ratios)
         }
         return Block(broker: name, rounds: pairs.count, rows: rows)
     }

@@ -38,6 +38,8 @@ package final class StartedBroker: Sendable {
         description.address = "127.0.0.1:\(port)"
         description.loops = spec.loops
         description.poller = spec.poller
+        description.stores = spec.stores
+        description.disk = Self.fileSystem(of: directory)
         description.version = spec.version.isEmpty ? nil : CommandOutput.firstLine(of: spec.version)
         // Record the configuration before placeholder substitution, because ports and directories
         // differ between runs.
@@ -48,6 +50,13 @@ package final class StartedBroker: Sendable {
     }
 
     deinit { end() }
+
+    private static func fileSystem(of directory: String) -> String? {
+        let type = CommandOutput.firstLine(of: [
+            "findmnt", "-n", "-o", "FSTYPE", "--target", directory,
+        ])
+        return type == "tmpfs" ? "tmpfs, on which a sync costs nothing; set TMPDIR to a disk" : type
+    }
 
     /// Starts the broker and waits until its port accepts connections. `isCancelled` is polled
     /// during the wait.

@@ -10,8 +10,10 @@ package struct Verdict: Sendable {
         package var text: String
     }
 
-    /// If the rounds disagree, a ratio is stated only below this p-value.
+    /// A ratio is stated plainly only below this p-value.
     private static let significance = 0.05
+    /// A round counts for a difference only beyond this factor.
+    private static let margin = 1.05
 
     /// The first entry is the baseline's.
     package let entries: [Entry]
@@ -31,6 +33,9 @@ package struct Verdict: Sendable {
                 sentences =
                     ratios.isEmpty
                     ? [] : ["Relative to \(base): \(ratios.joined(separator: ", "))."]
+                if !ratios.isEmpty, block.rounds < RatioTable.roundsForSignTest {
+                    sentences.append("That is uncertain after \(block.roundsText).")
+                }
             }
             if let rounds = CapacityRounds(runs) {
                 let text = (sentences + [rounds.sentence]).joined(separator: " ")
@@ -75,9 +80,12 @@ package struct Verdict: Sendable {
             case .p999, .cpuUser, .syscalls, .cores, .memory: nil
             }
         guard let noun, let ratio = row.ratio else { return nil }
-        if row.above > 0, row.below > 0, row.chance >= significance {
-            return "no clear difference in \(noun)"
+        let beyond = row.ratios.count { ratio.median > 1 ? $0 > margin : $0 < 1 / margin }
+        let others = row.ratios.count - beyond
+        let amount = "\(NumberText.number(ratio.median)) times the \(noun)"
+        if beyond > others, Statistics.signTest(above: beyond, below: others) < significance {
+            return amount
         }
-        return "\(NumberText.number(ratio.median)) times the \(noun)"
+        return others == 0 ? "perhaps \(amount)" : "no clear difference in \(noun)"
     }
 }

@@ -120,6 +120,7 @@ enum SetupSection {
             ("broker", broker.name), ("broker version", broker.version),
             ("broker address", broker.address), ("broker process", broker.pid.map(String.init)),
             ("broker loops", broker.loops.map(String.init)), ("broker poller", broker.poller),
+            ("broker stores", broker.stores), ("broker disk", broker.disk),
             ("broker configuration", broker.configuration),
         ]
     }

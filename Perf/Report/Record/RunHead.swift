@@ -78,8 +78,23 @@ package struct BrokerDescription: Sendable, Equatable, Codable {
     /// Loops (threads) that serve clients: the horizontal axis of the scaling plot.
     package var loops: Int?
     package var poller: String?
+    /// What it writes to disk.
+    package var stores: String?
+    /// The file system of its directory, if `compare` has started it.
+    package var disk: String?
 
     package init() {}
+
+    /// The conditions of a comparison, for a terminal.
+    package var conditions: String {
+        let lines = [
+            ("version", version), ("stores", stores), ("disk", disk), ("settings", configuration),
+        ]
+        .compactMap { label, text in
+            text.map { "  \(label): " + $0.split(separator: "\n").joined(separator: "; ") + "\n" }
+        }
+        return name + "\n" + lines.joined()
+    }
 
     private static let commandLineMax = 4_096
 

@@ -9,7 +9,7 @@ struct GroupReader {
         "count", "first", "clientID", "host", "port", "transport", "path", "version", "keepAlive",
         "user", "password",
         "credentials", "tls", "tenant", "session", "sessionExpiry", "will", "birth", "subscribe",
-        "publish", "read", "ordered",
+        "publish", "read", "ordered", "roundTrip", "work",
     ]
 
     let fields: ScenarioFields
@@ -90,6 +90,9 @@ struct GroupReader {
             throw fields.error("subscribe", "mixes shared and other filters; use two groups")
         }
         group.isOrdered = try fields.flag("ordered") ?? false
+        group.responseTime.roundTrip =
+            try fields.duration("roundTrip").map { $0 / .seconds(1) } ?? 0
+        group.responseTime.work = try fields.duration("work").map { $0 / .seconds(1) } ?? 0
         if let read = try fields.fields("read", ["bytes", "messages"]) {
             group.reading = (Double(try read.size("bytes") ?? 0), try read.number("messages") ?? 0)
         }
