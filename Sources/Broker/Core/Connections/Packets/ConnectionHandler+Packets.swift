@@ -77,6 +77,8 @@ extension ConnectionHandler {
                             header: header, offset: offset, packetSizeMax: limit,
                             yieldsAt: yieldsAt), span, session)
                     ?? passAcknowledgements(header, offset, span, session)
+                    ?? (header.type == .subscribe || header.type == .unsubscribe
+                        ? passSubscriptionRun(header, offset, span, session) : nil)
                 if let end = passed {
                     offset = end
                     if services.metrics.deliveriesCaused > yieldsAt { services.yieldInput(session) }

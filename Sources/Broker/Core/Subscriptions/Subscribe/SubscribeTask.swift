@@ -70,6 +70,8 @@ final class SubscribeTask {
     let isSubscribe: Bool
     let subscriptionID: UInt32
     var entries: [Entry] = []
+    /// The further packets that share the task's commit, each with the position of its first entry.
+    var joined: [(packetID: UInt16, start: Int)] = []
     /// The number of pending responses.
     var waiting = 0
     /// The packet's share of `InputScheduler.subscribing`, until the last response has arrived.
@@ -102,6 +104,16 @@ final class SubscribeTask {
         self.packetID = packetID
         self.isSubscribe = isSubscribe
         self.subscriptionID = subscriptionID
+    }
+
+    /// Calls `body` for each packet of the task, in order, until it returns false.
+    func forEachPacket(_ body: (_ packetID: UInt16, ArraySlice<Entry>) -> Bool) -> Bool {
+        var (packetID, start) = (packetID, 0)
+        for next in joined {
+            guard body(packetID, entries[start..<next.start]) else { return false }
+            (packetID, start) = next
+        }
+        return body(packetID, entries[start...])
     }
 
     /// Divides more filters than one command of the inbox takes. Only the last occurrence of a

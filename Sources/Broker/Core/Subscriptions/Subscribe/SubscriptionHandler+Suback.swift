@@ -65,12 +65,13 @@ extension SubscriptionHandler {
             services.closeConnection(session, .disconnect(.inboxTransientError(reason: request)))
             return
         }
-        let packet = SubackPacket(
-            packetID: task.packetID, reasonCodes: task.entries.map(\.code))
         let limit = Int(session.pointee.packetSizeMax)
-        let isSent = services.send(session) {
-            packet.encode(
-                task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
+        let isSent = task.forEachPacket { packetID, entries in
+            let packet = SubackPacket(packetID: packetID, reasonCodes: entries.map(\.code))
+            return services.send(session) {
+                packet.encode(
+                    task.isSubscribe ? .suback : .unsuback, version, limit: limit, into: &$0)
+            }
         }
         guard isSent else {
             services.disconnect(
@@ -120,18 +121,21 @@ extension SubscriptionHandler {
 
     private func reportResponse(_ task: SubscribeTask, _ session: SessionHandle) {
         services.raiseSubscriptionChange(task, session)
-        let filters = { task.entries.map { String(decoding: $0.filter, as: UTF8.self) } }
-        if task.isSubscribe {
-            services.report(.subAcked, session) {
-                .packet(
-                    .subAcked(
-                        packetID: Int(task.packetID), filters: filters(),
-                        granted: task.entries.map { "\($0.code.rawValue)" }))
+        _ = task.forEachPacket { packetID, entries in
+            let filters = { entries.map { String(decoding: $0.filter, as: UTF8.self) } }
+            if task.isSubscribe {
+                services.report(.subAcked, session) {
+                    .packet(
+                        .subAcked(
+                            packetID: Int(packetID), filters: filters(),
+                            granted: entries.map { "\($0.code.rawValue)" }))
+                }
+            } else {
+                services.report(.unsubAcked, session) {
+                    .packet(.unsubAcked(packetID: Int(packetID), filters: filters()))
+                }
             }
-        } else {
-            services.report(.unsubAcked, session) {
-                .packet(.unsubAcked(packetID: Int(task.packetID), filters: filters()))
-            }
+            return true
         }
     }
 

@@ -21,29 +21,42 @@ extension SubscriptionHandler {
         _ packet: SubscribePacket, _ bytes: RawSpan, _ session: SessionHandle,
         isAutomatic: Bool = false
     ) {
-        let settings = services.tenants[session.pointee.tenant].pointee.settings
-        let most = settings.filtersPerPacketMax
-        if packet.entryCount > most, !isAutomatic {
-            services.disconnect(
-                session, .quotaExceeded,
-                .disconnect(.tooLargeSubscription(max: most, actual: packet.entryCount)))
-            return
-        }
         let task = SubscribeTask(
             session: session.ref, packetID: packet.packetID, isSubscribe: true,
             subscriptionID: packet.subscriptionID)
+        task.isAutomatic = isAutomatic
+        if add(packet, bytes, to: task, session) { startSubscribing(task, session) }
+    }
+
+    /// Judges the packet's filters. Returns false if that has closed the connection.
+    func add(
+        _ packet: SubscribePacket, _ bytes: RawSpan, to task: SubscribeTask,
+        _ session: SessionHandle
+    ) -> Bool {
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
+        let most = settings.filtersPerPacketMax
+        if packet.entryCount > most, !task.isAutomatic {
+            services.disconnect(
+                session, .quotaExceeded,
+                .disconnect(.tooLargeSubscription(max: most, actual: packet.entryCount)))
+            return false
+        }
         var position = 0
         while let entry = packet.next(bytes, &position) {
             let judged = judge(entry, packet, bytes, settings, session)
             let code = judged.code
-            if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return }
-            if session.pointee.contradictsConnack(code), !isAutomatic {
+            if code.isFailure, disconnectIfMalformed(entry.filter, bytes, session) { return false }
+            if session.pointee.contradictsConnack(code), !task.isAutomatic {
                 refuseContradiction(code, bytes.array(entry.filter), session)
-                return
+                return false
             }
             task.entries.append(judged)
         }
-        task.isAutomatic = isAutomatic
+        return true
+    }
+
+    func startSubscribing(_ task: SubscribeTask, _ session: SessionHandle) {
+        let settings = services.tenants[session.pointee.tenant].pointee.settings
         guard accessChecker.queryFilterPermissions(task, session) else { return }
         reportDisallowed(task, session)
         limitSubscribing(task, settings, session)

@@ -8,19 +8,27 @@ extension SubscriptionHandler {
     func handleUnsubscribe(
         _ packet: UnsubscribePacket, _ bytes: RawSpan, _ session: SessionHandle
     ) {
+        let task = SubscribeTask(
+            session: session.ref, packetID: packet.packetID, isSubscribe: false)
+        if add(packet, bytes, to: task, session) { startUnsubscribing(task, session) }
+    }
+
+    /// Checks the packet's filters. Returns false if that has closed the connection.
+    func add(
+        _ packet: UnsubscribePacket, _ bytes: RawSpan, to task: SubscribeTask,
+        _ session: SessionHandle
+    ) -> Bool {
         let most = services.tenants[session.pointee.tenant].pointee.settings.filtersPerPacketMax
         if packet.entryCount > most {
             services.disconnect(
                 session, .quotaExceeded,
                 .disconnect(.tooLargeUnsubscription(max: most, actual: packet.entryCount)))
-            return
+            return false
         }
-        let task = SubscribeTask(
-            session: session.ref, packetID: packet.packetID, isSubscribe: false)
         let isInUse = isInUse(packet.packetID, session)
         var position = 0
         while let filter = packet.next(bytes, &position) {
-            if disconnectIfMalformed(filter, bytes, session) { return }
+            if disconnectIfMalformed(filter, bytes, session) { return false }
             let name = accessChecker.mounted(filter: bytes.array(filter), session)
             let isFilter = name.count <= UInt16.max && TopicFilter.isValid(name)
             let code: ReasonCode =
@@ -31,6 +39,10 @@ extension SubscriptionHandler {
                     options: SubscriptionOptions(rawValue: 0),
                     code: code))
         }
+        return true
+    }
+
+    func startUnsubscribing(_ task: SubscribeTask, _ session: SessionHandle) {
         guard accessChecker.queryFilterPermissions(task, session),
             !disconnectIfDenied(task, session)
         else {

@@ -1,0 +1,72 @@
+"""A gateway with thousands of subscriptions, which sends its packets without waiting for their responses."""
+
+import json
+import struct
+import unittest
+
+import harness
+from mqtt_client import SUBACK, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, Closed, encode_properties, packet, prefixed
+
+NO_SUBSCRIPTION, NOT_AUTHORIZED = 0x11, 0x87
+
+
+def subscribe(packet_id, filters, **properties):
+    entries = b"".join(prefixed(one) + b"\1" for one in filters)
+    return packet(SUBSCRIBE, struct.pack("!H", packet_id) + encode_properties(properties) + entries, 2)
+
+
+def unsubscribe(packet_id, filters):
+    return packet(UNSUBSCRIBE, struct.pack("!HB", packet_id, 0) + b"".join(map(prefixed, filters)), 2)
+
+
+def response(client, kind):
+    reader = client.expect(kind)
+    packet_id = reader.read("H")
+    reader.properties()
+    return packet_id, list(reader.rest)
+
+
+class GatewayTests(harness.ClusterTest):
+    node_count = 3
+
+    @classmethod
+    def options(cls):
+        return {"authorisation.file": cls.cluster.write("rules", "default allow\ndeny subscribe secret\n")}
+
+    def test_each_packet_gets_its_own_response_in_order(self):
+        gateway = self.connect(self.node, "ordered", clean=False)
+        gateway.socket.sendall(
+            subscribe(1, ["a"]) + subscribe(2, ["b", "secret"]) + subscribe(3, ["a"])
+            + subscribe(4, ["c"], subscription_id=7) + subscribe(5, ["d"])
+            + unsubscribe(6, ["b"]) + unsubscribe(7, ["never", "d"]) + subscribe(8, ["d"]))
+        self.assertEqual([response(gateway, SUBACK) for _ in range(5)],
+                         [(1, [1]), (2, [1, NOT_AUTHORIZED]), (3, [1]), (4, [1]), (5, [1])])
+        self.assertEqual([response(gateway, UNSUBACK) for _ in range(2)], [(6, [0]), (7, [NO_SUBSCRIPTION, 0])])
+        self.assertEqual(response(gateway, SUBACK), (8, [1]))
+        sender = self.connect(self.nodes[1], "sender")
+        for topic in "abcd":
+            sender.publish(topic)
+        received = [gateway.receive() for _ in range(3)]
+        self.assertEqual([(one.topic, "subscription_id" in one.properties) for one in received],
+                         [("a", False), ("c", True), ("d", False)])
+
+    def test_an_invalid_packet_among_valid_ones_closes_the_connection(self):
+        gateway = self.connect(self.node, "invalid", clean=False)
+        gateway.socket.sendall(subscribe(1, ["x"]) + subscribe(2, ["y"]) + subscribe(0, ["z"]))
+        self.assertEqual([response(gateway, SUBACK)[0] for _ in range(2)], [1, 2])
+        with self.assertRaises(Closed):
+            gateway.ping()
+
+    def test_a_long_list_of_subscriptions_is_complete(self):
+        filters = [f"valves/{number}/#" for number in range(1_500)]
+        for clean in (False, True):
+            gateway = self.connect(self.nodes[2], "long", user="listed/gateway", clean=clean)
+            gateway.socket.sendall(b"".join(subscribe(number, [one]) for number, one in enumerate(filters, 1)))
+            self.assertEqual([response(gateway, SUBACK)[0] for _ in filters], list(range(1, len(filters) + 1)))
+            listed = json.loads(self.node.ctl("subscriptions", "list", "--tenant", "listed", "--all", "--json").stdout)
+            self.assertCountEqual([one["filter"] for one in listed["items"][0]["subscriptions"]], filters)
+            self.assertIn("not all", self.node.ctl("clients", "show", "long", "--tenant", "listed").stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
