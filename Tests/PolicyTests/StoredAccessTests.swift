@@ -115,6 +115,26 @@ struct StoredAccessTests {
         #expect(access.restrictedTenants(since: beforeReload) == nil)
     }
 
+    @Test("a change that names a client or a user concerns only that name, in each spelling")
+    func restrictedNames() throws {
+        let stage = try Stage()
+        stage.apply(try .user("ann", in: acme))
+        let (access, start) = (stage.access, stage.access.epoch)
+        stage.apply(.delete(.user("ann", in: acme)))
+        stage.apply(try .put(StoredBan(tenant: nil, target: .user("acme/bob"))))
+        #expect(
+            access.restrictedNames(since: start) == ["acme/ann", "bob"].map(RestrictedName.init))
+        let middle = access.epoch
+        stage.apply(try .put(StoredRules(tenant: acme, text: "default allow\n")))
+        #expect(access.restrictedNames(since: middle) == nil)
+        let last = access.epoch
+        for number in 0..<70 {
+            stage.apply(try .put(StoredBan(tenant: acme, target: .client("c\(number)"))))
+        }
+        #expect(access.restrictedNames(since: last) == nil)
+        #expect(access.restrictedNames(since: access.epoch - 1) == [RestrictedName("c69")])
+    }
+
     @Test("a change of more tenants than are remembered concerns all")
     func manyRestrictedTenants() throws {
         let stage = try Stage()

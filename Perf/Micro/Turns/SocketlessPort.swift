@@ -67,6 +67,7 @@ final class SocketlessPort: WorkerPort {
     func nodeMoved(_: MovedNode) {}
     func ticketSecretsReceived(_: RawSpan) {}
     func restrictedTenants(since _: UInt64) -> [TenantName]? { nil }
+    func restrictedNames(since _: UInt64) -> [RestrictedName]? { nil }
     func certificate(of _: ConnectionKey) -> CertificateSummary? { nil }
     func encodedCertificate(of _: ConnectionKey) -> [UInt8]? { nil }
     func listenerName(_: UInt16) -> String { "" }

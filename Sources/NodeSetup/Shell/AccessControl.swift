@@ -208,6 +208,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         store.restrictedTenants(since: epoch)
     }
 
+    package func restrictedNames(since epoch: UInt64) -> [RestrictedName]? {
+        store.restrictedNames(since: epoch)
+    }
+
     package func permissions(for client: ClientIdentity) -> Permissions {
         if client.purpose == .queue {
             let (authoriser, renames) = parts.withLock { ($0.authoriser, $0.renames) }

@@ -63,6 +63,12 @@ final class ConnectorSupervisor {
         // A replica that is being rebuilt lacks records, and that must not delete a backlog.
         if find(in: configuration) == nil { configuration = try channel.currentConfiguration() }
         guard let stored = find(in: configuration), !stored.record.isDeleted else { return nil }
+        if let known = parsed?.assignment, record.role == .sink, known.revision == stored.revision,
+            known.record == stored.record
+        {
+            parsed?.revision = configuration.revision(of: .connector)
+            return known
+        }
         do {
             let assignment = try ConnectorAssignment(stored, in: configuration)
             parsed = (assignment, configuration.revision(of: .connector))

@@ -98,10 +98,23 @@ package final class SinkService: NodeService, Sendable {
         from configuration: StoredConfiguration
     ) -> UInt64 {
         if known.revision != configuration.revision(of: .connector) {
-            known = (configuration.revision(of: .connector), configuration.connectors.map(\.record))
-            Self.wake(supervisors)
+            let records = configuration.connectors.map(\.record)
+            wakeConcerned(byChangeFrom: known.records, to: records)
+            known = (configuration.revision(of: .connector), records)
         }
         return configuration.revision
+    }
+
+    /// Wakes the supervisors of the changed records, and those of the sources of their tenants,
+    /// which must not bring back what a sink has sent.
+    private func wakeConcerned(byChangeFrom old: [StoredConnector], to new: [StoredConnector]) {
+        var gone = Dictionary(old.map { ($0.key, $0) }) { $1 }
+        var changed = new.filter { gone.removeValue(forKey: $0.key) != $0 }
+        changed += gone.values
+        let tenants = Set(changed.map(\.tenant))
+        changed += new.filter { $0.role == .source && tenants.contains($0.tenant) }
+        let all = supervisors.withLock { $0 }
+        for record in changed { all[record.key]?.signal() }
     }
 
     /// Starts the record's supervisor unless its name has one. Returns false if that has failed.

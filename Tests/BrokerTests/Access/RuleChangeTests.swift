@@ -97,6 +97,8 @@ struct RuleChangeTests {
             changes.withLock { Array($0.dropFirst(Int(epoch))) }
         }
 
+        func restrictedNames(since epoch: UInt64) -> [RestrictedName]? { nil }
+
         func permissions(for client: ClientIdentity) -> Permissions {
             loaded.withLock { _ = $0.insert(client.tenant.text) }
             return rules.permissions(for: client)

@@ -311,6 +311,11 @@ package final class RigPort: WorkerPort {
             ?? (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
     }
 
+    package func restrictedNames(since epoch: UInt64) -> [RestrictedName]? {
+        gateway?.configuration.restrictedNames(since: epoch)
+            ?? (authoriser as? any TenantScopedAuthoriser)?.restrictedNames(since: epoch)
+    }
+
     package func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {

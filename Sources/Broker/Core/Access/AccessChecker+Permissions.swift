@@ -177,7 +177,8 @@ extension AccessChecker {
     private func observeRules(of epoch: UInt64) {
         let changed = services.port.restrictedTenants(since: authorizations.rulesEpoch)
         let slots = changed?.compactMap { services.tenants.slot(of: $0) }
-        authorizations.observe(rulesEpoch: epoch, for: slots)
+        let names = services.port.restrictedNames(since: authorizations.rulesEpoch)
+        authorizations.observe(rulesEpoch: epoch, for: slots, named: names)
         reviewQueueScreen(for: changed)
         services.watchPurges(of: changed)
     }

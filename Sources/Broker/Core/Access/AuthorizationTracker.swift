@@ -20,7 +20,8 @@ struct AuthorizationTracker {
     private var wrapEnd = 0
     /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
     private var refreshed = CellSet()
-    private var tenants = RestrictedTenants()
+    private var tenants = RestrictedSet<TenantSlot>()
+    private var names = RestrictedSet<RestrictedName>()
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
     var ruleBudget = RuleBudget()
@@ -77,12 +78,16 @@ struct AuthorizationTracker {
 
     // MARK: Changed rules
 
-    /// Marks the sessions of these tenants as stale, or with nil all. A running scan continues
-    /// where it is and then wraps around, so that frequent changes cannot keep it from a session.
-    mutating func observe(rulesEpoch epoch: UInt64, for changed: [TenantSlot]?) {
+    /// Marks the sessions with these tenants and names as stale; nil stands for all. A running scan
+    /// continues where it is and then wraps around, so that frequent changes cannot keep it from a
+    /// session.
+    mutating func observe(
+        rulesEpoch epoch: UInt64, for changed: [TenantSlot]?, named: [RestrictedName]?
+    ) {
         rulesEpoch = epoch
         if changed?.isEmpty == true { return }
         tenants.add(changed)
+        names.add(named)
         if !isReauthorizing { nextCell = 0 }
         (passEnd, wrapEnd) = (.max, nextCell)
         refreshed = CellSet()
@@ -96,8 +101,18 @@ struct AuthorizationTracker {
             && concerns(session) && !refreshed.contains(session.index)
     }
 
-    /// Whether the rules of the session's tenant have changed.
-    func concerns(_ session: SessionHandle) -> Bool { tenants.contains(session.pointee.tenant) }
+    /// Whether a change may have taken access away from the session.
+    func concerns(_ session: SessionHandle) -> Bool {
+        tenants.contains(session.pointee.tenant) && (names.isAll || isNamed(session))
+    }
+
+    @inline(never)
+    private func isNamed(_ session: SessionHandle) -> Bool {
+        names.contains(RestrictedName(session.pointee.names.clientID))
+            || names.contains(RestrictedName(session.pointee.names.principal))
+            || session.pointee.access.map { names.contains(RestrictedName($0.identity.loginName)) }
+                == true
+    }
 
     /// Records that a session has loaded the current rules before the scan has reached it.
     mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
@@ -112,7 +127,7 @@ struct AuthorizationTracker {
     /// Ends this turn's part of the scan.
     mutating func pauseScan(cellCount: Int) {
         isReauthorizing = hasCellsLeft(cellCount: cellCount)
-        if !isReauthorizing { (refreshed, tenants) = (CellSet(), RestrictedTenants()) }
+        if !isReauthorizing { (refreshed, tenants, names) = (CellSet(), .init(), .init()) }
     }
 
     /// Whether `nextCell` must be visited. Wraps around at the end of the table.
@@ -120,6 +135,7 @@ struct AuthorizationTracker {
         if nextCell >= cellCount, wrapEnd > 0 {
             (nextCell, passEnd, wrapEnd) = (0, wrapEnd, 0)
             tenants.beginRound()
+            names.beginRound()
         }
         return nextCell < min(passEnd, cellCount)
     }

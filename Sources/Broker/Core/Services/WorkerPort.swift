@@ -107,6 +107,8 @@ package protocol WorkerPort: AnyObject {
     var authoriserEpoch: UInt64 { get }
     /// The tenants whose rules have changed since `authoriserEpoch` was `epoch`, or nil for all.
     func restrictedTenants(since epoch: UInt64) -> [TenantName]?
+    /// The same for the clients within those tenants.
+    func restrictedNames(since epoch: UInt64) -> [RestrictedName]?
     /// Asks the authorizer whether a client may perform an action. Returns the verdict, or returns
     /// nil and calls the worker's `completeAuthorization(token)` in a later turn.
     func authorize(

@@ -77,4 +77,8 @@ final class AuthDispatcher: Sendable {
     func restrictedTenants(since epoch: UInt64) -> [TenantName]? {
         (authoriser as? any TenantScopedAuthoriser)?.restrictedTenants(since: epoch)
     }
+
+    func restrictedNames(since epoch: UInt64) -> [RestrictedName]? {
+        (authoriser as? any TenantScopedAuthoriser)?.restrictedNames(since: epoch)
+    }
 }

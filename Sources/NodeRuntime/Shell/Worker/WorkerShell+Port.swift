@@ -155,6 +155,10 @@ extension WorkerShell {
         access.restrictedTenants(since: epoch)
     }
 
+    func restrictedNames(since epoch: UInt64) -> [RestrictedName]? {
+        access.restrictedNames(since: epoch)
+    }
+
     func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {

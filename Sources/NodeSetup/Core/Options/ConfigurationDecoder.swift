@@ -500,6 +500,7 @@ extension ConfigurationDecoder {
     }
 
     private mutating func report(_ found: (errors: [String], warnings: [String]), _ path: String) {
+        guard !found.errors.isEmpty || !found.warnings.isEmpty else { return }
         let mark =
             outcome.origins.filter { $0.key.hasPrefix(path + ".") }
             .min { $0.key < $1.key }?.value ?? .builtIn

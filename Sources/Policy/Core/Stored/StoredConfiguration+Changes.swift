@@ -68,7 +68,9 @@ extension StoredConfiguration {
             let key = change.key.bytes
             if mayRestrict(change, key) {
                 revisions.restriction = revision
-                restrictions.add(revision, for: change.key.tenant)
+                restrictions.add(
+                    revision, for: change.key.tenant,
+                    named: subject(of: change).map { [RestrictedName($0)] })
             }
             revisions[change.key.kind] = revision
             var written = revision
@@ -80,6 +82,20 @@ extension StoredConfiguration {
             write(key, value)
         }
         write(Self.revisionsKey, revisions.bytes)
+    }
+
+    /// The client ID or user that a restricting change concerns. Nil if it may concern any client.
+    private func subject(of change: StoredChange) -> String? {
+        let name = String(decoding: change.key.name, as: UTF8.self)
+        switch change.key.kind {
+        case .user, .purge: return name.isEmpty ? nil : name
+        case .ban:
+            switch change.value.flatMap({ StoredBan(key: change.key, value: $0) })?.target {
+            case .client(let name), .user(let name): return name
+            case .network, .certificate, nil: return nil
+            }
+        case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause: return nil
+        }
     }
 
     /// Whether connections must be checked again after this change. A new user needs no check.

@@ -88,6 +88,11 @@ package final class ConfigurationStore: Sendable {
         state.withLock { $0.restrictions.tenants(after: count) }
     }
 
+    /// The same for the clients within those tenants.
+    package func restrictedNames(since count: UInt64) -> [RestrictedName]? {
+        state.withLock { $0.restrictions.names(after: count) }
+    }
+
     /// Why a tenant's settings conflict with each other or with this node's configuration file; nil
     /// if they can be stored.
     package func problem(with tenant: StoredTenant) -> String? {
@@ -139,11 +144,11 @@ package final class ConfigurationStore: Sendable {
     }
 
     /// Increments `restrictionCount` for a change that concerns these tenants, or with nil all.
-    package func recordRestriction(of tenants: [TenantName]?) {
+    package func recordRestriction(of tenants: [TenantName]?, named: [RestrictedName]? = nil) {
         state.withLock { state in
             let count = restrictions.load(0) + 1
-            if tenants == nil { state.restrictions.add(count, for: nil) }
-            for tenant in tenants ?? [] { state.restrictions.add(count, for: tenant) }
+            if tenants == nil { state.restrictions.add(count, for: nil, named: named) }
+            for tenant in tenants ?? [] { state.restrictions.add(count, for: tenant, named: named) }
             restrictions.publish(0, count)
         }
     }
@@ -202,8 +207,10 @@ package final class ConfigurationStore: Sendable {
         let isRestricted = before.restriction != after.restriction
         if isRestricted {
             // A recovery can lead back to an older revision.
-            let tenants = view.configuration.restrictions.tenants(after: before.restriction)
-            recordRestriction(of: after.restriction < before.restriction ? nil : tenants)
+            let log = after.restriction < before.restriction ? nil : view.configuration.restrictions
+            recordRestriction(
+                of: log?.tenants(after: before.restriction),
+                named: log?.names(after: before.restriction))
         }
         if isRestricted || before[.tenant] != after[.tenant] || view.isCurrent && !old.isCurrent {
             wakeLoops()
