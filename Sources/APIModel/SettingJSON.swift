@@ -1,8 +1,10 @@
+import Base
+import JSONCoding
 import Policy
 
 /// The value of a tenant setting in JSON: a Boolean, an integer, or text in the syntax of the
 /// configuration file.
-package enum SettingJSON: Codable, Sendable {
+package enum SettingJSON: Decodable, JSONWritable, Sendable {
     case flag(Bool)
     case number(Int)
     case string(String)
@@ -42,12 +44,11 @@ package enum SettingJSON: Codable, Sendable {
         }
     }
 
-    package func encode(to encoder: any Encoder) throws {
-        var value = encoder.singleValueContainer()
+    package func write(json writer: inout ByteWriter) {
         switch self {
-        case .flag(let flag): try value.encode(flag)
-        case .number(let number): try value.encode(number)
-        case .string(let text): try value.encode(text)
+        case .flag(let flag): flag.write(json: &writer)
+        case .number(let number): number.write(json: &writer)
+        case .string(let text): text.write(json: &writer)
         }
     }
 }

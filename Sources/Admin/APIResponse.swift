@@ -1,6 +1,5 @@
 import APIModel
 import Base
-import FoundationEssentials
 import HTTP
 import JSONCoding
 
@@ -22,14 +21,10 @@ package struct APIResponse: Sendable {
     }
 
     /// Encodes `value` as JSON. Properties that are nil are omitted.
-    package static func json(_ value: some Encodable, status: HTTPStatus = .ok)
+    package static func json(_ value: some JSONWritable, status: HTTPStatus = .ok)
         -> APIResponse
     {
-        guard let body = try? JSONEncoder.api.encode(value) else {
-            return Problem(.internalServerError, "internal", "the response could not be encoded")
-                .response
-        }
-        return APIResponse(status: status, contentType: "application/json", body: Array(body))
+        APIResponse(status: status, contentType: "application/json", body: value.jsonBytes)
     }
 }
 

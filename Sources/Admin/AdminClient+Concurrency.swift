@@ -31,20 +31,59 @@ extension AdminClient {
         return values
     }
 
+    /// How many requests to send together. A node that has many pending gets fewer.
+    package var window: Int {
+        adminGateway.openCount < DataLimits.idleRequestsMax
+            ? DataLimits.window : DataLimits.concurrency
+    }
+
+    /// Calls a worker for each item, and returns the results in order. One turn of the worker
+    /// begins up to `DataLimits.window` calls.
+    package func callEach<Item: Sendable, Value: Sendable>(
+        _ items: [Item],
+        _ body: @escaping @Sendable (any NodeControl, Item, @escaping Responder<Value>) -> Void
+    ) async throws(Problem) -> [Result<Value, AdminFailure>] {
+        var all: [Result<Value, AdminFailure>] = []
+        for start in stride(from: 0, to: items.count, by: DataLimits.window) {
+            let part = items[start...].prefix(DataLimits.window)
+            all += try await call { node, respond in
+                var results = [Result<Value, AdminFailure>](
+                    repeating: .failure(.unknown), count: part.count)
+                var missing = part.count
+                for (index, item) in part.enumerated() {
+                    body(node, item) {
+                        results[index] = $0
+                        missing -= 1
+                        if missing == 0 { respond(.success(results)) }
+                    }
+                }
+            }
+        }
+        return all
+    }
+
     /// Sends the requests in order without waiting between them, and returns all responses. A
     /// response is `unknown` on a timeout.
     func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async -> [AdminResponse] {
-        let (stream, sink) = AsyncStream.makeStream(of: (Int, AdminResponse).self)
-        let timer = TimerThread.handlers.run(at: deadline) { sink.finish() }
+        guard !requests.isEmpty else { return [] }
+        let unknown = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
+        let (state, end) = (
+            Guarded((responses: unknown, missing: requests.count)), FirstValue<Void>()
+        )
         let series = adminGateway.makeSeries(of: requests.map(\.0))
         let tickets = requests.enumerated().compactMap { index, request in
-            adminGateway.ask(request.0, request.1, series: series) { sink.yield((index, $0)) }
+            adminGateway.ask(request.0, request.1, series: series) { response in
+                let isLast = state.withLock {
+                    $0.responses[index] = response
+                    $0.missing -= 1
+                    return $0.missing == 0
+                }
+                if isLast { end.set(()) }
+            }
         }
-        var responses = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
-        for await (index, response) in stream.prefix(requests.count) { responses[index] = response }
-        TimerThread.handlers.cancel(timer)
+        await end.wait(until: deadline, fallback: ())
         tickets.forEach(adminGateway.giveUp)
-        return responses
+        return state.withLock { $0.responses }
     }
 
     /// Sends a `DataRequest`, and throws a `Problem` if it is rejected.

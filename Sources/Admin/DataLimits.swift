@@ -5,10 +5,16 @@ package enum DataLimits {
     /// The maximum number of messages in one batch, and of client IDs in one disconnect request.
     package static let itemsMax = 1_000
     /// How many of their requests are in flight at once. With `AdminLimits.allRequestsMax` HTTP
-    /// requests, that stays below `NodeRequestLimits.openMax`.
+    /// requests and `idleRequestsMax`, that stays below `NodeRequestLimits.openMax`.
     package static let concurrency = 12
+    /// The same while the node has fewer than `idleRequestsMax` pending. It is also the most calls
+    /// that one turn of a worker begins for a request.
+    package static let window = 100
+    static let idleRequestsMax = 1_024
     /// The number of subscriptions after which a page of subscribers ends.
     package static let subscriptionsPerPage = 10_000
+    /// The most further subscriptions that one page reads for its sessions with long lists.
+    package static let completedSubscriptionsMax = 200_000
     /// How long a search of all tenants starts further steps before it responds with a cursor.
     package static let searchTime = Duration.seconds(2)
     /// The size of the retained messages after which a page of them ends.

@@ -31,12 +31,29 @@ enum SessionEndpoint {
         if request.query("filter") == nil, request.query("topic") == nil {
             search.list.search.requireSubscription()
         }
-        return try await respond(search, request) { SubscriberBody($0, $1.subscriptions) }
+        var room = DataLimits.completedSubscriptionsMax
+        return try await respond(search, request) { body, found in
+            let (tenant, session) = found
+            guard session.subscriptions.count >= AdminLimits.pageMax else {
+                return SubscriberBody(body, session.subscriptions, isPartial: false)
+            }
+            // A range lists only so many for a session.
+            let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
+            let (all, isPartial) = await subscriptions(
+                of: name, session, atMost: room, request.client)
+            room -= all.count
+            let selected = all.filter { search.list.search.selector?.selects($0.filter) != false }
+            return SubscriberBody(
+                body,
+                selected.count < session.subscriptions.count && isPartial
+                    ? session.subscriptions : selected,
+                isPartial: isPartial)
+        }
     }
 
     private static func respond<Item>(
         _ search: SessionSearch, _ request: AdminRequest,
-        _ item: (SessionBody, AdminSession) -> Item
+        _ item: (SessionBody, (TenantName, AdminSession)) async -> Item
     ) async throws(Problem) -> Output<ClusterPage<Item>> {
         let found: [(tenant: TenantName, session: AdminSession)]
         let cursor: PageCursor?
@@ -49,7 +66,10 @@ enum SessionEndpoint {
             let page = try await search.page()
             (found, cursor) = (page.sessions.map { (search.list.tenant, $0) }, page.cursor)
         }
-        let items = zip(try await bodies(found, request), found).map { item($0, $1.session) }
+        var items: [Item] = []
+        for (body, one) in zip(try await bodies(found, request), found) {
+            items.append(await item(body, one))
+        }
         return .json(ClusterPage(items, cursor: cursor?.text, gaps: gaps))
     }
 
@@ -87,7 +107,8 @@ enum SessionEndpoint {
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<SessionDetailBody> {
         let name = try name(request)
         let session = try await find(name, request.client)
-        let subscriptions = await subscriptions(of: name, session, request.client)
+        let (subscriptions, _) = await subscriptions(
+            of: name, session, atMost: AdminLimits.pageMax, request.client)
         var summary = SessionBody(session, of: name.tenant)
         let client = request.client
         if let owner = session.owner { await addConnection(name, owner, to: &summary, client) }
@@ -120,16 +141,16 @@ enum SessionEndpoint {
     /// Returns up to `AdminLimits.pageMax` of the session's subscriptions. If a query fails,
     /// returns those found so far.
     private static func subscriptions(
-        of name: AdminSessionName, _ session: AdminSession, _ client: AdminClient
-    ) async -> [AdminSubscription] {
+        of name: AdminSessionName, _ session: AdminSession, atMost most: Int, _ client: AdminClient
+    ) async -> ([AdminSubscription], isPartial: Bool) {
         var found: [AdminSubscription] = []
-        for _ in 0..<AdminLimits.queriesPerPage {
+        while found.count < most {
             let result = await client.subscriptions(of: session, name, skip: found.count)
-            guard let (page, hasMore) = try? result.get() else { return found }
+            guard let (page, hasMore) = try? result.get() else { break }
             found += page
-            if !hasMore || page.isEmpty || found.count >= AdminLimits.pageMax { break }
+            if !hasMore || page.isEmpty, found.count <= most { return (found, false) }
         }
-        return Array(found.prefix(AdminLimits.pageMax))
+        return (Array(found.prefix(most)), true)
     }
 
     // MARK: Disconnect

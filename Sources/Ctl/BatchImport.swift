@@ -7,8 +7,6 @@ struct BatchImport {
     static let separateItemsMax = 120
     /// Only a batch of one entry is larger.
     private static let batchBytesMax = 1 << 20
-    /// Long enough that a small import prints no progress.
-    private static let progressInterval = Duration.seconds(10)
 
     /// The route's last segment and the body's member.
     let kind: String
@@ -38,7 +36,8 @@ struct BatchImport {
             "tenant": tenant, "keepExisting": keepsExisting ? "true" : nil,
         ])
         var start = 0
-        var reportedAt = ContinuousClock.now
+        var bar = ProgressBar()
+        defer { bar.clear() }
         while start < entries.count {
             let batch = batch(at: start)
             let response: JSONValue
@@ -49,10 +48,7 @@ struct BatchImport {
             }
             totals.add(response)
             start += batch.count
-            if reportedAt + Self.progressInterval < .now {
-                reportedAt = .now
-                Terminal.printError("\(start) of \(entries.count) \(noun ?? kind) are imported")
-            }
+            bar.show(percent: start * 100 / entries.count)
         }
         return totals.report(noun ?? kind, notes: notes)
     }

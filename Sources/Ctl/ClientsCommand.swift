@@ -161,8 +161,12 @@ struct ClientsCommand: ParsableCommand {
                     ? "No subscriptions."
                     : CtlReport.table(subscriptions, ["FILTER": \.filter, "QOS": \.qos]),
             ]
+            let isCut = found.session.subscriptionCount ?? 0 > subscriptions.count
             return CtlReport(
-                json: response, text: parts.compactMap { $0 }.joined(separator: "\n\n"))
+                json: response, text: parts.compactMap { $0 }.joined(separator: "\n\n"),
+                notes: isCut
+                    ? ["note: these are not all subscriptions; see 'subscriptions list --all'"] : []
+            )
         }
 
         /// Scripts use --json, and must not get the session of a tenant that they did not name.

@@ -51,7 +51,7 @@ package struct CtlReport {
     }
 
     package func write(asJSON: Bool) throws(CtlError) {
-        var (text, notes) = (printableText, notes)
+        var (text, notes) = (asJSON ? "" : printableText, notes)
         if isUnchanged, asJSON || raw != nil {
             notes.append(Self.unchangedText)
         } else if isUnchanged {
@@ -108,7 +108,7 @@ extension JSONValue {
     /// itself requires that only below U+0020.
     var printable: [UInt8] {
         let plain = encoded
-        guard plain.contains(where: { $0 >= 0x7F }) else { return plain }
+        guard !plain.isPrintableASCII else { return plain }
         let scalars = String(decoding: plain, as: UTF8.self).unicodeScalars
         return scalars.reduce(into: []) { bytes, scalar in
             guard scalar.value >= 0x7F, !scalar.isPrintable else { return bytes += scalar.utf8 }
@@ -176,7 +176,8 @@ extension String {
     /// The text with control characters escaped, so that a client's names cannot control the
     /// operator's terminal or forge a row.
     package var printable: String {
-        unicodeScalars.reduce(into: "") { text, scalar in
+        guard !Array(utf8).isPrintableASCII else { return self }
+        return unicodeScalars.reduce(into: "") { text, scalar in
             text += scalar.isPrintable ? String(scalar) : scalar.escaped(asASCII: true)
         }
     }

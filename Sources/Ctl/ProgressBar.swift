@@ -8,11 +8,17 @@ struct ProgressBar {
     private var isShown = false
 
     mutating func show(percent: Int) {
-        guard isatty(STDERR_FILENO) == 1, isShown || percent < 100 else { return }
+        guard isShown || percent < 100 else { return }
         let done = min(max(percent, 0), 100) * Self.width / 100
         let bar =
             String(repeating: "#", count: done) + String(repeating: ".", count: Self.width - done)
-        StandardError.write("\r[\(bar)] \(percent)%")
+        show("[\(bar)] \(percent)%")
+    }
+
+    /// For work of an unknown size. The text must not get shorter.
+    mutating func show(_ text: String) {
+        guard isatty(STDERR_FILENO) == 1 else { return }
+        StandardError.write("\r" + text)
         isShown = true
     }
 

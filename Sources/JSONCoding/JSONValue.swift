@@ -1,4 +1,4 @@
-import FoundationEssentials
+import Base
 
 /// A JSON document whose shape is not known at compile time, such as the OpenAPI document. Requests
 /// and responses have Codable types of their own.
@@ -48,46 +48,39 @@ package enum JSONValue: Equatable, Sendable {
     }
 
     /// The value encoded as JSON.
-    package var encoded: [UInt8] {
-        // Only a number that is not finite cannot be encoded.
-        (try? Array(JSONEncoder.api.encode(self))) ?? Array("null".utf8)
+    package var encoded: [UInt8] { jsonBytes }
+}
+
+extension JSONValue: JSONWritable {
+    /// Of several members with one name, the last one counts.
+    package func write(json writer: inout ByteWriter) {
+        switch self {
+        case .null: writer.append(utf8: "null")
+        case .flag(let flag): flag.write(json: &writer)
+        case .integer(let number): number.write(json: &writer)
+        case .decimal(let number): number.write(json: &writer)
+        case .text(let text): text.write(json: &writer)
+        case .list(let items): items.write(json: &writer)
+        case .object(let members)
+        where zip(members, members.dropFirst()).allSatisfy({ $0.name < $1.name }):
+            writer.append(sortedMembers: members.map { ($0.name, $0.value) })
+        case .object(let members):
+            Dictionary(members.map { ($0.name, $0.value) }) { $1 }.write(json: &writer)
+        }
     }
 }
 
-extension JSONValue: Codable {
-    /// Members are sorted by name.
-    package init(from decoder: any Decoder) throws {
-        let value = try decoder.singleValueContainer()
-        if value.decodeNil() {
-            self = .null
-        } else if let text = try? value.decode(String.self) {
-            self = .text(text)
-        } else if let number = try? value.decode(Int.self) {
-            self = .integer(number)
-        } else if let flag = try? value.decode(Bool.self) {
-            self = .flag(flag)
-        } else if let number = try? value.decode(Double.self) {
-            self = .decimal(number)
-        } else if (try? decoder.unkeyedContainer()) != nil {
-            self = .list(try value.decode([JSONValue].self))
-        } else {
-            let members = try value.decode([String: JSONValue].self)
-            self = .object(members.sorted { $0.key < $1.key }.map { JSONMember($0.key, $0.value) })
-        }
-    }
+/// A decoder that reads from a `JSONValue`.
+package protocol JSONValueDecoder: Decoder {
+    var value: JSONValue { get }
+}
 
-    package func encode(to encoder: any Encoder) throws {
-        var value = encoder.singleValueContainer()
-        switch self {
-        case .null: try value.encodeNil()
-        case .flag(let flag): try value.encode(flag)
-        case .integer(let number): try value.encode(number)
-        case .decimal(let number): try value.encode(number)
-        case .text(let text): try value.encode(text)
-        case .list(let items): try value.encode(items)
-        case .object(let members):
-            try value.encode(Dictionary(members.map { ($0.name, $0.value) }) { $1 })
+extension JSONValue: Decodable {
+    package init(from decoder: any Decoder) throws {
+        guard let decoder = decoder as? any JSONValueDecoder else {
+            invariantFailed("use JSONReader to read a JSONValue")
         }
+        self = decoder.value
     }
 }
 

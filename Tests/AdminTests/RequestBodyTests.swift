@@ -14,7 +14,7 @@ struct RequestBodyTests {
         (#"{"topic":null}"#, "memberMissing", "'topic'"),
         (#"{"topic":1}"#, "memberInvalid", "'topic' must be a string"),
         (#"{"topic":"a","qos":1.5}"#, "memberInvalid", "'qos' must be an integer"),
-        (#"{"topic":"a","qos":1e999}"#, "memberInvalid", "'qos' must be an integer"),
+        (#"{"topic":"a","qos":1e999}"#, "jsonInvalid", "'qos' is too large"),
         (#"{"topic":"a","qos":9223372036854775808}"#, "memberInvalid", "'qos' must be an integer"),
         (#"{"topic":"a","retain":1}"#, "memberInvalid", "'retain' must be true or false"),
         (#"{"topic":"a","userProperties":{}}"#, "memberInvalid", "must be a list"),

@@ -41,6 +41,8 @@ enum CallRules {
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Node/NodeMemory",
         "Sources/KV/Shell/Verification/StateRepair",
         "Sources/Admin/", "Sources/AdminEndpoints/", "Sources/apus/", "Sources/Integrations/",
+        // The threads of the HTTP API share the layouts of its bodies.
+        "Sources/APIModel/BodyLayout",
         "Sources/Connectors/",
         // What a loop passes to the threads of sinks once per turn.
         "Sources/NodeServices/Shell/ConnectorGateway", "Sources/SinkRuntime/Shell/",

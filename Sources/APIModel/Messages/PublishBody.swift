@@ -29,14 +29,14 @@ package struct CommandBody: Decodable {
 }
 
 /// The outcome of a publish.
-package struct PublishOutcomeBody: Encodable {
+package struct PublishOutcomeBody: ResponseBody {
     package let outcome: String
 
     package init(outcome: String) { self.outcome = outcome }
 }
 
 /// The outcome of a publish with an idempotency key.
-package struct KeyedOutcomeBody: Encodable {
+package struct KeyedOutcomeBody: ResponseBody {
     package let outcome: String
 
     package init(outcome: String) { self.outcome = outcome }
@@ -60,7 +60,7 @@ package struct BatchResultBody: ResponseBody {
 }
 
 /// The outcome of one message of a batch, or its error.
-package struct PublishResult: Encodable, Sendable {
+package struct PublishResult: ResponseBody {
     /// The parts of a problem that differ between messages.
     package struct Failure: ResponseBody {
         package let status: Int

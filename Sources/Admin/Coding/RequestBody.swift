@@ -1,54 +1,37 @@
 import APIModel
 import JSONCoding
 
-/// Decodes request bodies with `JSONDecoder`, and reports what is wrong with one as a `Problem`.
+/// Decodes request bodies, and reports what is wrong with one as a `Problem`.
 package enum RequestBody {
     package static func decode<Body: Decodable>(_ type: Body.Type, from bytes: [UInt8])
         throws(Problem)
         -> Body
     {
         do {
-            return try JSONReader.decode(Strict<Body>.self, from: bytes).value
-        } catch let problem as Problem {
-            throw problem
+            return try BodyDecoder(value: try JSONReader.decode(bytes)).decode(type, at: "")
+        } catch let fault as BodyDecoder.Fault {
+            throw Problem(fault)
         } catch {
-            throw .badRequest("jsonInvalid", "\(JSONError(error))")
+            throw .badRequest("jsonInvalid", "\(error)")
         }
     }
 }
 
 extension Problem {
-    /// The problem for an error in decoding a value of `type` at `path`.
-    init(decoding type: Any.Type, at path: [any CodingKey], _ error: any Error) {
-        if let problem = error as? Problem {
-            self = problem
-        } else if case DecodingError.keyNotFound(let key, _) = error {
-            self = .missing(Self.name(path + [key]))
-        } else if type == String.self, !Self.isMismatch(error) {
-            self = .badRequest("jsonInvalid", "'\(Self.name(path))' has an invalid escape sequence")
-        } else if path.isEmpty {
+    fileprivate init(_ fault: BodyDecoder.Fault) {
+        let name = String(fault.path.dropFirst())
+        switch fault.kind {
+        case .missing: self = .missing(name)
+        case .unknown:
+            self = .badRequest("memberUnknown", "unknown member '\(name)' in the request body")
+        case .invalid where fault.path.isEmpty:
             self = .badRequest("jsonInvalid", "the body must be a JSON object")
-        } else {
-            self = .member(Self.name(path), Self.expectation(type))
+        case .invalid(let type): self = .member(name, Self.expectation(type))
         }
     }
 
     package static func missing(_ name: String) -> Problem {
         .badRequest("memberMissing", "'\(name)' is missing")
-    }
-
-    /// Writes a path as `users[2].name`.
-    static func name(_ path: [any CodingKey]) -> String {
-        path.reduce("") { text, key in
-            if let index = key.intValue { return text + "[\(index)]" }
-            return text.isEmpty ? key.stringValue : text + "." + key.stringValue
-        }
-    }
-
-    private static func isMismatch(_ error: any Error) -> Bool {
-        if case DecodingError.typeMismatch = error { return true }
-        if case DecodingError.valueNotFound = error { return true }
-        return false
     }
 
     private static func expectation(_ type: Any.Type) -> String {

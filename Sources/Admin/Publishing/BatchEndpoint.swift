@@ -37,11 +37,12 @@ package enum BatchEndpoint {
         let end = client.limit(DataLimits.batchTime)
         var results: [PublishResult] = []
         while results.count < publishes.count, Instant.current < end {
-            let next = publishes[results.count...].prefix(DataLimits.concurrency)
+            let next = publishes[results.count...].prefix(
+                key == nil ? client.window : DataLimits.concurrency)
             if let key {
                 results += try await publishOnce(next, batchKey: key, client)
             } else {
-                results += await publish(next, client)
+                results += await PublishEndpoint.send(next, client).map(PublishResult.init)
             }
         }
         let late = Problem(
@@ -74,25 +75,6 @@ package enum BatchEndpoint {
                     + "ASCII characters, such as a UUID")
         }
         return key
-    }
-
-    private static func publish(
-        _ publishes: ArraySlice<AdminPublish>, _ client: AdminClient
-    ) async -> [PublishResult] {
-        let responses = await client.askInOrder(
-            publishes.map { (.publish($0), .any($0.publisherHash)) })
-        return zip(publishes, responses).map { publish, response in
-            if case .refused(let refusal) = response { return PublishResult(Problem(refusal)) }
-            guard case .published(let outcome) = response else {
-                return PublishResult(Problem(.unavailable))
-            }
-            switch outcome {
-            case .delivered: return PublishResult(outcome: "delivered")
-            case .noMatchingSubscribers: return PublishResult(outcome: "noMatchingSubscribers")
-            case .refused(let code):
-                return PublishResult(Problem(code, isRetained: publish.message.retain))
-            }
-        }
     }
 
     /// Publishes the first messages, up to the first repeated topic, concurrently. Each key selects
@@ -169,6 +151,14 @@ extension BatchBody {
 }
 
 extension PublishResult {
+    fileprivate init(_ result: Result<Bool, Problem>) {
+        switch result {
+        case .success(let isDelivered):
+            self.init(outcome: isDelivered ? "delivered" : "noMatchingSubscribers")
+        case .failure(let problem): self.init(problem)
+        }
+    }
+
     fileprivate init(_ problem: Problem) {
         self.init(status: problem.status.code, code: problem.code, detail: problem.detail)
     }

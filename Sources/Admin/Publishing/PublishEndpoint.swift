@@ -2,6 +2,7 @@ import APIModel
 import Base
 import MQTT
 import NodeAPI
+import NodeServices
 
 /// Publishes a message through the API. The response is sent when the outcome is known. For QoS 1
 /// and 2, the message has by then been stored or queued for every receiver.
@@ -28,14 +29,29 @@ package enum PublishEndpoint {
     package static func send(_ publish: AdminPublish, _ client: AdminClient) async throws(Problem)
         -> Bool
     {
-        guard
-            case .published(let outcome) = try await client.queryOrThrow(
-                .publish(publish), .any(publish.publisherHash))
-        else { throw Problem(.unavailable) }
-        switch outcome {
-        case .delivered: return true
-        case .noMatchingSubscribers: return false
-        case .refused(let code): throw Problem(code, isRetained: publish.message.retain)
+        try await send([publish], client)[0].get()
+    }
+
+    /// The same for messages that are sent together, in order.
+    package static func send(_ publishes: ArraySlice<AdminPublish>, _ client: AdminClient) async
+        -> [Result<Bool, Problem>]
+    {
+        let requests = publishes.map {
+            (NodeRequest.publish($0), AdminGateway.Target.any($0.publisherHash))
+        }
+        return zip(publishes, await client.askInOrder(requests)).map { publish, response in
+            if case .refused(let refusal) = response {
+                return .failure(Problem(refusal, of: .publish(publish)))
+            }
+            guard case .published(let outcome) = response else {
+                return .failure(Problem(.unavailable))
+            }
+            switch outcome {
+            case .delivered: return .success(true)
+            case .noMatchingSubscribers: return .success(false)
+            case .refused(let code):
+                return .failure(Problem(code, isRetained: publish.message.retain))
+            }
         }
     }
 }

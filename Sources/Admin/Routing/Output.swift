@@ -1,5 +1,6 @@
 import APIModel
 import HTTP
+import JSONCoding
 
 /// The response of a handler. Its type names the body for the OpenAPI document, and is `Never` for
 /// a response without one.
@@ -7,7 +8,7 @@ package struct Output<Body>: Sendable {
     package var response: APIResponse
 }
 
-extension Output where Body: Encodable {
+extension Output where Body: JSONWritable {
     package static func json(_ body: Body, status: HTTPStatus = .ok) -> Self {
         Self(response: .json(body, status: status))
     }

@@ -1,3 +1,4 @@
+import APIModel
 import Admin
 import Base
 import KV
@@ -19,7 +20,7 @@ enum BifroMQBalancers {
     }
 
     /// The state of a balancer on one node.
-    private struct State: Encodable {
+    private struct State: ResponseBody {
         let disable: Bool
         let loadRules: [String: Int]
     }

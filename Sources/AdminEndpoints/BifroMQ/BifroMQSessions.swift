@@ -1,3 +1,4 @@
+import APIModel
 import Admin
 import Base
 import FoundationEssentials
@@ -113,7 +114,7 @@ enum BifroMQSessions {
 }
 
 /// The body of `GET /session`.
-private struct ClientInfo: Encodable {
+private struct ClientInfo: ResponseBody {
     let tenantId: String
     let type = "MQTT"
     let metadata: [String: String]
@@ -137,8 +138,8 @@ private struct ClientInfo: Encodable {
 
 /// The body of `GET /session/inbox`. It follows the JSON form of Protocol Buffers: 64-bit numbers
 /// are strings, and members that have their default value are omitted.
-private struct InboxState: Encodable {
-    struct FilterOptions: Encodable {
+private struct InboxState: ResponseBody {
+    struct FilterOptions: ResponseBody {
         let qos: String?
         let subId: UInt32?
         let retainAsPublished: Bool?

@@ -1,3 +1,4 @@
+import APIModel
 import Admin
 import Base
 import NodeAPI
@@ -80,8 +81,8 @@ enum BifroMQTopology {
 }
 
 /// The body of `GET /cluster`.
-private struct Cluster: Encodable {
-    struct Host: Encodable {
+private struct Cluster: ResponseBody {
+    struct Host: ResponseBody {
         let id: String
         let address: String
         let port: UInt16
@@ -93,7 +94,7 @@ private struct Cluster: Encodable {
 }
 
 /// A node as the server of a service or a store. Its address is that of the links between nodes.
-private struct Server: Encodable {
+private struct Server: ResponseBody {
     let hostId: String
     let id: String
     var address: String
@@ -117,8 +118,8 @@ private struct Server: Encodable {
 }
 
 /// An item of `GET /store/ranges`.
-private struct Replica: Encodable {
-    struct Members: Encodable {
+private struct Replica: ResponseBody {
+    struct Members: ResponseBody {
         let voters: [String]
         let learners: [String]
         let nextVoters: [String] = []

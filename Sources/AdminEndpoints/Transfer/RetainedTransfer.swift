@@ -22,9 +22,7 @@ enum RetainedTransfer {
         let list = try RetainedEndpoint.selection(request)
         let client = request.client
         let (page, cursor) = try await client.call { $0.retainedPreviews(list, $1) }
-        let found = try await client.map(page) { item throws(Problem) in
-            try await find(item.topic, list.tenant, client)
-        }
+        let found = try await find(page.map(\.topic), list.tenant, client) { _, found in found }
         var items: [RetainedMessageBody] = []
         for case (let message, let expiresAt)? in found {
             var item = RetainedMessageBody(message, expiresAt: expiresAt)
@@ -38,12 +36,17 @@ enum RetainedTransfer {
         return .json(Page(items, cursor: PageCursor(next: cursor)?.text))
     }
 
-    private static func find(_ topic: [UInt8], _ tenant: TenantName, _ client: AdminClient)
-        async throws(Problem) -> AdminRetained?
-    {
-        let result = await client.result { $0.retained(tenant, topic: topic, $1) }
-        if result.failure == .notFound { return nil }
-        return try result.mapError { Problem($0) }.get()
+    /// Reads the retained message of each topic, and keeps what `use` makes of it and its position.
+    private static func find<Value: Sendable>(
+        _ topics: [[UInt8]], _ tenant: TenantName, _ client: AdminClient,
+        use: @escaping @Sendable (Int, AdminRetained) -> Value
+    ) async throws(Problem) -> [Value?] {
+        let results = try await client.callEach(Array(topics.indices)) { node, index, respond in
+            node.retained(tenant, topic: topics[index]) { respond($0.map { use(index, $0) }) }
+        }
+        return try results.map { result throws(Problem) in
+            result.failure == .notFound ? nil : try result.mapError { Problem($0) }.get()
+        }
     }
 
     private static func importAll(_ request: AdminRequest, _ input: Input<RetainedImportBody>)
@@ -76,37 +79,48 @@ enum RetainedTransfer {
         }
         request.audit.note(tenant)
         request.audit.describe("\(items.count) retained messages")
-        return ImportOutcome.response(
-            try await client.map(publishes) { publish throws(Problem) in
-                try await store(publish, keepsExisting: keepsExisting, client)
-            })
+        var outcomes: [ImportOutcome] = []
+        while outcomes.count < publishes.count {
+            let part = Array(publishes[outcomes.count...].prefix(client.window))
+            outcomes += try await store(part, in: tenant, keepsExisting: keepsExisting, client)
+        }
+        return ImportOutcome.response(outcomes)
     }
 
-    /// Stores a message without delivering it, and reads it back.
-    private static func store(_ publish: AdminPublish, keepsExisting: Bool, _ client: AdminClient)
-        async throws(Problem) -> ImportOutcome
-    {
-        let new = publish.message
-        let subject = "topic '\(publish.message.topic.text)'"
-        do throws(Problem) {
-            let old = try await find(new.topic, publish.tenant, client)?.message
-            if let old {
-                if keepsExisting { return .skipped }
-                if (old.payload, old.qos, old.properties, old.expirySeconds)
-                    == (new.payload, new.qos, new.properties, nil), new.expirySeconds == nil
-                {
-                    return .unchanged
-                }
-            }
-            _ = try await PublishEndpoint.send(publish, client)
-            let stored = try await find(new.topic, publish.tenant, client)?.message
-            guard stored?.payload == new.payload, stored?.qos == new.qos else {
-                return .failed(
+    /// Stores messages without delivering them, and reads them back.
+    private static func store(
+        _ publishes: [AdminPublish], in tenant: TenantName, keepsExisting: Bool,
+        _ client: AdminClient
+    ) async throws(Problem) -> [ImportOutcome] {
+        let wasEqual = try await find(publishes.map(\.message.topic), tenant, client) {
+            index, found in
+            let (old, new) = (found.message, publishes[index].message)
+            return (old.payload, old.qos, old.properties, old.expirySeconds)
+                == (new.payload, new.qos, new.properties, nil) && new.expirySeconds == nil
+        }
+        var outcomes: [ImportOutcome] = wasEqual.map { _ in keepsExisting ? .skipped : .unchanged }
+        let positions = publishes.indices.filter {
+            wasEqual[$0].map { !$0 && !keepsExisting } ?? true
+        }
+        let changed = positions.map { publishes[$0] }
+        let results = await PublishEndpoint.send(changed[...], client)
+        let isStored = try await find(changed.map(\.message.topic), tenant, client) {
+            index, found in
+            (found.message.payload, found.message.qos) == (
+                changed[index].message.payload, changed[index].message.qos
+            )
+        }
+        for (index, position) in positions.enumerated() {
+            var subject: String { "topic '\(changed[index].message.topic.text)'" }
+            if case .failure(let problem) = results[index] {
+                outcomes[position] = try ImportOutcome(problem, of: subject)
+            } else if isStored[index] == true {
+                outcomes[position] = wasEqual[position] == nil ? .created : .replaced
+            } else {
+                outcomes[position] = .failed(
                     "\(subject): the message was gone or different when it was read back")
             }
-            return old == nil ? .created : .replaced
-        } catch {
-            return try ImportOutcome(error, of: subject)
         }
+        return outcomes
     }
 }

@@ -82,10 +82,12 @@ enum SubscriptionTransfer {
         let items = try input.decode().subscriptions
         try Problem.checkImportSize("subscriptions", items.count)
         var sessions: [Wanted] = []
+        var places: [[UInt8]: Int] = [:]
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let wanted = try Wanted(item, in: tenant)
-                let place = sessions.lastIndex { $0.name == wanted.name } ?? sessions.count
+                let place = places[wanted.name.clientID] ?? sessions.count
+                places[wanted.name.clientID] = place
                 if place == sessions.count { sessions.append(wanted) }
                 guard sessions[place].user == wanted.user else {
                     throw .member("user", "the same for all subscriptions of a client")
@@ -113,14 +115,24 @@ enum SubscriptionTransfer {
                 repeating: try ImportOutcome(error, of: subject), count: wanted.subscriptions.count)
         }
         var outcomes: [ImportOutcome] = []
-        for subscription in wanted.subscriptions {
-            do throws(Problem) {
-                let isNew = try await client.subscribe(wanted.name, subscription).isNew
-                outcomes.append(isNew ? .created : .replaced)
-            } catch {
-                outcomes.append(
-                    try ImportOutcome(error, of: "\(subject), filter '\(subscription.filter.text)'")
-                )
+        while outcomes.count < wanted.subscriptions.count {
+            // A repeated filter waits for its earlier occurrence, so that the last one counts.
+            var filters: Set<[UInt8]> = []
+            let part = wanted.subscriptions[outcomes.count...].prefix {
+                filters.insert($0.filter).inserted
+            }
+            let results = try await client.callEach(Array(part)) {
+                $0.subscribe(wanted.name, $1, $2)
+            }
+            for (subscription, result) in zip(part, results) {
+                switch result {
+                case .success(let grant): outcomes.append(grant.isNew ? .created : .replaced)
+                case .failure(let failure):
+                    let problem = Problem(failure, changing: wanted.name.subject)
+                    outcomes.append(
+                        try ImportOutcome(
+                            problem, of: "\(subject), filter '\(subscription.filter.text)'"))
+                }
             }
         }
         return outcomes

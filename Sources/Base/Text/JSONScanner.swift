@@ -10,7 +10,7 @@ package struct JSONScanner {
 
     package var isAtEnd: Bool { offset == bytes.count }
     /// Zero at the end. JSON has no such byte.
-    private var next: UInt8 { isAtEnd ? 0 : bytes[offset] }
+    package var next: UInt8 { isAtEnd ? 0 : bytes[offset] }
 
     package mutating func skipBlanks() { while next.isBlank { offset += 1 } }
 
@@ -62,29 +62,41 @@ package struct JSONScanner {
 
     package mutating func string() -> Bool {
         guard take("\"") else { return false }
-        while next >= 0x20 {
+        repeat {
+            skipPlainText()
             if take("\"") { return true }
-            if next.scalar != "\\" {
-                offset += 1
-            } else if escape() == nil {
-                return false
-            }
-        }
+        } while escape() != nil
         return false
+    }
+
+    /// Stops at a quote, a backslash or a control character.
+    private mutating func skipPlainText() {
+        let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
+        offset += rest.firstIndex { $0 < 0x20 || $0 == 0x22 || $0 == 0x5C } ?? rest.count
     }
 
     /// Decodes the inside of a valid string. Half a surrogate pair becomes U+FFFD, or, unless
     /// `repairs`, a byte that no UTF-8 text has.
     package mutating func unescaped(repairs: Bool = true) -> [UInt8] {
         var text: [UInt8] = []
+        text.reserveCapacity(bytes.count - offset)
         while !isAtEnd {
+            let start = offset
+            skipPlainText()
+            text += UnsafeRawBufferPointer(rebasing: bytes[start..<offset])
             var units: [UInt16] = []
-            while let unit = escape() { units.append(unit) }
+            while let unit = escape() {
+                if unit < 0x80, units.isEmpty {
+                    text.append(UInt8(unit))
+                } else {
+                    units.append(unit)
+                }
+            }
             if !repairs, !units.isEmpty, String(validating: units, as: UTF16.self) == nil {
                 text.append(0xFF)
             } else if !units.isEmpty {
                 text += String(decoding: units, as: UTF16.self).utf8
-            } else if !isAtEnd {
+            } else if offset == start {
                 text.append(next)
                 offset += 1
             }
@@ -117,7 +129,7 @@ package struct JSONScanner {
     }
 
     @inline(__always)
-    private mutating func take(_ token: StaticString) -> Bool {
+    package mutating func take(_ token: StaticString) -> Bool {
         let count = token.utf8CodeUnitCount
         guard offset + count <= bytes.count else { return false }
         for at in 0..<count where bytes[offset + at] != token.utf8Start[at] { return false }

@@ -1,4 +1,5 @@
 import APIModel
+import Glibc
 import Integrations
 import JSONCoding
 
@@ -13,6 +14,8 @@ struct PagedExport {
     func run(_ client: APIClient, line: (JSONValue) -> [UInt8]) throws(CtlError) -> CtlReport {
         var count = 0
         var start = Array(header.utf8)
+        var bar = ProgressBar()
+        defer { bar.clear() }
         do throws(CtlError) {
             try client.forEachPage(method, path) { items throws(CtlError) in
                 do { try Terminal.write(start + items.flatMap(line)) } catch {
@@ -20,6 +23,8 @@ struct PagedExport {
                 }
                 count += items.count
                 start = []
+                // On a terminal, the rows themselves show the progress.
+                if isatty(STDOUT_FILENO) != 1 { bar.show("Exported \(things): \(count)") }
             }
         } catch {
             throw count == 0

@@ -38,7 +38,7 @@ package struct JSONRecords {
             } else if !" \t\r\n,".utf8.contains(byte) {
                 throw reader.line.error("is not a JSON object", "write one object for each entry")
             }
-            _ = reader.take()
+            reader.skip(1)
         }
         guard !isInList else { throw reader.line.error("ends before ']'", "export the file again") }
         return records
@@ -60,31 +60,21 @@ package struct JSONRecords {
 
     private var line: TextLine { TextLine(path: path, number: lineNumber, text: "") }
 
-    private mutating func take() -> UInt8? {
-        if rest.first == 0x0A { lineNumber += 1 }
-        return rest.popFirst()
+    private mutating func skip(_ count: Int) {
+        lineNumber += rest.prefix(count).lineBreakCount
+        rest = rest.dropFirst(count)
     }
 
-    /// Finds the end by counting braces. `JSONScanner` stops at the first mistake, so it cannot
-    /// tell an object that does not end from a complete one whose mistake `JSONReader` can name.
     private mutating func object() throws(PolicyFileError) -> Record {
-        let start = rest
         let line = line
-        var depth = 0
-        var isInString = false
-        repeat {
-            guard let byte = take() else {
-                throw line.error("has an object that does not end", "check its quotes and braces")
-            }
-            if byte == UInt8(ascii: "\\") { _ = take() }
-            if byte == UInt8(ascii: "\"") { isInString.toggle() }
-            if !isInString, byte == UInt8(ascii: "{") { depth += 1 }
-            if !isInString, byte == UInt8(ascii: "}") { depth -= 1 }
-        } while depth > 0
         do {
-            return (line, try JSONReader.decode(Array(start[..<rest.startIndex])))
+            let (json, length) = try JSONReader.decodeFirst(in: rest)
+            skip(length)
+            return (line, json)
         } catch {
-            throw line.error("cannot be read: \(error)", "write JSON in UTF-8, without comments")
+            throw error.isIncomplete
+                ? line.error("has an object that does not end", "check its quotes and braces")
+                : line.error("cannot be read: \(error)", "write JSON in UTF-8, without comments")
         }
     }
 }

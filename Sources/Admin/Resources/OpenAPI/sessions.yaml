@@ -171,8 +171,9 @@ schemas:
         minimum: 0
   Subscriber:
     properties:
-      subscriptions:
-        maxItems: 1000
+      isPartial:
+        description: True if some of the session's subscriptions are missing. /export/subscriptions has all those
+          of a persistent session.
   RankedClientList:
     name: ClientRanking
   RankedClient:

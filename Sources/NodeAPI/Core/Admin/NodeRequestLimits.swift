@@ -3,7 +3,7 @@ import Base
 /// Limits on the resources that admin requests from outside the loops can make a node use.
 package enum NodeRequestLimits {
     /// The maximum number of pending requests on the whole node.
-    package static let openMax = 4_096
+    package static let openMax = 6_144
     /// The timeout for a response from another node.
     package static let responseWithin = Duration.seconds(60)
     /// How long a subscription change for a persistent session waits for an earlier change of the
