@@ -33,7 +33,7 @@ let sourceSettings =
     + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 let sizeSettings: [SwiftSetting] =
     swiftSettings + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
-// For tests, and for code that never runs on an event loop, such as that of command lines. Without
+// For tests, and for code that runs on no event loop and has no long loop of its own. Without
 // the last flag, the driver starts a second compiler for the module's interface.
 let unoptimized = SwiftSetting.unsafeFlags(
     ["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
@@ -339,7 +339,7 @@ if !coreOnly {
                 "Base", "EventLoops", "Policy", "NodeAPI", "NodeSetup", "Backups", "Sinks",
                 "Queues", "SinkRuntime", "Integrations", "ConfigurationFiles", "JSONCoding",
                 "APIModel", "CommandLines", "Connectors", "Migration", "Inbox",
-            ], path: "Sources/Ctl", swiftSettings: unoptimizedSettings),
+            ], path: "Sources/Ctl", swiftSettings: sizeSettings),
         // No test target may depend on this one. The tests' counting allocator would free memory
         // that jemalloc allocated.
         .executableTarget(

@@ -300,6 +300,8 @@ if ! command -v apt-get >/dev/null 2>&1; then
 fi
 export DEBIAN_FRONTEND=noninteractive
 install=(apt-get install -y --no-install-recommends "${missing[@]}")
+# A fresh machine has no lists of packages yet.
+apt-cache show "${missing[@]}" >/dev/null 2>&1 || "${as_root[@]}" apt-get update
 "${as_root[@]}" "${install[@]}" || {
     "${as_root[@]}" apt-get update && "${as_root[@]}" "${install[@]}"
 }

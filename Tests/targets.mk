@@ -3,7 +3,7 @@
 .PHONY: deps build-apus build-checker build-tests stage uninstall dist packaging-test \
 	install-test core conformance compatibility end-to-end repair-test backup-scaling console-test \
 	monitoring callback-latency paging fuzz-api embedding differential clients soak sanitize mutants \
-	fuzz fuzz-files data interface bench-check bench-baselines bench-targets cluster-costs failover \
+	fuzz fuzz-files data interface bench-check bench-baselines bench-targets bench-features cluster-costs failover \
 	elections digests debug-seeds simulate-marks simulate-sessions simulate-cluster simulate-ranges \
 	simulate-groups simulate-gossip simulate-coverage cluster-test cluster-slice cluster-soak \
 	fleet turns partitions presence \
@@ -260,6 +260,10 @@ bench-targets: ## measure the tables of RESULTS.md and PERFORMANCE.md [ARGS="--q
 	$(call build,apus)
 	$(call build,apus-perf)
 	Perf/targets.py --build $(PROGRAMS) $(ARGS)
+
+bench-features: ## print what lists, imports and other jobs cost for each item [ARGS="--nodes 3"]
+	$(call build,apus)
+	APUS_BINARY=$(PROGRAMS)/apus Perf/features.py $(ARGS)
 
 turns: ## fail if a million connections make the turns of a worker longer [ARGS=200000]
 	@Packaging/install-deps.sh --bench

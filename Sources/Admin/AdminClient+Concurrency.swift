@@ -64,7 +64,9 @@ extension AdminClient {
 
     /// Sends the requests in order without waiting between them, and returns all responses. A
     /// response is `unknown` on a timeout.
-    func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async -> [AdminResponse] {
+    package func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async
+        -> [AdminResponse]
+    {
         guard !requests.isEmpty else { return [] }
         let unknown = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
         let (state, end) = (

@@ -63,7 +63,7 @@ extension JSONValue: JSONWritable {
         case .list(let items): items.write(json: &writer)
         case .object(let members)
         where zip(members, members.dropFirst()).allSatisfy({ $0.name < $1.name }):
-            writer.append(sortedMembers: members.map { ($0.name, $0.value) })
+            writer.append(object: members.map(\.name)) { members[$0].value.write(json: &$1) }
         case .object(let members):
             Dictionary(members.map { ($0.name, $0.value) }) { $1 }.write(json: &writer)
         }

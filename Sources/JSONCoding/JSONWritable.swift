@@ -91,18 +91,20 @@ extension Array: JSONWritable where Element: JSONWritable {
 
 extension Dictionary: JSONWritable where Key == String, Value: JSONWritable {
     package func write(json writer: inout ByteWriter) {
-        writer.append(sortedMembers: sorted { $0.key < $1.key })
+        let names = [String](keys).sorted()
+        writer.append(object: names) { self[names[$0]]?.write(json: &$1) }
     }
 }
 
 extension ByteWriter {
-    mutating func append(sortedMembers members: [(key: String, value: some JSONWritable)]) {
+    /// `value` writes the value of the name at a position.
+    mutating func append(object names: [String], value: (Int, inout ByteWriter) -> Void) {
         append(UInt8(ascii: "{"))
-        for (index, member) in members.enumerated() {
+        for (index, name) in names.enumerated() {
             if index > 0 { append(UInt8(ascii: ",")) }
-            member.key.write(json: &self)
+            name.write(json: &self)
             append(UInt8(ascii: ":"))
-            member.value.write(json: &self)
+            value(index, &self)
         }
         append(UInt8(ascii: "}"))
     }

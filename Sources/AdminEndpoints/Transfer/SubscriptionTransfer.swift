@@ -19,6 +19,8 @@ enum SubscriptionTransfer {
         let expirySeconds: UInt32
         var subscriptions: [AdminSubscription] = []
 
+        var subject: String { "client '\(name.clientID.text)'" }
+
         init(_ item: SessionSubscriptionBody, in tenant: TenantName) throws(Problem) {
             name = AdminSessionName(tenant: tenant, clientID: Array(item.clientID.utf8))
             user = Array(item.user.utf8)
@@ -98,66 +100,97 @@ enum SubscriptionTransfer {
             }
         }
         request.audit.describe("\(items.count) subscriptions of \(sessions.count) sessions")
-        let outcomes = try await client.map(sessions) { one throws(Problem) in
-            try await store(one, client)
+        var (outcomes, rest) = ([ImportOutcome](), sessions[...])
+        while !rest.isEmpty {
+            let part = Array(rest.prefix(client.window))
+            rest = rest.dropFirst(part.count)
+            var ready: [Wanted] = []
+            for (wanted, problem) in zip(part, try await prepare(part, client)) {
+                guard let problem else {
+                    ready.append(wanted)
+                    continue
+                }
+                let outcome = try ImportOutcome(problem, of: wanted.subject)
+                outcomes += repeatElement(outcome, count: wanted.subscriptions.count)
+            }
+            outcomes += try await subscribe(ready, client)
         }
-        return ImportOutcome.response(outcomes.flatMap { $0 })
+        return ImportOutcome.response(outcomes)
     }
 
-    private static func store(_ wanted: Wanted, _ client: AdminClient) async throws(Problem)
+    private static func subscribe(_ sessions: [Wanted], _ client: AdminClient) async throws(Problem)
         -> [ImportOutcome]
     {
-        let subject = "client '\(wanted.name.clientID.text)'"
-        do {
-            try await prepare(wanted, client)
-        } catch {
-            return Array(
-                repeating: try ImportOutcome(error, of: subject), count: wanted.subscriptions.count)
-        }
+        let all = sessions.flatMap { session in session.subscriptions.map { (session, $0) } }
         var outcomes: [ImportOutcome] = []
-        while outcomes.count < wanted.subscriptions.count {
+        while outcomes.count < all.count {
             // A repeated filter waits for its earlier occurrence, so that the last one counts.
-            var filters: Set<[UInt8]> = []
-            let part = wanted.subscriptions[outcomes.count...].prefix {
-                filters.insert($0.filter).inserted
-            }
-            let results = try await client.callEach(Array(part)) {
-                $0.subscribe(wanted.name, $1, $2)
-            }
-            for (subscription, result) in zip(part, results) {
+            var seen: Set<[[UInt8]]> = []
+            let part = Array(
+                all[outcomes.count...].prefix {
+                    seen.insert([$0.name.clientID, $1.filter]).inserted
+                })
+            let results = try await client.callEach(part) { $0.subscribe($1.0.name, $1.1, $2) }
+            for ((session, subscription), result) in zip(part, results) {
                 switch result {
                 case .success(let grant): outcomes.append(grant.isNew ? .created : .replaced)
                 case .failure(let failure):
-                    let problem = Problem(failure, changing: wanted.name.subject)
-                    outcomes.append(
-                        try ImportOutcome(
-                            problem, of: "\(subject), filter '\(subscription.filter.text)'"))
+                    let problem = Problem(failure, changing: session.name.subject)
+                    let subject = "\(session.subject), filter '\(subscription.filter.text)'"
+                    outcomes.append(try ImportOutcome(problem, of: subject))
                 }
             }
         }
         return outcomes
     }
 
-    /// Returns once the user has a persistent session with the client ID.
-    private static func prepare(_ wanted: Wanted, _ client: AdminClient) async throws(Problem) {
-        if let session = try await client.session(wanted.name) {
-            guard session.isStored else {
-                throw Problem(.conflict, "conflict", "it is connected with a clean session")
+    /// Gives each user a persistent session with its client ID. Returns what has prevented that.
+    private static func prepare(_ sessions: [Wanted], _ client: AdminClient) async throws(Problem)
+        -> [Problem?]
+    {
+        let found = try await client.callEach(sessions) { $0.session($1.name, $2) }
+        var problems = [Problem?](repeating: nil, count: sessions.count)
+        var missing: [(position: Int, request: NodeRequest)] = []
+        for (position, wanted) in sessions.enumerated() {
+            do throws(Problem) {
+                guard try needsPreparation(wanted, found[position]) else { continue }
+                let preparation = SessionPreparation(
+                    wanted.name, user: wanted.user, expirySeconds: wanted.expirySeconds)
+                missing.append((position, .data(.prepare(preparation))))
+            } catch {
+                problems[position] = error
             }
-            guard session.user == wanted.user else {
-                throw Problem(
-                    .conflict, "conflict", "its session belongs to the user '\(session.user.text)'")
-            }
-            // An earlier preparation may have failed between its two commands.
-            let hasClient = session.owner.map { $0.token != SessionPreparation.connectionToken }
-            if !session.isOnline || hasClient == true { return }
         }
-        let preparation = SessionPreparation(
-            wanted.name, user: wanted.user, expirySeconds: wanted.expirySeconds)
-        guard case .bytes(let result) = try await client.queryOrThrow(.data(.prepare(preparation)))
-        else { throw Problem(.unavailable) }
-        guard let failure = SessionPreparation.failure(in: result) else { return }
-        throw failure == .busy
+        for (one, response) in zip(
+            missing, await client.askInOrder(missing.map { ($0.request, .any(0)) }))
+        {
+            problems[one.position] = problem(in: response, to: one.request)
+        }
+        return problems
+    }
+
+    private static func needsPreparation(
+        _ wanted: Wanted, _ found: Result<AdminSession, AdminFailure>
+    ) throws(Problem) -> Bool {
+        guard found.failure != .notFound else { return true }
+        let session = try found.mapError { Problem($0) }.get()
+        guard session.isStored else {
+            throw Problem(.conflict, "conflict", "it is connected with a clean session")
+        }
+        guard session.user == wanted.user else {
+            throw Problem(
+                .conflict, "conflict", "its session belongs to the user '\(session.user.text)'")
+        }
+        // An earlier preparation may have failed between its two commands.
+        let hasClient = session.owner.map { $0.token != SessionPreparation.connectionToken }
+        return session.isOnline && hasClient != true
+    }
+
+    private static func problem(in response: AdminResponse, to request: NodeRequest) -> Problem? {
+        if case .refused(let refusal) = response { return Problem(refusal, of: request) }
+        guard case .bytes(let result) = response else { return Problem(.unavailable) }
+        guard let failure = SessionPreparation.failure(in: result) else { return nil }
+        return failure == .busy
             ? Problem(.conflict, "conflict", "its session has just begun or ended; retry")
             : .quota(
                 "the tenant allows no further persistent session (TotalPersistentSessions, "

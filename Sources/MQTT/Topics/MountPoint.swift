@@ -10,9 +10,12 @@ package struct MountPoint: Equatable, Sendable {
     package init(_ prefix: [UInt8]) { self.prefix = prefix }
 
     /// Whether a topic or a filter is below the prefix, so that the client has a name for it.
-    package func contains(_ name: some Collection<UInt8>) -> Bool {
-        name.count > prefix.count && name.starts(with: prefix)
+    package func contains(_ name: UnsafeRawBufferPointer) -> Bool {
+        name.count > prefix.count
+            && prefix.withUnsafeBytes { equalBytes($0, .init(rebasing: name[..<$0.count])) }
     }
+
+    package func contains(_ name: [UInt8]) -> Bool { name.withUnsafeBytes(contains) }
 
     /// Adds the prefix to the Response Topic of valid forwarded properties.
     package func mount(properties: UnsafeRawBufferPointer) -> [UInt8]? {
@@ -32,6 +35,7 @@ package struct MountPoint: Equatable, Sendable {
     private static func replacingResponseTopic(
         in properties: UnsafeRawBufferPointer, by replacement: ([UInt8]) -> [UInt8]?
     ) -> [UInt8]? {
+        guard !properties.isEmpty else { return nil }
         let bytes = RawSpan(_unsafeBytes: properties)
         let options = DecodeOptions(
             version: .v5, receiver: .client, userPropertiesMax: .max,

@@ -34,7 +34,11 @@ class GatewayTests(harness.ClusterTest):
         return {"authorisation.file": cls.cluster.write("rules", "default allow\ndeny subscribe secret\n")}
 
     def test_each_packet_gets_its_own_response_in_order(self):
-        gateway = self.connect(self.node, "ordered", clean=False)
+        for clean in (False, True):
+            with self.subTest(clean=clean):
+                self.check_responses(self.connect(self.node, "ordered", clean=clean))
+
+    def check_responses(self, gateway):
         gateway.socket.sendall(
             subscribe(1, ["a"]) + subscribe(2, ["b", "secret"]) + subscribe(3, ["a"])
             + subscribe(4, ["c"], subscription_id=7) + subscribe(5, ["d"])

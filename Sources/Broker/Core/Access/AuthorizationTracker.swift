@@ -103,15 +103,7 @@ struct AuthorizationTracker {
 
     /// Whether a change may have taken access away from the session.
     func concerns(_ session: SessionHandle) -> Bool {
-        tenants.contains(session.pointee.tenant) && (names.isAll || isNamed(session))
-    }
-
-    @inline(never)
-    private func isNamed(_ session: SessionHandle) -> Bool {
-        names.contains(RestrictedName(session.pointee.names.clientID))
-            || names.contains(RestrictedName(session.pointee.names.principal))
-            || session.pointee.access.map { names.contains(RestrictedName($0.identity.loginName)) }
-                == true
+        tenants.contains(session.pointee.tenant) && (names.isAll || names.hasName(of: session))
     }
 
     /// Records that a session has loaded the current rules before the scan has reached it.

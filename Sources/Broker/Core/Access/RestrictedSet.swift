@@ -1,3 +1,5 @@
+import Policy
+
 /// The tenants, or the names, whose sessions the scan after a change of rules must check.
 ///
 /// A member stays for the rest of the round of the scan in which it was added, and for the next
@@ -23,4 +25,15 @@ struct RestrictedSet<Member: Hashable> {
     }
 
     mutating func beginRound() { (previous, current) = (current, []) }
+}
+
+extension RestrictedSet<RestrictedName> {
+    /// A ban also matches the name with which a client has logged in, which may not be its user.
+    @inline(never)
+    func hasName(of session: SessionHandle) -> Bool {
+        if contains(RestrictedName(session.pointee.names.clientID)) { return true }
+        if contains(RestrictedName(session.pointee.names.principal)) { return true }
+        return session.pointee.access?.identity.login.map { contains(RestrictedName($0.name)) }
+            == true
+    }
 }

@@ -15,7 +15,7 @@ extension Deliverer {
         let name = message.topicName
         let start = ReplayFilter.prefixSize(of: message)
         guard let mountPoint = services.sessions.mounts[session],
-            mountPoint.contains(name[start...])
+            mountPoint.contains(UnsafeRawBufferPointer(rebasing: name[start...]))
         else {
             let cause = EventCause("the topic is outside the client's mount point", "MountPoints")
             services.drop(.noSubPermission, message, session, because: cause)

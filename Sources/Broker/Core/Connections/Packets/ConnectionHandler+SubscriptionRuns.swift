@@ -2,7 +2,7 @@ import Base
 import MQTT
 import Policy
 
-/// Lets the consecutive SUBSCRIBEs of a persistent session share one commit, and likewise its
+/// Lets the consecutive SUBSCRIBEs of a session share one commit, and likewise its
 /// UNSUBSCRIBEs. A gateway sends thousands at once, and each would wait for a sync of its own.
 extension ConnectionHandler {
     /// A run takes no further packet beyond this, which bounds the work of one turn.
@@ -40,12 +40,13 @@ extension ConnectionHandler {
     /// A callback's verdicts belong to one packet. Under a limit on a rate, the wait for each
     /// commit paces a client, whose filters would otherwise be refused.
     private func mayJoinSubscriptionChanges(_ session: SessionHandle) -> Bool {
-        guard session.pointee.phase == .live, session.pointee.windows.isStored,
-            session.pointee.access?.isAsked != true
+        guard session.pointee.phase == .live, session.pointee.access?.isAsked != true
         else { return false }
         let settings = services.tenants[session.pointee.tenant].pointee.settings
-        return settings.totalPersistentSubscribePerSecond == 0
-            && settings.totalPersistentUnsubscribePerSecond == 0
+        return settings.totalPersistentSubscribePerSecond
+            | settings.totalTransientSubscribePerSecond == 0
+            && settings.totalPersistentUnsubscribePerSecond
+                | settings.totalTransientUnsubscribePerSecond == 0
             && settings.totalRetainMatchPerSecond | settings.totalRetainMatchBytesPerSecond == 0
     }
 
