@@ -172,7 +172,8 @@ JOBS: list[tuple[Callable[[Site, int], Work], int]] = [
 
 def echo(address: str, parent: multiprocessing.connection.Connection) -> None:
     """Sends the parent the p99 of a quiet tenant's round trips, in milliseconds, when it asks."""
-    client, times = mqtt.Client(address, "echo", user="quiet/echo"), []
+    client = mqtt.Client(address, "echo", user="quiet/echo")
+    times: list[float] = []
     client.subscribe("echo")
     parent.send(None)
     while not times or not parent.poll(0.002):
