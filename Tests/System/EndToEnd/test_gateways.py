@@ -55,11 +55,19 @@ class GatewayTests(harness.ClusterTest):
                          [("a", False), ("c", True), ("d", False)])
 
     def test_an_invalid_packet_among_valid_ones_closes_the_connection(self):
-        gateway = self.connect(self.node, "invalid", clean=False)
-        gateway.socket.sendall(subscribe(1, ["x"]) + subscribe(2, ["y"]) + subscribe(0, ["z"]))
+        for last in (subscribe(0, ["z"]), subscribe(3, ["z/#/z"])):
+            gateway = self.connect(self.node, "invalid", clean=False)
+            gateway.socket.sendall(subscribe(1, ["x"]) + subscribe(2, ["y"]) + last)
+            self.assertEqual([response(gateway, SUBACK)[0] for _ in range(2)], [1, 2])
+            with self.assertRaises(Closed):
+                gateway.ping()
+
+    def test_a_repeated_filter_gets_its_retained_message_again(self):
+        gateway = self.connect(self.node, "repeating", clean=False)
+        gateway.publish("kept", "value", retain=True)
+        gateway.socket.sendall(subscribe(1, ["kept"]) + subscribe(2, ["kept"]))
         self.assertEqual([response(gateway, SUBACK)[0] for _ in range(2)], [1, 2])
-        with self.assertRaises(Closed):
-            gateway.ping()
+        self.assertEqual([gateway.receive().payload for _ in range(2)], [b"value"] * 2)
 
     def test_a_long_list_of_subscriptions_is_complete(self):
         filters = [f"valves/{number}/#" for number in range(1_500)]

@@ -55,6 +55,15 @@ class MountPointTests(harness.ClusterTest):
         backend.publish("legacy/old-1/config", "own")
         self.assertEqual(device.receive()[:2], ("config", b"own"))
 
+    def test_a_group_gives_a_message_outside_one_members_prefix_to_another(self):
+        for clean in (True, False):
+            sender, device, backend = self.clients(f"group-{clean}", "sender", "old-1", "backend", clean=clean)
+            device.subscribe("$share/g/#")
+            backend.subscribe("$share/g/legacy/old-1/#")
+            for number in range(20):
+                sender.publish("legacy/old-1", str(number))
+            self.assertCountEqual([int(backend.receive().payload) for _ in range(20)], range(20))
+
     def test_a_name_that_would_change_the_prefix_is_refused(self):
         for client_id in ("a/b", "+", "a#"):
             self.assertEqual(self.node.login(client_id, user="named"), NOT_AUTHORIZED, client_id)

@@ -416,7 +416,7 @@ extension GroupHandler {
             !accessChecker.isAccessRevoked(session)
         else { return false }
         let delivery = membership.delivery(message.qos, retain: message.retain)
-        if session.pointee.flags.contains(.checksDelivery),
+        if session.pointee.mayNotReadAll,
             !mayRead(message, delivery.qos, membership, session)
         {
             return false

@@ -21,13 +21,15 @@ extension GroupHandler {
         _ session: SessionHandle
     ) -> Bool {
         guard !accessChecker.isAccessRevoked(session) else { return false }
-        guard session.pointee.flags.contains(.checksDelivery), let access = session.pointee.access
-        else { return true }
-        let isAllowed = accessChecker.authorizeDelivery(
-            of: message.topicName, through: parsedFilter(of: membership, session).kind, qos, session
-        )
+        guard session.pointee.mayNotReadAll else { return true }
+        let isAllowed =
+            services.sessions.mounts[session]?.contains(message.topicName) != false
+            && accessChecker.authorizeDelivery(
+                of: message.topicName, through: parsedFilter(of: membership, session).kind, qos,
+                session)
         if !isAllowed,
-            membership.restriction.level == .full || membership.restriction.isOutdated(access)
+            membership.restriction.level == .full
+                || membership.restriction.isOutdated(session.pointee.access)
         {
             reviewAccess(membership, ifSubscribable: .partial, session)
         }
@@ -109,7 +111,7 @@ extension GroupHandler {
     ) -> Bool {
         let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
-        guard session.pointee.flags.contains(.checksDelivery),
+        guard session.pointee.mayNotReadAll,
             !entry.flags.isRedelivery || qos == .atLeastOnce, !router.hasTooManyReturns,
             let membership = session.pointee.cold?.share?.membership(mark: mark),
             !mayRead(message, qos, membership, session)
@@ -122,4 +124,10 @@ extension GroupHandler {
         }
         return true
     }
+}
+
+extension Session {
+    /// Whether its rules or its mount point can keep a message of a group from it.
+    @inline(__always)
+    var mayNotReadAll: Bool { flags.contains(.checksDelivery) || isMounted }
 }

@@ -89,7 +89,7 @@ extension GroupHandler {
         }
         let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         let delivery = membership.delivery(published, retain: entry.flags.retain)
-        if !membership.isGranted || session.pointee.flags.contains(.checksDelivery),
+        if !membership.isGranted || session.pointee.mayNotReadAll,
             refusesLease(entry, delivery.qos, membership, session)
         {
             return

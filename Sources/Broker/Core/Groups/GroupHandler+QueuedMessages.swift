@@ -10,7 +10,7 @@ extension GroupHandler {
             record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
         var options = Delivery(
             qos: queued.qos, retain: queued.retain, subscriptionIDs: queued.subscriptionIDs)
-        if queued.flight != 0, session.pointee.flags.contains(.checksDelivery),
+        if queued.flight != 0, session.pointee.mayNotReadAll,
             returnIfDenied(message, queued, session)
         {
             return

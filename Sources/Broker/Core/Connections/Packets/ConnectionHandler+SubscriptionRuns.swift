@@ -18,13 +18,13 @@ extension ConnectionHandler {
             header(at: start + first.totalSize, like: first, bytes, session) != nil
         else { return nil }
         var (offset, run) = (start, SubscribeTask?.none)
+        var seen: Set<[UInt8]> = []
         while run?.entries.count ?? 0 < Self.runFiltersMax,
             let header = header(at: offset, like: first, bytes, session),
-            join(header, bytes, to: &run, session)
+            join(header, bytes, to: &run, &seen, session)
         {
             offset += header.totalSize
             services.metrics[.packetsIn] &+= 1
-            if session.pointee.phase == .closing { return offset }
         }
         guard let run else { return nil }
         services.input.wakeUps.recordRoundTrip(of: session.index, at: services.now)
@@ -38,9 +38,13 @@ extension ConnectionHandler {
     }
 
     /// A callback's verdicts belong to one packet. Under a limit on a rate, the wait for each
-    /// commit paces a client, whose filters would otherwise be refused.
+    /// commit paces a client, whose filters would otherwise be refused. A feature that CONNACK
+    /// has ruled out closes the connection, which the packets before it must not suffer from.
     private func mayJoinSubscriptionChanges(_ session: SessionHandle) -> Bool {
-        guard session.pointee.phase == .live, session.pointee.access?.isAsked != true
+        guard session.pointee.phase == .live, session.pointee.access?.isAsked != true,
+            session.pointee.flags.isDisjoint(with: [
+                .announcedNoWildcards, .announcedNoShares, .announcedNoSubscriptionIDs,
+            ])
         else { return false }
         let settings = services.tenants[session.pointee.tenant].pointee.settings
         return settings.totalPersistentSubscribePerSecond
@@ -63,10 +67,11 @@ extension ConnectionHandler {
         return header
     }
 
-    /// Returns false, and takes nothing, if the packet is invalid or has another Subscription
-    /// Identifier than the run.
+    /// Returns false, and takes nothing, if the packet would close the connection, has another
+    /// Subscription Identifier than the run, or repeats a filter [MQTT-3.8.4-4].
     private func join(
         _ header: FixedHeader, _ bytes: RawSpan, to run: inout SubscribeTask?,
+        _ seen: inout Set<[UInt8]>,
         _ session: SessionHandle
     ) -> Bool {
         func task(_ packetID: UInt16, subscriptionID: UInt32) -> SubscribeTask {
@@ -80,15 +85,28 @@ extension ConnectionHandler {
             run = task
             return task
         }
+        let most = services.tenants[session.pointee.tenant].pointee.settings.filtersPerPacketMax
+        func areNewAndValid(count: Int, _ next: (inout Int) -> ByteRange?) -> Bool {
+            var position = 0
+            while let filter = next(&position) {
+                guard (try? TopicFilter.parse(bytes, filter, .protocolLimits)) != nil,
+                    seen.insert(bytes.array(filter)).inserted
+                else { return false }
+            }
+            return count <= most
+        }
         let options = decodeOptions(session)
         if header.type == .subscribe {
             guard let packet = try? SubscribePacket.decode(header, bytes, options),
-                run?.subscriptionID ?? packet.subscriptionID == packet.subscriptionID
+                run?.subscriptionID ?? packet.subscriptionID == packet.subscriptionID,
+                areNewAndValid(count: packet.entryCount, { packet.next(bytes, &$0)?.filter })
             else { return false }
             let task = task(packet.packetID, subscriptionID: packet.subscriptionID)
             _ = subscriptionHandler.add(packet, bytes, to: task, session)
         } else {
-            guard let packet = try? UnsubscribePacket.decode(header, bytes, options) else {
+            guard let packet = try? UnsubscribePacket.decode(header, bytes, options),
+                areNewAndValid(count: packet.entryCount, { packet.next(bytes, &$0) })
+            else {
                 return false
             }
             _ = subscriptionHandler.add(

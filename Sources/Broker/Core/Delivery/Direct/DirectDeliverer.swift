@@ -177,7 +177,7 @@ final class DirectDeliverer {
             message.appendedSize + Self.packetOverheadMax <= Int(session.pointee.packetSizeMax),
             membership?.takesDirectMessages != false, !accessChecker.isAccessRevoked(session)
         else { return false }
-        guard session.pointee.flags.contains(.checksDelivery) else { return true }
+        guard session.pointee.mayNotReadAll else { return true }
         let mark = frame.subscriptionIDs.withUnsafeBufferPointer {
             var identifiers = $0
             return OrderedGroupMark.remove(from: &identifiers)
