@@ -21,7 +21,7 @@ enum SettingEndpoint {
         ("Shared subscriptions", [12, 105, 18, 30, 116, 130]),
         ("Retained messages", [9, 38, 124, 125, 126, 127, 128, 129]),
         ("Rates and fan-out", [20, 21, 22, 23, 121, 122, 123, 31, 32]),
-        ("Backends and firmware", [200, 201, 202, 203, 204, 205]),
+        ("Backends and firmware", [200, 201, 202, 203, 204, 205, 207, 208]),
         ("Access and events", [7, 180, 160, 5]),
         ("Without effect", [27, 28]),
     ]

@@ -101,8 +101,11 @@ enum SubscriptionTransfer {
         }
         request.audit.describe("\(items.count) subscriptions of \(sessions.count) sessions")
         var (outcomes, rest) = ([ImportOutcome](), sessions[...])
+        // Sessions that are prepared together do not count for each other.
+        let hasQuota =
+            request.configurationStore.tenants.settings(for: tenant).totalPersistentSessions != 0
         while !rest.isEmpty {
-            let part = Array(rest.prefix(client.window))
+            let part = Array(rest.prefix(hasQuota ? DataLimits.concurrency : client.window))
             rest = rest.dropFirst(part.count)
             var ready: [Wanted] = []
             for (wanted, problem) in zip(part, try await prepare(part, client)) {

@@ -9,7 +9,7 @@ import harness
 ROLES = ["viewer", "operator", "admin"]
 # All that these roles may call.
 LIMITED = {"metrics": {"whoami", "openapi", "metrics", "clusterMetrics"},
-           "publisher": {"whoami", "openapi", "publish", "publishBatch", "publishOnce"}}
+           "publisher": {"whoami", "openapi", "publish", "publishBatch", "publishOnce", "request"}}
 Call = collections.namedtuple("Call", "role scope status body query", defaults=[None, ""])
 MESSAGE = {"topic": "a", "qos": 1, "tenant": "acme"}
 
@@ -34,6 +34,7 @@ CALLS = {
     "showSessionQueue": Call("viewer", "tenant", 404),
     "endSession": Call("operator", "tenant", 404),
     "disconnectClients": Call("operator", "tenant", 200, {"tenant": "acme", "clientIDs": ["x"]}),
+    "expireQueued": Call("operator", "tenant", 200, {"tenant": "acme", "filter": "#"}),
     "expireSessions": Call("operator", "tenant", 200, {"tenant": "acme", "idleSeconds": 60}),
     "subscribe": Call("operator", "tenant", 404, {"filter": "a"}),
     "unsubscribe": Call("operator", "tenant", 404, query="filter=a"),
@@ -86,6 +87,7 @@ CALLS = {
     "tenantUsage": Call("viewer", "tenant", 200),
     "tenantHistory": Call("viewer", "tenant", 200),
     "rankClients": Call("viewer", "tenant", 200),
+    "rankTopics": Call("viewer", "tenant", 200, query="seconds=1"),
     "listConsumers": Call("viewer", "tenant", 200),
     "putTenant": Call("admin", "cluster", 200, {"settings": {}}),
     "patchTenant": Call("admin", "cluster", 200, {"settings": {}}),

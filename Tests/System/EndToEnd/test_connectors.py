@@ -248,7 +248,7 @@ class BridgeTests(ConnectorTest):
             remote = running(self, Mosquitto(
                 "max_packet_size 300", "max_inflight_messages 2", "retain_available false", f"max_qos {qos}"))
             reader = self.subscriber(remote, "#")
-            self.create(topics=[f"qos{qos}"], batch={"delay": "100ms"},
+            self.create(topics=[f"qos{qos}"], batch={"delay": "100ms"}, retained=False,
                         mqtt={"address": remote.address, "clientID": "limited", "messagesPerSecond": 2000})
             self.publish("x" * 400, *NUMBERS, topic=f"qos{qos}", retain=True)
             self.assert_receives(reader, *NUMBERS)

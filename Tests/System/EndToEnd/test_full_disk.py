@@ -212,7 +212,10 @@ class FullDiskTests(unittest.TestCase):
     def test_a_node_without_a_free_byte_starts_serves_and_frees_space(self) -> None:
         self.subscribe_and_leave("backend", "images")
         payloads = [os.urandom(500_000) for _ in range(600)]
-        self.connect().publish_all([Message("images", payload, 1, False, {}) for payload in payloads])
+        # The log holds the messages too, so 1 GiB would leave them hardly enough of a share.
+        self.leave_free(2 << 30)
+        codes = self.connect().publish_all([Message("images", payload, 1, False, {}) for payload in payloads])
+        self.assertEqual(set(codes), {0})
         self.wait_for_ballast()
         self.node.kill()
         self.leave_free(0)

@@ -5,8 +5,8 @@ import Policy
 /// Lets the consecutive SUBSCRIBEs of a session share one commit, and likewise its
 /// UNSUBSCRIBEs. A gateway sends thousands at once, and each would wait for a sync of its own.
 extension ConnectionHandler {
-    /// A run takes no further packet beyond this, which bounds the work of one turn.
-    private static var runFiltersMax: Int { 256 }
+    /// A run takes no further packet beyond this, which bounds the replays that share the client.
+    private static var runFiltersMax: Int { 32 }
 
     /// Handles the packets that begin at `start`, and returns the offset after them. Returns nil
     /// if the first one must be handled by itself.
@@ -40,9 +40,11 @@ extension ConnectionHandler {
     /// A callback's verdicts belong to one packet. Under a limit on a rate, the wait for each
     /// commit paces a client, whose filters would otherwise be refused. A feature that CONNACK
     /// has ruled out closes the connection, which the packets before it must not suffer from.
+    /// While retained messages are being replayed, more replays at once would leave more unfinished.
     private func mayJoinSubscriptionChanges(_ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, session.pointee.access?.isAsked != true,
             session.pointee.flags.isDisjoint(with: [
+                .replays,
                 .announcedNoWildcards, .announcedNoShares, .announcedNoSubscriptionIDs,
             ])
         else { return false }
