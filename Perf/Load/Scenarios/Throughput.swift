@@ -43,6 +43,14 @@ package struct Throughput {
             throw ScenarioError(
                 "--offline needs --persistent subscribers, and cannot be used with -L")
         }
+        // Without acknowledgements the times mean nothing, and unsent ones would cause duplicates.
+        if !options.responseTime.isInstant,
+            options.offline > .zero
+                || min(options.qos, options.subscribeQoS ?? options.qos) == .atMostOnce
+        {
+            throw ScenarioError(
+                "--round-trip and --work need -q 1 or 2, and cannot be used with --offline")
+        }
         if options.payload?.hasStamp == false,
             groups.contains(where: { $0.expectation != .anything })
         {

@@ -73,7 +73,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
 
     private var stores: String {
         switch self {
-        case .apus: "sessions and their messages, synced, unless a subscriber acknowledges at once"
+        case .apus: "sessions, and the messages that they have not acknowledged, synced"
         case .rabbitmq, .nats: "sessions and their messages, synced"
         case .mosquitto, .flashmq, .forwarder: "nothing"
         }

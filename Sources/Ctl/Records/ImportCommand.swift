@@ -104,6 +104,8 @@ struct ImportCommand: CtlSubcommand {
         throws(CtlError) -> [String]
     {
         var warnings: [String] = []
+        var bar = ProgressBar()
+        defer { bar.clear() }
         for (done, step) in steps.enumerated() {
             guard let request = Self.request(for: step) else {
                 let entries = steps.map(\.entry.record.json)
@@ -115,6 +117,7 @@ struct ImportCommand: CtlSubcommand {
                 let path = step.record.hasQueues ? loss.add(to: request.path) : request.path
                 let response = try client.send(request.method, path, body: request.body)
                 warnings += response.warnings.map { "\(step.record.subject): \($0)" }
+                bar.show(percent: (done + 1) * 100 / steps.count)
             } catch {
                 throw CtlError(error.kind, "\(step.place): \(error.text)")
                     .after(importing: done, of: steps.count, kind.rawValue)

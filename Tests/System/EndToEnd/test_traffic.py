@@ -81,16 +81,16 @@ class CounterTests(harness.ClusterTest):
                 wait_until(lambda: '"c8290"' in node.api("GET", "/traffic?limit=1&rate=true").text)
 
     def test_the_ranking_by_rate_ignores_earlier_traffic(self):
-        earlier, flooding = self.connect(self.node, "earlier"), self.connect(self.node, "flooding")
+        earlier, flooding = (self.connect(self.node, name, user="now/ann") for name in ("earlier", "flooding"))
         earlier.publish("a", bytes(200_000))
 
         def ranking():
-            items = self.node.api("GET", "/traffic?sort=bytesIn&rate=true").json["items"]
+            items = self.node.api("GET", "/traffic?tenant=now&sort=bytesIn&rate=true").json["items"]
             return items[0]["rate"] > 0 and [(item["clientID"], item["rate"] > 0) for item in items[:2]]
         with repeating(lambda: flooding.publish("a")):
             self.assertEqual(wait_until(ranking), [("flooding", True), ("earlier", False)])
             self.assertIn("PER-SECOND", self.node.ctl("clients", "top", "--rate").stdout)
-        first = self.node.api("GET", "/traffic?sort=bytesIn").json["items"][0]
+        first = self.node.api("GET", "/traffic?tenant=now&sort=bytesIn").json["items"][0]
         self.assertEqual((first["clientID"], "rate" in first), ("earlier", False))
 
     def test_a_wrong_order_names_the_right_ones(self):
@@ -130,7 +130,7 @@ class TenantTests(harness.ClusterTest):
                 ("allTenants=true&sort=bytesIn&limit=2", ["stranger", "bulky"])]:
             self.assertEqual([item["clientID"] for item in self.get(f"/traffic?{query}")["items"]], expected)
         top = self.node.ctl("clients", "top", "--tenant", "ranked", "--sort", "bytesOut").stdout
-        self.assertRegex(top, r"CONNECTED\nranked +reader +ann +0 +6 ")
+        self.assertRegex(top, r"CONNECTS\nranked +reader +ann +0 +6 ")
         self.assertRegex(self.node.ctl("clients", "show", "bulky", "--tenant", "ranked").stdout, r"messagesIn +1\n")
 
     def test_usage_counts_replicated_data_once_and_shows_the_fullest_node(self):
@@ -140,14 +140,15 @@ class TenantTests(harness.ClusterTest):
         for topic in ["a/1", "a/2", "b"]:
             sender.publish(topic, "x", retain=True)
         self.assertEqual([reader.receive().topic for _ in range(2)], ["a/1", "a/2"])
-        quotas = [{"name": "TotalConnections", "used": 2, "limit": 5}, {"name": "TotalRetainTopics", "used": 3},
-                  {"name": "TotalPersistentSessions", "used": 1}, {"name": "TotalStreamBytes", "used": 1 << 20}]
+        quotas = [{"name": "TotalConnections", "scope": "node", "used": 2, "limit": 5}]
+        quotas += [{"name": name, "scope": "cluster", "used": used} for name, used in [
+            ("TotalRetainTopics", 3), ("TotalPersistentSessions", 1), ("TotalStreamBytes", 1 << 20)]]
         self.node.api("PUT", "/streams/s?tenant=used", {"topics": ["unused"], "keep": {"bytes": "1MiB"}})
         wait_until(lambda: all(one in self.get("/tenants/used/usage")["quotas"] for one in quotas))
         usage = self.get("/tenants/used/usage")
         totals = usage["totals"]
         self.assertEqual((usage["connections"], totals["messagesIn"], totals["messagesOut"]), (3, 3, 2))
-        self.assertRegex(self.node.ctl("tenants", "usage", "used").stdout, r"TotalConnections +2 +5\n")
+        self.assertRegex(self.node.ctl("tenants", "usage", "used").stdout, r"TotalConnections +2 +5 +node\n")
         self.assertIn("did you mean 'used'", self.node.ctl("tenants", "usage", "usde").stderr)
 
     def test_rates_and_history_show_the_busy_tenant_only(self):

@@ -41,6 +41,7 @@ extension ConnectionHandler {
     /// commit paces a client, whose filters would otherwise be refused. A feature that CONNACK
     /// has ruled out closes the connection, which the packets before it must not suffer from.
     /// While retained messages are being replayed, more replays at once would leave more unfinished.
+    /// A quota is reserved for each filter of a commit, also for one that the session has already.
     private func mayJoinSubscriptionChanges(_ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, session.pointee.access?.isAsked != true,
             session.pointee.flags.isDisjoint(with: [
@@ -49,11 +50,13 @@ extension ConnectionHandler {
             ])
         else { return false }
         let settings = services.tenants[session.pointee.tenant].pointee.settings
-        return settings.totalPersistentSubscribePerSecond
-            | settings.totalTransientSubscribePerSecond == 0
-            && settings.totalPersistentUnsubscribePerSecond
-                | settings.totalTransientUnsubscribePerSecond == 0
-            && settings.totalRetainMatchPerSecond | settings.totalRetainMatchBytesPerSecond == 0
+        return [
+            settings.totalPersistentSubscribePerSecond, settings.totalTransientSubscribePerSecond,
+            settings.totalPersistentUnsubscribePerSecond,
+            settings.totalTransientUnsubscribePerSecond,
+            settings.totalRetainMatchPerSecond, settings.totalRetainMatchBytesPerSecond,
+            settings.totalPersistentSubscriptions, settings.totalSharedSubscriptions,
+        ].allSatisfy { $0 == 0 }
     }
 
     /// Nil unless a whole small packet of the same type begins at `offset`.
