@@ -24,6 +24,7 @@ struct FieldPrinter {
         "AdminSearch.certificateEnd": "nil", "AdminSession.mountPoint": "''",
         "AdminConnection.mountPoint": "''", "AdminConnection.certificate": "nil",
         "MetricsSnapshot.topics": "[]", "Tenant.expiringCertificates": "0",
+        "GroupLeaveCommand.isConnected": "false",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -120,6 +120,7 @@ extension GroupHandler {
         {
             guard !membership.hasUnfinishedMessages else { return }
             share.finishLeaving(membership)
+            membership.hasLeftConnected = services.find(membership.session)?.pointee.phase == .live
         }
         membership.hasLeft = true
         proposeLeave(membership)
@@ -133,7 +134,9 @@ extension GroupHandler {
         let command = GroupLeaveCommand(
             group: membership.group, member: membership.name,
             expectsMember: membership.declaration(services.options) == nil
-                ? membership.hasUnsubscribedWithWindow : membership.isForcedOut)
+                ? membership.hasUnsubscribedWithWindow : membership.isForcedOut,
+            isConnected: membership.hasLeftConnected
+                && sendBuffer.versions.active.keepsLeasesOfLeavers)
         let isAccepted = services.propose(.groupLeave(command), about: membership.group) { [self] in
             if $0 == nil { leaveLater(membership) }
         }

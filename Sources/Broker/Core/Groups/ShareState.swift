@@ -49,6 +49,8 @@ final class GroupMembership {
     /// Whether the session had a `MemberWindow` when it unsubscribed. Without that window, it would
     /// have got the group's backlog before.
     var hasUnsubscribedWithWindow = false
+    /// Whether the client was connected, and had finished its leases, when the member left.
+    var hasLeftConnected = false
     /// Acknowledgements for the group's inbox that have not been proposed.
     var acknowledgements: [AcknowledgeCommand.Entry] = []
     /// The number of acknowledge commands to which the group's inbox has not responded yet.

@@ -64,11 +64,17 @@ package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
     /// closed the connection of a declared group's member. From `keepsLeasesOfLeavers` on, a member
     /// whose window has left messages in an undeclared group's queue has unsubscribed.
     package var expectsMember: Bool
+    /// From `keepsLeasesOfLeavers` on: the member has unsubscribed and finished every lease that
+    /// reached it. Its other leases were never sent, so they cannot have made it fail.
+    package var isConnected: Bool
 
-    package init(group: SessionName, member: [UInt8], expectsMember: Bool = false) {
+    package init(
+        group: SessionName, member: [UInt8], expectsMember: Bool = false, isConnected: Bool = false
+    ) {
         self.group = group
         self.member = member
         self.expectsMember = expectsMember
+        self.isConnected = isConnected
     }
 
     package static var blank: Self { Self(group: .blank, member: []) }
@@ -76,7 +82,10 @@ package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
     package mutating func code(_ wire: inout Wire) {
         wire.field(&group)
         wire.bytes16(&member)
-        wire.trailingMark(&expectsMember)
+        guard wire.continues(if: expectsMember || isConnected) else { return }
+        wire.lenientFlag(&expectsMember)
+        wire.trailingMark(&isConnected)
+        wire.require(expectsMember || isConnected)
     }
 }
 

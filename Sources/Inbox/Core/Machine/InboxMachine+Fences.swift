@@ -111,7 +111,7 @@ extension InboxMachine {
             }
             var exists = true
             for member in lost {
-                session.pointee.leases?.remove(member, isNodeLost: true)
+                session.pointee.leases?.remove(member, isBlameless: true)
                 awaitReturn(of: member, to: index, output)
                 exists = removeMember(index, member, position, output) > 0
             }

@@ -81,6 +81,9 @@ extension InboxMachine {
             awaitReturn(of: command.member, to: index, output)
             awaitSuccessor(of: command.member, in: index)
         }
+        if command.isConnected {
+            sessions[index].pointee.leases?.remove(command.member, isBlameless: true)
+        }
         let left = removeMember(index, command.member, position, output)
         if left > 0 { dispatchGroup(index, output) }
         output.result.append(status: .ok)

@@ -264,9 +264,9 @@ final class GroupLeases {
         remove(gone.name)
     }
 
-    /// Removes a member. Its leased entries become available to other members. With `isNodeLost`,
+    /// Removes a member. Its leased entries become available to other members. With `isBlameless`,
     /// they cannot be the cause.
-    func remove(_ name: [UInt8], isNodeLost: Bool = false) {
+    func remove(_ name: [UInt8], isBlameless: Bool = false) {
         defer { examineRefusals() }
         membersChanged()
         guard let at = positions.removeValue(forKey: ByteKey(name)) else { return }
@@ -284,7 +284,7 @@ final class GroupLeases {
             CoverageMark.leaseReturned.reach()
             let tag = holders.removeValue(forKey: sequence)?.tag ?? .none
             if tag.isKey { _ = keys.release(tag) }
-            if !isNodeLost {
+            if !isBlameless {
                 failures.recordReturn(sequence, key: tag, among: gone.held)
             }
             nextUnleased = min(nextUnleased, sequence)
@@ -305,7 +305,7 @@ final class GroupLeases {
         let lost = members.filter {
             $0.address.node == fence.node && $0.fenced < fence.epoch && InboxMember($0.name) == nil
         }
-        for member in lost { remove(member.name, isNodeLost: true) }
+        for member in lost { remove(member.name, isBlameless: true) }
     }
 
     // MARK: Entries for one member
