@@ -40,7 +40,7 @@ extension ConnectionHandler {
     /// A callback's verdicts belong to one packet. Under a limit on a rate, the wait for each
     /// commit paces a client, whose filters would otherwise be refused. A feature that CONNACK
     /// has ruled out closes the connection, which the packets before it must not suffer from.
-    /// While retained messages are being replayed, more replays at once would leave more unfinished.
+    /// During a replay of retained messages, more replays at once would leave more unfinished.
     /// A quota is reserved for each filter of a commit, also for one that the session has already.
     private func mayJoinSubscriptionChanges(_ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live, session.pointee.access?.isAsked != true,

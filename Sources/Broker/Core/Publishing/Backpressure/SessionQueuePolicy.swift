@@ -126,13 +126,14 @@ extension InsertTerms {
     /// The part of the terms that a tenant's settings decide.
     @inline(__always)
     init(of settings: borrowing TenantSettings) {
-        let policy = settings.slowConsumerPolicy
+        // All reads precede the first call, or the compiler would copy the settings.
+        let (policy, dropsOldest) = (settings.slowConsumerPolicy, settings.qos0DropOldest)
+        let (length, size) = (settings.sessionQueueMessagesMax, settings.sessionQueueBytesMax)
+        let (isLengthSet, isSizeSet) = (settings.isQueueLengthSet, settings.isQueueSizeSet)
         self.init(
             limits: QueueLimits(
-                messagesMax: UInt32(clamping: settings.sessionQueueMessagesMax),
-                bytesMax: UInt64(settings.sessionQueueBytesMax), policy: policy.storedPolicy,
-                dropsOldestQoS0: settings.qos0DropOldest))
-        let (isLengthSet, isSizeSet) = (settings.isQueueLengthSet, settings.isQueueSizeSet)
+                messagesMax: UInt32(clamping: length), bytesMax: UInt64(size),
+                policy: policy.storedPolicy, dropsOldestQoS0: dropsOldest))
         mayOutgrowMessages = policy == .isolate && !isLengthSet
         mayOutgrowBytes = policy == .isolate && !isSizeSet
     }

@@ -291,12 +291,12 @@ extension WorkerServices {
 
     /// Reports the outcome of one filter of a SUBSCRIBE or UNSUBSCRIBE.
     func reportRoute(_ task: SubscribeTask, _ position: Int, _ session: SessionHandle) {
-        let entry = task.entries[position]
+        let code = task.entries[position].code
         // Most of these events are only counted, so their texts are built on demand.
-        var filter: String { String(decoding: entry.filter, as: UTF8.self) }
+        var filter: String { String(decoding: task.entries[position].filter, as: UTF8.self) }
         var receiver: String { String(decoding: session.pointee.clientID, as: UTF8.self) }
-        var reason: String { "\(entry.code)" }
-        switch (task.isSubscribe, entry.code.isFailure) {
+        var reason: String { "\(code)" }
+        switch (task.isSubscribe, code.isFailure) {
         case (true, false):
             report(.matched, session) { .dist(.matched(filter: filter, receiver: receiver)) }
         case (true, true):

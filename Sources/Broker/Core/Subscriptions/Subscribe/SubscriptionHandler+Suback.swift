@@ -104,7 +104,9 @@ extension SubscriptionHandler {
     /// Logs the rejected filters, except those that the access rules denied, which
     /// `reportDisallowed` has logged.
     func reportRefusedFilters(_ task: SubscribeTask, _ session: SessionHandle) {
-        for entry in task.entries where entry.code.isFailure && entry.code != .notAuthorized {
+        for at in task.entries.indices where task.entries[at].code.isFailure {
+            let entry = task.entries[at]
+            guard entry.code != .notAuthorized else { continue }
             let exhausted = task.refusedFor ?? task.exhausted
             let cause =
                 entry.prefixed?.refusal.map { EventCause($0) }
@@ -122,17 +124,17 @@ extension SubscriptionHandler {
     private func reportResponse(_ task: SubscribeTask, _ session: SessionHandle) {
         services.raiseSubscriptionChange(task, session)
         _ = task.forEachPacket { packetID, entries in
-            let filters = { entries.map { String(decoding: $0.filter, as: UTF8.self) } }
+            var filters: [String] { entries.map { String(decoding: $0.filter, as: UTF8.self) } }
             if task.isSubscribe {
                 services.report(.subAcked, session) {
                     .packet(
                         .subAcked(
-                            packetID: Int(packetID), filters: filters(),
+                            packetID: Int(packetID), filters: filters,
                             granted: entries.map { "\($0.code.rawValue)" }))
                 }
             } else {
                 services.report(.unsubAcked, session) {
-                    .packet(.unsubAcked(packetID: Int(packetID), filters: filters()))
+                    .packet(.unsubAcked(packetID: Int(packetID), filters: filters))
                 }
             }
             return true

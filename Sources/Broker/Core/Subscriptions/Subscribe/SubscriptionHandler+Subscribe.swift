@@ -214,7 +214,8 @@ extension SubscriptionHandler {
 
     /// Reports the filters that the access rules denied.
     func reportDisallowed(_ task: SubscribeTask, _ session: SessionHandle) {
-        for entry in task.entries where entry.code == .notAuthorized {
+        for at in task.entries.indices where task.entries[at].code == .notAuthorized {
+            let entry = task.entries[at]
             if task.isSubscribe {
                 services.report(.subActionDisallow, session) {
                     .access(
