@@ -76,6 +76,12 @@ type Subscription = API.Subscription;
 type Will = NonNullable<SessionDetail["will"]>;
 type Traffic = API.ConnectionTraffic;
 type RankedClient = API.RankedClient;
+type TopicRanking = API.TopicRanking;
+type TopicRankingRow = TopicRanking["items"][number];
+type QueuedExpiry = {
+  tenant?: string; client?: string; filter: string; before?: string; dryRun?: boolean;
+};
+type QueuedPurge = API.QueuedPurge;
 type SessionDetail = API.SessionDetail;
 type Group = API.Group;
 type Blocker = Omit<NonNullable<Consumer["blockedBy"]>, "code"> & { code: string };
