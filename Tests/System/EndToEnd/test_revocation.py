@@ -227,6 +227,8 @@ class ResumedSessionTests(RevocationTest):
             if name == "by-client":
                 self.answer(lambda _: BROKEN)
                 client = self.resume(name)
+                # A request that is still on its way would count for the next connection.
+                harness.wait_until(lambda: len(self.asked()) >= 2)
                 client.unsubscribe("secret/#")
                 client.disconnect()
             else:
