@@ -126,7 +126,6 @@ extension InsertTerms {
     /// The part of the terms that a tenant's settings decide.
     @inline(__always)
     init(of settings: borrowing TenantSettings) {
-        // All reads precede the first call, or the compiler would copy the settings.
         let (policy, dropsOldest) = (settings.slowConsumerPolicy, settings.qos0DropOldest)
         let (length, size) = (settings.sessionQueueMessagesMax, settings.sessionQueueBytesMax)
         let (isLengthSet, isSizeSet) = (settings.isQueueLengthSet, settings.isQueueSizeSet)
