@@ -16,7 +16,8 @@ extension TenantsCommand {
             pages.all = true
             pages.limit = ranking.limit
             pages.cursor = nil
-            let all = try pages.fetch(client, APIPath("tenants").with(["seconds": "1"]))
+            let path = APIPath("tenants").with(["rates": "true", "seconds": "1"])
+            let all = try pages.fetch(client, path)
             let rows = try all.json.items(of: TenantBody.self).map {
                 ($0[\.rates] ?? [:]).adding(["name": $0[\.name], "connections": $0[\.connections]])
             }
