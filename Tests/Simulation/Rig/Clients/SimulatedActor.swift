@@ -201,6 +201,9 @@ final class SimulatedActor {
         }
     }
 
+    /// Whether the cluster has ended the connection with its node, which has not closed it yet.
+    var isFenced: Bool { client.link.map { rig.isBehind($0) } ?? false }
+
     private func handleConnack(_ journal: inout Journal) {
         hasHandledConnack = true
         let isResumed = client.connack?.sessionPresent == true

@@ -18,7 +18,7 @@ struct GroupJournal: Sendable {
     let filter: String
     /// The deliveries of each payload, in order of arrival.
     private var copies: [String: [Copy]] = [:]
-    /// For each member and connection, the step in which the connection was seen closed.
+    /// For each member and connection, the step in which it was first seen closed or fenced.
     private var ends: [[Int: Int]] = []
     /// For each member, the last step in which it had no CONNACK. Until then, the broker may still
     /// have delivered to an older connection.
@@ -52,7 +52,11 @@ struct GroupJournal: Sendable {
             }
             noted[number] = member.client.received.count
             if !member.client.isConnected { unsettled[number] = step }
-            if open[number] != 0, open[number] != current { ends[number][open[number]] = step }
+            if open[number] != 0, open[number] != current || member.isFenced,
+                ends[number][open[number]] == nil
+            {
+                ends[number][open[number]] = step
+            }
             open[number] = current
         }
         recordSteady(steady)
@@ -72,9 +76,9 @@ struct GroupJournal: Sendable {
     /// Checks that each duplicate is allowed.
     /// - QoS 2 is delivered exactly once, except to an ordered group before the upgrade. A restore
     ///   forgets unfinished exchanges, and so adds one copy of what publishers then send again.
-    /// - QoS 1 may be delivered again if the connection that received it has closed, if its
-    ///   publisher resent it, or if leaders have changed. Only the leader knows which member holds
-    ///   a message.
+    /// - QoS 1 may be delivered again if the connection that received it has closed or its node has
+    ///   been fenced, if its publisher resent it, or if leaders have changed. Only the leader knows
+    ///   which member holds a message.
     func checkRepeats(_ journal: inout Journal) {
         for (payload, list) in copies.sorted(by: { $0.key < $1.key }) where list.count > 1 {
             guard let qos = list.map(\.qos).max() else { continue }
