@@ -9,7 +9,7 @@ struct PlacementTests {
         (counts.max() ?? 0) - (counts.min() ?? 0) <= 1
     }
 
-    /// Set `APUS_PLACEMENT_TABLE` to print the rows of the table in Docs/Internals/TESTING.md.
+    /// Set `APUS_PLACEMENT_TABLE` to print how many replicas move.
     @Test(
         "a joining node takes its share of the replicas, and no other replica moves",
         arguments: [(3, 16), (5, 40), (10, 256), (30, 1_000)])
