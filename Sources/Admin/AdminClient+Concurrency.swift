@@ -50,9 +50,9 @@ extension AdminClient {
                 var results = [Result<Value, AdminFailure>](
                     repeating: .failure(.unknown), count: part.count)
                 var missing = part.count
-                for (index, item) in part.enumerated() {
-                    body(node, item) {
-                        results[index] = $0
+                for index in part.indices {
+                    body(node, items[index]) {
+                        results[index - start] = $0
                         missing -= 1
                         if missing == 0 { respond(.success(results)) }
                     }
@@ -64,27 +64,24 @@ extension AdminClient {
 
     /// Sends the requests in order without waiting between them, and returns all responses. A
     /// response is `unknown` on a timeout.
-    package func askInOrder(_ requests: [(NodeRequest, AdminGateway.Target)]) async
+    package func askInOrder(_ requests: [(request: NodeRequest, worker: UInt64)]) async
         -> [AdminResponse]
     {
         guard !requests.isEmpty else { return [] }
         let unknown = [AdminResponse](repeating: .refused(.unknown), count: requests.count)
         let (state, end) = (
-            Guarded((responses: unknown, missing: requests.count)), FirstValue<Void>()
+            Guarded((responses: unknown, missing: requests.count)), FirstValue<Bool>()
         )
-        let series = adminGateway.makeSeries(of: requests.map(\.0))
-        let tickets = requests.enumerated().compactMap { index, request in
-            adminGateway.ask(request.0, request.1, series: series) { response in
-                let isLast = state.withLock {
-                    $0.responses[index] = response
-                    $0.missing -= 1
-                    return $0.missing == 0
-                }
-                if isLast { end.set(()) }
+        let tickets = adminGateway.ask(inOrder: requests) { index, response in
+            let isLast = state.withLock {
+                $0.responses[index] = response
+                $0.missing -= 1
+                return $0.missing == 0
             }
+            if isLast { end.set(true) }
         }
-        await end.wait(until: deadline, fallback: ())
-        tickets.forEach(adminGateway.giveUp)
+        let isComplete = await end.wait(until: deadline, fallback: false)
+        if !isComplete { adminGateway.giveUp(inOrder: tickets) }
         return state.withLock { $0.responses }
     }
 

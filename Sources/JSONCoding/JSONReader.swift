@@ -117,12 +117,17 @@ package struct JSONReader {
         var escaped = JSONScanner(inside)
         let text =
             inside.contains(UInt8(ascii: "\\"))
-            ? String(validating: escaped.unescaped(repairs: false), as: UTF8.self)
-            : String(validating: inside.assumingMemoryBound(to: UInt8.self), as: UTF8.self)
+            ? Self.text(escaped.unescaped(repairs: false).span)
+            : Self.text(inside.assumingMemoryBound(to: UInt8.self).span)
         guard let text else {
             throw fault("\(subject) is not valid UTF-8, or has an invalid escape sequence")
         }
         return text
+    }
+
+    /// `String(validating:as:)` would look up generic types for each string.
+    private static func text(_ bytes: Span<UInt8>) -> String? {
+        do { return String(copying: try UTF8Span(validating: bytes)) } catch { return nil }
     }
 
     private mutating func number() throws(JSONError) -> JSONValue {

@@ -36,9 +36,7 @@ package enum PublishEndpoint {
     package static func send(_ publishes: ArraySlice<AdminPublish>, _ client: AdminClient) async
         -> [Result<Bool, Problem>]
     {
-        let requests = publishes.map {
-            (NodeRequest.publish($0), AdminGateway.Target.any($0.publisherHash))
-        }
+        let requests = publishes.map { (NodeRequest.publish($0), $0.publisherHash) }
         return zip(publishes, await client.askInOrder(requests)).map { publish, response in
             if case .refused(let refusal) = response {
                 return .failure(Problem(refusal, of: .publish(publish)))

@@ -165,7 +165,7 @@ enum SubscriptionTransfer {
             }
         }
         for (one, response) in zip(
-            missing, await client.askInOrder(missing.map { ($0.request, .any(0)) }))
+            missing, await client.askInOrder(missing.map { ($0.request, 0) }))
         {
             problems[one.position] = problem(in: response, to: one.request)
         }

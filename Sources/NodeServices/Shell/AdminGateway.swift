@@ -162,9 +162,39 @@ package final class AdminGateway: Sendable {
             completion(.refused(.tooLarge))
             return nil
         }
-        guard let envelope = open(target, series, completion, request.envelope) else { return nil }
+        guard let envelope = open(target, series, completion, encode: request.envelope) else {
+            return nil
+        }
         post(envelope.bytes, for: envelope)
         return envelope.ticket
+    }
+
+    /// Like `ask`, for requests to this node, whose `worker` is that of `Target.any`. Those of one
+    /// worker travel as one call, without encoding, so one turn begins them all, in order.
+    /// `completion` also gets the request's position. Returns the tickets.
+    package func ask(
+        inOrder requests: [(request: NodeRequest, worker: UInt64)],
+        _ completion: @escaping @Sendable (Int, AdminResponse) -> Void
+    ) -> [UInt64] {
+        let series = makeSeries(of: requests.map(\.request))
+        var pages: [(handle: any RequestMailbox, items: [(NodeRequest, ticket: UInt64)])] = []
+        for (index, (request, worker)) in requests.enumerated() {
+            let envelope = open(
+                .any(worker), series, { completion(index, $0) }, heldBytes: request.messageBytes)
+            guard let envelope else { continue }
+            let loop = envelope.handle.worker
+            let page = pages.firstIndex { $0.handle.worker == loop } ?? pages.count
+            if page == pages.count { pages.append((envelope.handle, [])) }
+            pages[page].items.append((request, envelope.ticket))
+        }
+        for (handle, items) in pages {
+            calls.add({ $0.carryOut(items) }, as: items[0].ticket) { mail in
+                let isPosted = handle.post(mail)
+                if !isPosted { for item in items { finish(item.ticket, .refused(.busy)) } }
+                return isPosted
+            }
+        }
+        return pages.flatMap { $0.items.map(\.ticket) }
     }
 
     /// Like `ask`, for a call. `worker` selects a worker as `Target.any` does.
@@ -174,7 +204,7 @@ package final class AdminGateway: Sendable {
         _ completion: @escaping @Sendable (Result<Value, AdminFailure>) -> Void
     ) -> UInt64? {
         let refuse: Completion = { if case .refused(let why) = $0 { completion(.failure(why)) } }
-        guard let envelope = open(.any(worker), .shared, refuse, { _, _ in [] }) else { return nil }
+        guard let envelope = open(.any(worker), .shared, refuse) else { return nil }
         let ticket = envelope.ticket
         let work: CallTable.Work = { [weak self] node in
             body(node) { if self?.take(ticket) != nil { completion($0) } }
@@ -183,12 +213,13 @@ package final class AdminGateway: Sendable {
         return ticket
     }
 
-    /// Makes a request pending, or refuses it and returns nil.
+    /// Makes a request pending, or refuses it and returns nil. `heldBytes` is the size of what it
+    /// holds without encoding.
     private func open(
         _ target: Target, _ series: PublishSeries, _ completion: @escaping Completion,
-        _ encode: (UInt64, WorkerAddress) -> [UInt8]
+        heldBytes: Int = 0, encode: (UInt64, WorkerAddress) -> [UInt8] = { _, _ in [] }
     ) -> Envelope? {
-        let outcome = table.withLock { admit(target, series, completion, encode, &$0) }
+        let outcome = table.withLock { admit(target, series, completion, heldBytes, encode, &$0) }
         if let refusal = outcome.failure { completion(.refused(refusal)) }
         return try? outcome.get()
     }
@@ -209,7 +240,7 @@ package final class AdminGateway: Sendable {
 
     private func admit(
         _ target: Target, _ series: PublishSeries, _ completion: @escaping Completion,
-        _ encode: (UInt64, WorkerAddress) -> [UInt8], _ table: inout Table
+        _ heldBytes: Int, _ encode: (UInt64, WorkerAddress) -> [UInt8], _ table: inout Table
     ) -> Result<Envelope, AdminFailure> {
         guard !table.isClosed else { return .failure(.stopped) }
         guard !table.handles.isEmpty else { return .failure(.starting) }
@@ -223,8 +254,9 @@ package final class AdminGateway: Sendable {
         }
         let ticket = series.ticket(number: table.nextTicket)
         let bytes = encode(ticket, address)
-        guard bytes.count <= NodeRequestLimits.requestBytesMax else { return .failure(.tooLarge) }
-        guard table.byteCount + bytes.count <= NodeRequestLimits.openBytesMax else {
+        let size = heldBytes + bytes.count
+        guard size <= NodeRequestLimits.requestBytesMax else { return .failure(.tooLarge) }
+        guard table.byteCount + size <= NodeRequestLimits.openBytesMax else {
             return .failure(.busy)
         }
         // Any worker can forward a request to another node. Always use the same one for a given
@@ -236,19 +268,30 @@ package final class AdminGateway: Sendable {
             return .failure(.moved)
         }
         table.nextTicket += 1
-        table.byteCount += bytes.count
-        table.open[ticket] = Open(byteCount: bytes.count, completion: completion)
+        table.byteCount += size
+        table.open[ticket] = Open(byteCount: size, completion: completion)
         return .success(Envelope(ticket: ticket, bytes: bytes, handle: handle))
     }
 
     /// Cancels a request; its `completion` is not called.
     package func giveUp(_ ticket: UInt64) { _ = take(ticket) }
 
-    /// Completes a request with a worker's encoded response. A change of the configuration
-    /// completes only when it is in force on this node, so that the caller can read it back.
+    /// The same for the requests of `ask(inOrder:)`. A loop that is stuck must not keep them,
+    /// because they no longer count towards the limits.
+    package func giveUp(inOrder tickets: [UInt64]) {
+        for ticket in tickets where take(ticket) != nil { _ = calls.take(ticket) }
+    }
+
+    /// Completes a request with a worker's encoded response.
     package func complete(_ ticket: UInt64, _ encoded: [UInt8]) {
         if ConnectorTicket.matches(ticket) { return connectors.complete(ticket, encoded) }
-        let response = AdminResponse.decode(encoded) ?? .refused(.malformed)
+        complete(ticket, with: AdminResponse.decode(encoded) ?? .refused(.malformed))
+    }
+
+    /// A change of the configuration completes only when it is in force on this node, so that the
+    /// caller can read it back.
+    package func complete(_ ticket: UInt64, with response: AdminResponse) {
+        if ConnectorTicket.matches(ticket) { return connectors.complete(ticket, response.encoded) }
         guard case .configurationChanged(.applied(let revision, _)) = response else {
             return finish(ticket, response)
         }
@@ -357,5 +400,14 @@ extension AdminGateway {
     package var clock: NodeClock? {
         get { table.withLock { $0.clock } }
         set { table.withLock { $0.clock = newValue } }
+    }
+}
+
+extension NodeRequest {
+    /// About the size of the message that it publishes.
+    fileprivate var messageBytes: Int {
+        guard case .publish(let publish) = self else { return 0 }
+        let message = publish.message
+        return message.topic.count + message.properties.encoded.count + message.payload.count
     }
 }

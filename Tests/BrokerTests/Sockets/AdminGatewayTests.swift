@@ -3,6 +3,7 @@ import Foundation
 import MQTT
 import NodeAPI
 import NodeServices
+import Policy
 import TestKit
 import Testing
 
@@ -93,6 +94,55 @@ struct AdminGatewayTests {
         }
         #expect(isDone.wait(timeout: .now() + patience) == .success)
         #expect(node.adminGateway.openCount == 0)
+    }
+
+    @Test("requests that are sent together get their own responses, also from several workers")
+    func inOrder() throws {
+        let node = try ServingNode()
+        func publish(_ topic: String, bytes: Int = 1) -> NodeRequest {
+            var message = AdminMessage(topic: Array(topic.utf8))
+            message.payload = [UInt8](repeating: 0, count: bytes)
+            return .publish(AdminPublish(tenant: .standard, message: message))
+        }
+        let requests: [(NodeRequest, UInt64)] = [
+            (publish("a", bytes: NodeRequestLimits.requestBytesMax), 0), (publish("a"), 0),
+            (publish("#"), 1), (publish("b"), 1), (publish("+"), 0),
+        ]
+        let responses = Guarded([AdminResponse?](repeating: nil, count: requests.count))
+        let isThere = DispatchSemaphore(value: 0)
+        _ = node.adminGateway.ask(inOrder: requests) { index, response in
+            responses.withLock { $0[index] = response }
+            isThere.signal()
+        }
+        for _ in requests { try #require(isThere.wait(timeout: .now() + patience) == .success) }
+        let unmatched = AdminResponse.published(.noMatchingSubscribers)
+        let invalid = AdminResponse.refused(.topicInvalid)
+        let expected = [.refused(.tooLarge), unmatched, invalid, unmatched, invalid]
+        #expect(responses.withLock { $0 } == expected)
+        #expect(node.adminGateway.openCount == 0)
+    }
+
+    /// Keeps its mail, like a loop that is stuck.
+    private final class StuckMailbox: RequestMailbox {
+        let worker = WorkerIndex(0)
+        let mail = Guarded<[[UInt8]]>([])
+
+        func post(_ envelope: [UInt8]) -> Bool {
+            mail.withLock { $0.append(envelope) }
+            return true
+        }
+    }
+
+    @Test("requests that are sent together take one mail, and are freed when they are given up")
+    func oneMail() {
+        let (gateway, mailbox) = (AdminGateway(), StuckMailbox())
+        gateway.connect([mailbox], node: NodeID(1), workers: 1, ConfigurationStore())
+        let requests = [(NodeRequest, UInt64)](repeating: (.snapshot, 0), count: 100)
+        let tickets = gateway.ask(inOrder: requests) { _, _ in }
+        #expect(mailbox.mail.withLock { $0.count } == 1 && gateway.openCount == 100)
+        gateway.giveUp(inOrder: tickets)
+        #expect(gateway.openCount == 0)
+        #expect(tickets.compactMap(gateway.calls.take).isEmpty)
     }
 
     @Test("a stopped node rejects requests")

@@ -119,6 +119,8 @@ package protocol WorkerPort: AnyObject {
     func listenerName(_ listener: UInt16) -> String
     /// Sends the response to an admin request.
     func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8])
+    /// The same for the response that each message of a batch gets. It need not be encoded.
+    func sendPublishOutcome(_ ticket: UInt64, _ outcome: AdminPublishOutcome)
     /// The call whose ticket has arrived in the mailbox.
     func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)?
     /// What the reader of a sink's queue on this node has last reported; empty if there is none.
@@ -144,6 +146,10 @@ package protocol WorkerPort: AnyObject {
 }
 
 extension WorkerPort {
+    package func sendPublishOutcome(_ ticket: UInt64, _ outcome: AdminPublishOutcome) {
+        sendAdminResponse(ticket, AdminResponse.published(outcome).encoded)
+    }
+
     package func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)? { nil }
     package func connectorReport(of queue: [UInt8]) -> [UInt8] { [] }
     package func journal(_ topic: JournalEntry.Topic) -> NodeJournal? { nil }

@@ -79,7 +79,8 @@ package struct AdminProperties: Equatable, Sendable {
     package init() {}
 
     package var encoded: [UInt8] {
-        Wire.encode { wire in
+        guard self != AdminProperties() else { return [] }
+        return Wire.encode { wire in
             if let payloadFormat { wire.put(PropertyID.payloadFormatIndicator, payloadFormat) }
             if let contentType { wire.put(PropertyID.contentType, Bytes16(contentType)) }
             if let responseTopic { wire.put(PropertyID.responseTopic, Bytes16(responseTopic)) }
@@ -138,6 +139,7 @@ extension AdminMessage {
 
 extension AdminProperties {
     func fault(_ settings: borrowing TenantSettings, _ payload: [UInt8]) -> AdminFailure? {
+        guard self != AdminProperties() else { return nil }
         if let payloadFormat {
             guard payloadFormat <= 1 else { return .propertyInvalid }
             if payloadFormat == 1, settings.payloadFormatValidationEnabled,

@@ -34,6 +34,9 @@ package typealias AdminRetained = (message: AdminMessage, expiresAt: UInt64)
 /// The protocol lets those threads call the worker without depending on its module. Each method
 /// runs on the worker's loop, and does a bounded part of the work.
 package protocol NodeControl {
+    /// Begins the requests in order. Each gets its response through its ticket.
+    func carryOut(_ requests: [(NodeRequest, ticket: UInt64)])
+
     // MARK: Sessions
 
     /// Lists persistent sessions.

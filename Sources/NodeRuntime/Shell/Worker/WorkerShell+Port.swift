@@ -203,6 +203,10 @@ extension WorkerShell {
         options.adminGateway?.complete(ticket, response)
     }
 
+    func sendPublishOutcome(_ ticket: UInt64, _ outcome: AdminPublishOutcome) {
+        options.adminGateway?.complete(ticket, with: .published(outcome))
+    }
+
     func takeCall(_ ticket: UInt64) -> ((any NodeControl) -> Void)? {
         options.adminGateway?.calls.take(ticket)
     }

@@ -49,6 +49,9 @@ final class AdminHandler: NodeControl {
         if let requester = remoteRequests.take(ticket) {
             return sendResponse(response, to: requester)
         }
+        if case .published(let outcome) = response {
+            return services.port.sendPublishOutcome(ticket, outcome)
+        }
         services.port.sendAdminResponse(ticket, response.encoded)
     }
 
@@ -62,6 +65,12 @@ final class AdminHandler: NodeControl {
             case .failure(let failure): respond(ticket, .refused(failure))
             }
         }
+    }
+
+    func carryOut(_ requests: [(NodeRequest, ticket: UInt64)]) {
+        // The call itself has been counted.
+        services.metrics[.adminRequests] &+= UInt64(requests.dropFirst().count)
+        for (request, ticket) in requests { carryOut(request, ticket) }
     }
 
     func carryOut(_ request: NodeRequest, _ ticket: UInt64) {
