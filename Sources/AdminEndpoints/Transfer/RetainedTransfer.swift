@@ -87,7 +87,7 @@ enum RetainedTransfer {
         return ImportOutcome.response(outcomes)
     }
 
-    /// Stores messages without delivering them, and reads them back.
+    /// Stores messages without delivering them. The range's commit is what confirms each.
     private static func store(
         _ publishes: [AdminPublish], in tenant: TenantName, keepsExisting: Bool,
         _ client: AdminClient
@@ -104,21 +104,14 @@ enum RetainedTransfer {
         }
         let changed = positions.map { publishes[$0] }
         let results = await PublishEndpoint.send(changed[...], client)
-        let isStored = try await find(changed.map(\.message.topic), tenant, client) {
-            index, found in
-            (found.message.payload, found.message.qos) == (
-                changed[index].message.payload, changed[index].message.qos
-            )
-        }
         for (index, position) in positions.enumerated() {
             var subject: String { "topic '\(changed[index].message.topic.text)'" }
             if case .failure(let problem) = results[index] {
                 outcomes[position] = try ImportOutcome(problem, of: subject)
-            } else if isStored[index] == true {
+            } else if case .success(false) = results[index] {
                 outcomes[position] = wasEqual[position] == nil ? .created : .replaced
             } else {
-                outcomes[position] = .failed(
-                    "\(subject): the message was gone or different when it was read back")
+                outcomes[position] = .failed("\(subject): the message was delayed, not retained")
             }
         }
         return outcomes

@@ -137,6 +137,17 @@ class TransferTests(harness.ClusterTest):
         stored = self.node.api("GET", "/retained/new?tenant=e").json
         self.assertEqual((stored["payload"], round(stored["expiresAt"], -8)), ("1", 4 * 10**12))
 
+    def test_retained_import_counts_only_what_is_stored(self):
+        for qos in (0, 1):
+            self.ctl(self.node, "tenants", "set", f"few{qos}", "TotalRetainTopics=3", "ExtendedTopics=true")
+            topics = ["$delayed/60/late", *"abcdefgh"]
+            rows = [{"topic": topic, "payload": "1", "qos": qos} for topic in topics]
+            outcome = self.node.api("POST", f"/import/retained?tenant=few{qos}", {"retained": rows}).json
+            stored = self.node.api("GET", f"/retained?tenant=few{qos}").json["items"]
+            self.assertEqual(outcome["created"], len(stored))
+            self.assertEqual(len(outcome["failures"]), len(rows) - len(stored))
+            self.assertLess(len(stored), 8)
+
     def test_subscriptions_of_persistent_sessions_keep_their_options(self):
         self.connect(self.old, "clean").subscribe("s")
         with self.connect(self.old, "many", clean=False) as client:

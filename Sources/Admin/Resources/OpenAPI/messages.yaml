@@ -61,7 +61,7 @@ operations:
   POST /api/v1/import/retained:
     operationId: importRetained
     tags: [messages]
-    summary: Store retained messages, and read them back.
+    summary: Store retained messages.
     description: Current subscribers do not receive them. Each needs a payload and its own topic, and must not name
       a tenant.
     parameters:
