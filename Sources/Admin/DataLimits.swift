@@ -13,8 +13,6 @@ package enum DataLimits {
     static let idleRequestsMax = 1_024
     /// The number of subscriptions after which a page of subscribers ends.
     package static let subscriptionsPerPage = 10_000
-    /// The most further subscriptions that one page reads for its sessions with long lists.
-    package static let completedSubscriptionsMax = 200_000
     /// How long a search of all tenants starts further steps before it responds with a cursor.
     package static let searchTime = Duration.seconds(2)
     /// The size of the retained messages after which a page of them ends.

@@ -31,29 +31,12 @@ enum SessionEndpoint {
         if request.query("filter") == nil, request.query("topic") == nil {
             search.list.search.requireSubscription()
         }
-        var room = DataLimits.completedSubscriptionsMax
-        return try await respond(search, request) { body, found in
-            let (tenant, session) = found
-            guard session.subscriptions.count >= AdminLimits.pageMax else {
-                return SubscriberBody(body, session.subscriptions, isPartial: false)
-            }
-            // A range lists only so many for a session.
-            let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
-            let (all, isPartial) = await subscriptions(
-                of: name, session, atMost: room, request.client)
-            room -= all.count
-            let selected = all.filter { search.list.search.selector?.selects($0.filter) != false }
-            return SubscriberBody(
-                body,
-                selected.count < session.subscriptions.count && isPartial
-                    ? session.subscriptions : selected,
-                isPartial: isPartial)
-        }
+        return try await respond(search, request) { SubscriberBody($0, $1.subscriptions) }
     }
 
     private static func respond<Item>(
         _ search: SessionSearch, _ request: AdminRequest,
-        _ item: (SessionBody, (TenantName, AdminSession)) async -> Item
+        _ item: (SessionBody, AdminSession) -> Item
     ) async throws(Problem) -> Output<ClusterPage<Item>> {
         let found: [(tenant: TenantName, session: AdminSession)]
         let cursor: PageCursor?
@@ -66,10 +49,7 @@ enum SessionEndpoint {
             let page = try await search.page()
             (found, cursor) = (page.sessions.map { (search.list.tenant, $0) }, page.cursor)
         }
-        var items: [Item] = []
-        for (body, one) in zip(try await bodies(found, request), found) {
-            items.append(await item(body, one))
-        }
+        let items = zip(try await bodies(found, request), found).map { item($0, $1.session) }
         return .json(ClusterPage(items, cursor: cursor?.text, gaps: gaps))
     }
 
@@ -107,12 +87,13 @@ enum SessionEndpoint {
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<SessionDetailBody> {
         let name = try name(request)
         let session = try await find(name, request.client)
-        let (subscriptions, _) = await subscriptions(
-            of: name, session, atMost: AdminLimits.pageMax, request.client)
+        // The range knows the session even if the node of its connection does not respond.
+        let subscriptions = try? await request.client.subscriptions(
+            of: session, name, atMost: AdminLimits.pageMax)
         var summary = SessionBody(session, of: name.tenant)
         let client = request.client
         if let owner = session.owner { await addConnection(name, owner, to: &summary, client) }
-        var body = SessionDetailBody(summary, subscriptions)
+        var body = SessionDetailBody(summary, subscriptions ?? [])
         guard let owner = session.owner else { return .json(body) }
         let connection = AdminConnectionName(session: name, token: owner.token)
         if case .traffic(let traffic) = await client.outcome(
@@ -136,21 +117,6 @@ enum SessionEndpoint {
         let connection = AdminConnectionName(session: name, token: owner.token)
         let response = await client.ask(.connection(connection), .address(owner.address))
         if case .connection(let shown) = response { body.add(shown, owner) }
-    }
-
-    /// Returns up to `AdminLimits.pageMax` of the session's subscriptions. If a query fails,
-    /// returns those found so far.
-    private static func subscriptions(
-        of name: AdminSessionName, _ session: AdminSession, atMost most: Int, _ client: AdminClient
-    ) async -> ([AdminSubscription], isPartial: Bool) {
-        var found: [AdminSubscription] = []
-        while found.count < most {
-            let result = await client.subscriptions(of: session, name, skip: found.count)
-            guard let (page, hasMore) = try? result.get() else { break }
-            found += page
-            if !hasMore || page.isEmpty, found.count <= most { return (found, false) }
-        }
-        return (Array(found.prefix(most)), true)
     }
 
     // MARK: Disconnect

@@ -1044,7 +1044,7 @@ extension SubscriberBody: NamedMembers {
         \.session.fields.node: "node", \.session.fields.expiresAt: "expiresAt",
         \.session.fields.disconnectedAt: "disconnectedAt",
         \.session.fields.mountPoint: "mountPoint", \.session.fields.connection: "connection",
-        \.subscriptions: "subscriptions", \.isPartial: "isPartial",
+        \.subscriptions: "subscriptions",
     ] }
 }
 

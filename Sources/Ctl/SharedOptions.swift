@@ -120,11 +120,15 @@ struct PageOptions: ParsableArguments {
             let nodes = NodeNames(client).apply(to: ["node": .list(missing)]).cell("node")
             notes.append("warning: rows may be missing: node \(nodes) is down or not upgraded")
         }
-        return CtlReport(
+        var report = CtlReport(
             json: .fields([
                 "items": .list(items), "cursor": cursor.json, "gap": hasGap ? .flag(true) : nil,
             ]),
             text: "",
             notes: notes)
+        if all, !missing.isEmpty {
+            report.failure = CtlError(.unavailable, "--all needs a response from every node")
+        }
+        return report
     }
 }

@@ -25,18 +25,13 @@ struct SubscriptionsCommand: ParsableCommand {
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let path = APIPath("subscribers").with(["topic": topic, "filter": filter])
             let report = try page.fetch(client, tenant.add(to: path))
-            let subscribers = try report.json.items(of: SubscriberBody.self)
-            let notes = subscribers.filter { $0.isPartial == true }.map {
-                "warning: subscriptions of \($0.session.cell(\.clientID)) are missing; "
-                    + "see 'subscriptions export'"
-            }
-            let rows = subscribers.flatMap { subscriber in
+            let rows = try report.json.items(of: SubscriberBody.self).flatMap { subscriber in
                 (subscriber.subscriptions ?? []).map {
                     subscriber.session.cells(\.clientID, \.online) + $0.cells(\.qos, \.filter)
                 }
             }
             let table = CtlReport.table([["CLIENT", "ONLINE", "QOS", "FILTER"]] + rows)
-            return CtlReport(json: report.json, text: table, notes: report.notes + notes)
+            return CtlReport(json: report.json, text: table, notes: report.notes)
         }
     }
 

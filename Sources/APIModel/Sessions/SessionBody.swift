@@ -44,12 +44,10 @@ package struct SessionBody: ResponseBody {
 package struct SubscriberBody: ResponseBody {
     package let session: Inline<SessionBody>
     package let subscriptions: [SubscriptionBody]
-    package let isPartial: Bool?
 
-    package init(_ session: SessionBody, _ subscriptions: [AdminSubscription], isPartial: Bool) {
+    package init(_ session: SessionBody, _ subscriptions: [AdminSubscription]) {
         self.session = Inline(session)
         self.subscriptions = subscriptions.map { SubscriptionBody($0) }
-        self.isPartial = isPartial ? true : nil
     }
 }
 

@@ -95,21 +95,19 @@ enum BifroMQSessions {
         return connection
     }
 
-    /// Returns the subscriptions in the first `AdminLimits.queriesPerPage` pages.
     private static func subscriptions(of session: BifroMQSession, _ request: BifroMQRequest)
         async throws -> [AdminSubscription]
     {
         var found: [AdminSubscription] = []
-        for _ in 0..<AdminLimits.queriesPerPage {
+        while true {
             let (page, hasMore) =
                 try await request.client
                 .subscriptions(of: session.record, session.name, skip: found.count)
                 .mapError { inboxErrors.error(for: $0, Problem($0, about: session.name.subject)) }
                 .get()
             found += page
-            if !hasMore || page.isEmpty { break }
+            if !hasMore || page.isEmpty { return found }
         }
-        return found
     }
 }
 

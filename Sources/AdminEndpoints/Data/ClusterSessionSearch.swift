@@ -24,6 +24,7 @@ struct ClusterSessionSearch {
             request.inspector.rule.fromUsername
             ? request.query("user").flatMap(TenantName.split) : nil
         let end = Instant.current + DataLimits.searchTime
+        var subscriptions = 0
         for (index, (tenant, usage)) in tenants.enumerated() {
             var search = pattern
             search.list.tenant = tenant
@@ -33,7 +34,8 @@ struct ClusterSessionSearch {
             }
             var position: PageCursor? = try PageCursor(tenant == start?.tenant ? start?.user : nil)
             while let next = position {
-                guard index < AdminLimits.pageMax, found.count < pattern.list.limit, .current < end
+                guard index < AdminLimits.pageMax, found.count < pattern.list.limit, .current < end,
+                    subscriptions < DataLimits.subscriptionsPerPage
                 else {
                     cursor = PageCursor(inner: Array("\(tenant)/\(next.text)".utf8))
                     return
@@ -41,6 +43,7 @@ struct ClusterSessionSearch {
                 (search.start, search.list.limit) = (next, pattern.list.limit - found.count)
                 let page = try await search.page()
                 found += page.sessions.map { (tenant, $0) }
+                subscriptions += page.sessions.reduce(0) { $0 + $1.subscriptions.count }
                 position = page.cursor
             }
         }

@@ -52,7 +52,12 @@ struct SessionSearch: Sendable {
             guard let position = cursor, found.count < list.limit,
                 subscriptions < DataLimits.subscriptionsPerPage
             else { break }
-            let part = try await part(at: position, limit: list.limit - found.count)
+            var rest = list
+            rest.cursor = position.inner
+            rest.limit -= found.count
+            let part = try await client.completePart(of: rest) { list throws(Problem) in
+                try await self.part(of: list, on: position.node)
+            }
             found += part.sessions
             subscriptions += part.sessions.reduce(0) { $0 + $1.subscriptions.count }
             if !part.cursor.isEmpty {
@@ -69,13 +74,10 @@ struct SessionSearch: Sendable {
         return (found, cursor)
     }
 
-    private func part(
-        at position: PageCursor, limit: Int
-    ) async throws(Problem) -> AdminSessionPage {
-        var list = list
-        list.cursor = position.inner
-        list.limit = limit
-        guard let node = position.node else {
+    private func part(of list: AdminList, on node: NodeID?) async throws(Problem)
+        -> AdminSessionPage
+    {
+        guard let node else {
             let isNeeded = !list.search.needsConnection && usage?.hasPersistentSessions != false
             return isNeeded ? try await stored(list) : AdminSessionPage()
         }

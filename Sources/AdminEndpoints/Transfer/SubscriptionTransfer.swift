@@ -46,34 +46,19 @@ enum SubscriptionTransfer {
         list.cursor = try PageCursor(request.query("cursor")).inner
         list.search.listsSubscriptions = true
         list.search.requireSubscription()
-        let page = try await request.client.call { [list] in $0.storedSessions(list, $1) }
+        let page = try await request.client.completePart(of: list) { list throws(Problem) in
+            try await request.client.call { $0.storedSessions(list, $1) }
+        }
         var items: [SessionSubscriptionBody] = []
         // A replay has a position, and only a client can start one.
         let hasReplays =
             request.configurationStore.snapshot.count(of: .stream, in: .only(list.tenant)) > 0
         for session in page.sessions where session.expirySeconds > 0 {
-            let all = try await subscriptions(of: session, list.tenant, request.client)
-            items += all.filter { !hasReplays || ParsedTopic(replay: $0.filter) == nil }.map {
-                SessionSubscriptionBody($0, of: session)
-            }
+            items += session.subscriptions
+                .filter { !hasReplays || ParsedTopic(replay: $0.filter) == nil }
+                .map { SessionSubscriptionBody($0, of: session) }
         }
         return .json(Page(items, cursor: PageCursor(next: page.cursor)?.text))
-    }
-
-    private static func subscriptions(
-        of session: AdminSession, _ tenant: TenantName, _ client: AdminClient
-    ) async throws(Problem) -> [AdminSubscription] {
-        let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
-        var found = session.subscriptions
-        while found.count < session.subscriptionCount {
-            let skip = UInt32(found.count)
-            let (page, _) = try await client.call(about: name.subject) {
-                $0.subscriptions(name, skip: skip, $1)
-            }
-            if page.isEmpty { break }
-            found += page
-        }
-        return found
     }
 
     private static func importAll(_ request: AdminRequest, _ input: Input<SubscriptionImportBody>)

@@ -79,6 +79,35 @@ class GatewayTests(harness.ClusterTest):
             self.assertCountEqual([one["filter"] for one in listed["items"][0]["subscriptions"]], filters)
             self.assertIn("not all", self.node.ctl("clients", "show", "long", "--tenant", "listed").stderr)
 
+    def test_a_page_ends_before_a_long_list_of_subscriptions_instead_of_cutting_it(self):
+        filters = [f"valves/{number}" for number in range(4_000)]
+        for clean, tenant in ((False, "stored"), (True, "clean")):
+            for name in "abcde":
+                gateway = self.connect(self.node, name, user=f"{tenant}/gateway", clean=clean)
+                for start in range(0, len(filters), 100):
+                    gateway.socket.sendall(subscribe(1, filters[start:start + 100]))
+                    response(gateway, SUBACK)
+            page = self.node.api("GET", f"/subscribers?tenant={tenant}").json
+            self.assertLess(len(page["items"]), 5)
+            listed = json.loads(self.node.ctl("subscriptions", "list", "--tenant", tenant, "--all", "--json").stdout)
+            self.assertCountEqual([(one["clientID"], len(one["subscriptions"])) for one in listed["items"]],
+                                  [(name, len(filters)) for name in "abcde"])
+        exported = self.node.ctl("subscriptions", "export", "--tenant", "stored")
+        self.assertIn(f"subscriptions: {5 * len(filters)}.", exported.stderr)
+
+
+class MissingNodeTests(harness.ClusterTest):
+    node_count = 3
+
+    def test_a_list_of_all_rows_fails_if_a_node_does_not_respond(self):
+        self.connect(self.node, "gateway")
+        self.nodes[2].kill()
+        harness.wait_until(lambda: self.node.ctl("clients", "list", "--all-tenants").returncode == 0)
+        listed = self.node.ctl("clients", "list", "--all-tenants", "--all")
+        self.assertEqual(listed.returncode, 2)
+        self.assertIn("gateway", listed.stdout)
+        self.assertIn("rows may be missing", listed.stderr)
+
 
 if __name__ == "__main__":
     unittest.main()

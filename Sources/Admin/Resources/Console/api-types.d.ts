@@ -449,7 +449,6 @@ declare namespace API {
     hasWill: boolean; subscriptionCount: number; queuedMessages: number; queuedBytes: number;
     sessionExpiryInterval?: number; node?: number; expiresAt?: number; disconnectedAt?: number;
     mountPoint?: string; connection?: Connection; subscriptions: Array<Subscription>;
-    isPartial?: boolean;
   }
   interface SubscriberPage {
     items: Array<Subscriber>; cursor?: string; unreachableNodes?: Array<number>;

@@ -169,11 +169,6 @@ schemas:
         minimum: 0
       bytesOut:
         minimum: 0
-  Subscriber:
-    properties:
-      isPartial:
-        description: True if some of the session's subscriptions are missing. /export/subscriptions has all those
-          of a persistent session.
   RankedClientList:
     name: ClientRanking
   RankedClient:
