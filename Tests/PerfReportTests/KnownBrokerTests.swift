@@ -24,6 +24,16 @@ import Testing
                 "cluster.nodes=127.0.0.1:{port2},127.0.0.2:{port2},127.0.0.3:{port2}"))
     }
 
+    @Test(arguments: [
+        ("", "sessions, and the messages that they have not acknowledged, synced"),
+        (",directDelivery=false", "sessions and their messages, synced"),
+        (",directDelivery=off,fsync.inbox=false", "sessions and their messages, not synced"),
+        (",storage=memory", "nothing"),
+    ])
+    func `what apus stores follows its settings`(options: String, stores: String) throws {
+        #expect(try spec("apus=/bin/true" + options).stores == stores)
+    }
+
     @Test(arguments: [("", 4), (",loops=3", 3), (",loops=auto", 4)])
     func `flashmq gets as many threads as apus gets loops`(option: String, count: Int) throws {
         let flashMQ = try spec("flashmq=/bin/true" + option)

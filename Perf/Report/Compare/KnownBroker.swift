@@ -23,13 +23,13 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             throw failure("the kind must be one of \(kinds)")
         }
         let options = parts.dropFirst().map { $0.joined(separator: "=") }
-        let nodes = options.last { $0.hasPrefix("nodes=") }.map { Int($0.dropFirst(6)) ?? 0 }
+        let nodes = value(of: "nodes", in: options).map { Int($0) ?? 0 }
         guard parts.dropFirst().allSatisfy({ $0.count == 2 }), kind.accepts(options) else {
             throw failure(
                 "only apus takes options, in the form ,OPTION=VALUE; nats takes nodes, "
                     + "mosquitto takes nodelay=true or false, and flashmq takes loops")
         }
-        let loopsText = options.last { $0.hasPrefix("loops=") }?.dropFirst(6) ?? "auto"
+        let loopsText = value(of: "loops", in: options) ?? "auto"
         let loops = loopsText == "auto" ? defaultLoops : Int(loopsText)
         guard kind != .flashmq || loops ?? 0 > 0 else {
             throw failure("loops must be auto or a number above 0")
@@ -52,9 +52,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             }
         spec.name = String(names[0])
         spec.usesTLS = usesTLS
-        spec.stores =
-            options.contains { $0.hasPrefix("storage") || $0.hasPrefix("fsync") }
-            ? "see its settings" : kind.stores
+        spec.stores = kind.stores(with: options)
         // The data is discarded, so an orderly shutdown would only cost time.
         spec.endSeconds = 0.1
         if let reason = spec.fault { throw failure(reason) }
@@ -71,12 +69,29 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         }
     }
 
-    private var stores: String {
+    private func stores(with options: [String]) -> String {
         switch self {
-        case .apus: "sessions, and the messages that they have not acknowledged, synced"
+        case .apus: Self.apusStores(with: options)
         case .rabbitmq, .nats: "sessions and their messages, synced"
         case .mosquitto, .flashmq, .forwarder: "nothing"
         }
+    }
+
+    private static func apusStores(with options: [String]) -> String {
+        func isOff(_ name: String) -> Bool {
+            ["false", "no", "off"].contains(value(of: name, in: options)?.lowercased())
+        }
+        guard value(of: "storage", in: options)?.lowercased() != "memory" else { return "nothing" }
+        let what =
+            isOff("directDelivery")
+            ? "sessions and their messages"
+            : "sessions, and the messages that they have not acknowledged"
+        return what + (isOff("fsync.inbox") ? ", not synced" : ", synced")
+    }
+
+    /// The last value of an option counts.
+    private static func value(of name: String, in options: [String]) -> String? {
+        options.last { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 
     /// Returns the absolute path of the program. Without a path, it is looked for next to the
@@ -101,14 +116,11 @@ package enum KnownBroker: String, CaseIterable, Sendable {
     private static func apus(
         _ program: String, _ options: [String], _ tls: Bool, loops: Int?
     ) -> BrokerSpec {
-        func value(_ name: String) -> String? {
-            options.last { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
-        }
         var spec = BrokerSpec(name: "", start: [program, "serve", "--data", "{data}/data"])
         spec.version = [program, "--version"]
-        spec.nodes = Int(value("nodes") ?? "1") ?? 0
+        spec.nodes = Int(value(of: "nodes", in: options) ?? "1") ?? 0
         spec.loops = loops
-        spec.poller = value("poller")
+        spec.poller = value(of: "poller", in: options)
         spec.readySeconds = 60
         var settings = ["listeners.tcp={host}:{port}"]
         if tls {
