@@ -243,6 +243,13 @@ class BridgeTests(ConnectorTest):
         self.create(mqtt=bridge | {"inbound": {"topics": ["t/#"]}})
         self.assertIn("would loop", self.node.api("PUT", "/sinks/second", {"topics": ["t/a"], "mqtt": bridge}).text)
 
+    def test_a_sink_and_a_source_that_would_loop_are_refused_in_either_order(self):
+        for first, second in (("sinks", "sources"), ("sources", "sinks")):
+            remote = {"address": self.silent_address(), "version": "3.1.1"}
+            self.create(first, mqtt=remote)
+            response = self.node.api("PUT", f"/{second}/second", {"topics": ["t/#"], "mqtt": remote})
+            self.assertIn("would return each message", response.text)
+
     def test_the_remote_limits_cause_no_disconnect(self):
         for qos in (0, 1):
             remote = running(self, Mosquitto(

@@ -112,6 +112,13 @@ package enum ConnectorDefinition: Sendable {
         return sink.topics.map { StoredSubscription(sinkFilter: $0, sink.whenFull) }
     }
 
+    /// Whether it connects to an MQTT broker. Only two such definitions can conflict.
+    package var isMQTT: Bool {
+        if case .mqtt? = sink?.destination { return true }
+        if case .mqtt? = source?.origin { return true }
+        return false
+    }
+
     /// Why this and another definition cannot both exist, or nil if they can.
     package func conflict(with other: ConnectorDefinition) -> DefinitionError? {
         if let one = sink, let two = other.sink {

@@ -23,6 +23,7 @@ extension StoredConnector: ManagedDefinition {
         }
         guard old?.definition != definition else { return }
         let own = try ConnectorDefinition(self)
+        guard own.isMQTT else { return }
         for other in all.connectors.map(\.record) where other.key != key && !other.isDeleted {
             guard let conflict = try? own.conflict(with: ConnectorDefinition(other)) else {
                 continue
