@@ -8,6 +8,8 @@ package struct ReadShare {
     /// Whatever the share, one batch is read while another is sent.
     private static let assuredBatches = 2
     private static let assuredBytes = 4 << 20
+    /// `SinkLimits.creditBatches` of the largest batch that a definition can ask for.
+    private static let assuredMessages = 40_000
 
     private let bytes: Int
 
@@ -22,6 +24,15 @@ package struct ReadShare {
     /// The size of a batch for a library that keeps a copy of it. `limit` is the definition's.
     package func copiedBatchBytes(limit: Int) -> Int {
         min(limit, max(bytes / SinkLimits.creditBatches, Self.assuredBytes / Self.assuredBatches))
+    }
+
+    /// The messages of a batch, and those that the partition reads ahead. A small message takes
+    /// more memory than its bytes. `limit` is the definition's.
+    package func messages(limit: Int, batchBytes: Int) -> (batch: Int, window: Int) {
+        let wanted = max(limit * SinkLimits.creditBatches, SinkLimits.creditMessagesMin)
+        let fitting = window(batchBytes: batchBytes) / SinkLimits.bytesPerMessage
+        let window = min(wanted, max(fitting, Self.assuredMessages))
+        return (min(limit, window / Self.assuredBatches), window)
     }
 
     /// The bytes that the partition reads ahead.

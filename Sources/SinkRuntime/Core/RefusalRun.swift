@@ -212,7 +212,7 @@ struct RefusalRun {
             refused.publishers <= SenderSurvey.fewSenders,
             topics.count > refused.topics || publishers.count > refused.publishers
         else { return false }
-        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage) / 2
+        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.bytesPerMessage) / 2
         stopHolding(blamingBefore: waiting.sequence(at: waiting.count / 2) + 1)
         return true
     }
@@ -224,7 +224,7 @@ struct RefusalRun {
         guard let refused = probes?.longRefused, blamedBytes < SinkLimits.searchBytes,
             refused.publishers <= SenderSurvey.fewSenders || waiting.count <= Self.smallRestMax
         else { return false }
-        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.searchBytesPerMessage)
+        blamedBytes += max(waiting.byteCount, waiting.count * SinkLimits.bytesPerMessage)
         stopHolding(blamingBefore: waiting.sequence(at: waiting.count - 1) + 1)
         return true
     }

@@ -9,8 +9,8 @@ package enum SinkLimits {
     /// How far a partition reads ahead while its destination refuses all that it has read. A much
     /// longer burst would fill the dead letters anyway.
     static let searchBytes = 32 << 20
-    /// The memory of a small waiting message. It turns `searchBytes` into a number of messages.
-    static let searchBytesPerMessage = 512
+    /// The memory of a small waiting message. It turns a window into a number of messages.
+    static let bytesPerMessage = 512
     /// The newest messages of a queue that show whether others wait beyond the search.
     static let sampledMessages = 16
     /// A letter from another system is shortened to this size if it exceeds a quarter of all room.

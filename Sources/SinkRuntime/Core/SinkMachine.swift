@@ -56,19 +56,20 @@ package struct SinkMachine {
     var isFinishingSource = false
 
     /// `loopGuard` is set if messages can return from the destination.
-    /// `batchBytes` replaces the definition's limit.
+    /// `batch` replaces the definition's limits.
     package init(
-        _ sink: SinkDefinition, batchBytes: Int? = nil, loopGuard: LoopGuard? = nil, seed: UInt64
+        _ sink: SinkDefinition, batch: ReaderCredit.Amount? = nil, loopGuard: LoopGuard? = nil,
+        seed: UInt64
     ) {
         let isBridge = if case .mqtt = sink.destination { true } else { false }
         refusals = RefusalRun(blockAfter: sink.blockAfter, isBridge: isBridge)
-        bytesMax = batchBytes ?? sink.batch.bytes
+        bytesMax = batch?.bytes ?? sink.batch.bytes
         delay = sink.batch.delay
         condition = sink.condition
         self.loopGuard = loopGuard
         hasProgressMark = sink.hasProgressMark
         cutoff = OutageCutoff(sink)
-        size = BatchSize(most: sink.batch.messages)
+        size = BatchSize(most: batch?.messages ?? sink.batch.messages)
         backoff = Backoff(seed: seed)
     }
 

@@ -23,6 +23,10 @@ final class QueueReader {
     /// Whether nothing more arrives until entries are finished.
     var isFull: Bool { (credit.isUsedUp || credit.isHeldBackByOldest) && finished.isEmpty }
 
+    /// Whether the finished entries need several more acknowledgements. A batch would hold those
+    /// up, and later batches would shrink to the credit that one of them frees.
+    var isBehind: Bool { finished.count > InboxLimits.itemsPerCommandMax }
+
     /// When to call `read` again, unless the channel's wakeup is signalled first.
     var deadline: Instant { inFlight == nil ? credit.checkAt : .distantFuture }
 

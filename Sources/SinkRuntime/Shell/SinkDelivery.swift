@@ -28,10 +28,9 @@ final class SinkDelivery {
             case .kafka: run.environment.readShare.copiedBatchBytes(limit: sink.batch.bytes)
             case .http, .postgres, .mqtt, .republish, .custom: sink.batch.bytes
             }
-        usualWindow = (
-            max(sink.batch.messages * SinkLimits.creditBatches, SinkLimits.creditMessagesMin),
-            run.environment.readAhead(batchBytes: batchBytes)
-        )
+        let messages = run.environment.readShare.messages(
+            limit: sink.batch.messages, batchBytes: batchBytes)
+        usualWindow = (messages.window, run.environment.readAhead(batchBytes: batchBytes))
         // A limit of 0 means none. A stream fills only half of the queue.
         crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
         reader = QueueReader(run.queue, run.epoch, window: usualWindow)
@@ -43,7 +42,7 @@ final class SinkDelivery {
             case .http, .postgres, .custom: nil
             }
         machine = SinkMachine(
-            sink, batchBytes: batchBytes, loopGuard: loopGuard,
+            sink, batch: (messages.batch, batchBytes), loopGuard: loopGuard,
             seed: run.channel.runtime.randomNumber())
     }
 
@@ -57,7 +56,7 @@ final class SinkDelivery {
     var searchWindow: ReaderCredit.Amount {
         guard machine.isSearching else { return (0, 0) }
         let bytes = min(max(SinkLimits.searchBytes, usualWindow.bytes), run.environment.creditShare)
-        return (max(bytes / SinkLimits.searchBytesPerMessage, usualWindow.messages), bytes)
+        return (max(bytes / SinkLimits.bytesPerMessage, usualWindow.messages), bytes)
     }
 
     private func window(isPaused: Bool) -> ReaderCredit.Amount {
@@ -88,7 +87,7 @@ final class SinkDelivery {
         // Reading may have waited, and no batch may start after a change has been confirmed.
         let orders = run.orders
         let deadline =
-            try orders.isPaused || orders.stopBy != nil
+            try orders.isPaused || orders.stopBy != nil || reader.isBehind
             ? .distantFuture : act(now: now, isFeederFull: isFeederFull)
         if passOnFinished() { return .zero }
         return min(deadline, reader.deadline, gate?.deadline ?? .distantFuture)

@@ -19,6 +19,18 @@ struct ReadShareTests {
         #expect(sizes == (batchMiB << 20, windowMiB << 20))
     }
 
+    @Test(
+        "a window has at least two batches of small messages, and grows only with the memory",
+        arguments: [
+            (256, 30_000, 20_000, 40_000), (16_384, 30_000, 30_000, 65_536),
+            (256, 10_000, 10_000, 40_000), (16_384, 1_000, 1_000, 8_192),
+        ])
+    func messageCounts(memoryMiB: Int, limit: Int, batch: Int, window: Int) {
+        let share = ReadShare(memoryLimit: memoryMiB << 20, partitions: 1)
+        let bytes = share.copiedBatchBytes(limit: 8 << 20)
+        #expect(share.messages(limit: limit, batchBytes: bytes) == (batch, window))
+    }
+
     @Test("six Kafka sinks that start one after another take less than a seventh of 256 MiB")
     func successiveStarts() {
         let granted = (1...6).map { kafka(memoryMiB: 256, partitions: $0).window }

@@ -17,7 +17,7 @@ from relays import KafkaLink
 
 ROUNDS = 3
 # The size of a payload, and the number of messages.
-BACKLOGS = [(100, 30_000), (1_000, 24_000)]
+BACKLOGS = [(100, 120_000), (1_000, 24_000)]
 
 
 def drain(node, size, count, partitions, round_trip):

@@ -5,6 +5,7 @@ import unittest
 
 import destinations
 from destinations import Kafka, running
+from mqtt_client import Message
 from relays import KafkaLink
 from test_connectors import NUMBERS, ConnectorTest
 
@@ -129,6 +130,25 @@ class OrderTests(SinkTest):
         self.backlog(maximumRecordSize="3KiB")
         self.assert_written(self.RECORDS[:1] + self.RECORDS[2:])
         self.expect(deadLetters=1)
+
+
+class BacklogTests(SinkTest):
+    def test_small_messages_go_in_large_requests_once_and_in_order(self):
+        rounds, keys, partitions, sizes = 180, 500, 16, []
+        self.kafka.create_topic("t", partitions)
+        self.link.round_trip = 0.02
+        self.link.refuse = lambda _, records: sizes.append(int.from_bytes(records[57:61], "big")) or 0
+        # With this delay, only full batches are sent.
+        self.create(kafka={"servers": self.link.servers, "topic": "t"}, batch={"delay": "60s"})
+        for number in range(rounds):
+            self.client.publish_all([Message(f"t/{key}", b"%d" % number, 1, False, {}) for key in range(keys)])
+        self.expect(backlog=0, delivered=rounds * keys)
+        self.assertGreater(max(sizes), 20_000 / partitions)
+        values = {}
+        for line in self.kafka.kcat("-C", "-t", "t", "-e", "-f", "%k %s\n", "-X", "fetch.wait.max.ms=10").splitlines():
+            key, value = line.split()
+            values.setdefault(key, []).append(int(value))
+        self.assertEqual(values, {f"t/{key}": list(range(rounds)) for key in range(keys)})
 
 
 class SlowLinkTests(SinkTest):

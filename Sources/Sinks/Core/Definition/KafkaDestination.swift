@@ -59,8 +59,9 @@ extension KafkaDestination: DestinationKind {
     var addresses: [RemoteAddress] { cluster.addresses }
     var summary: String { "\(cluster.servers)/\(topic)" }
     /// A batch takes a round trip for each of a broker's partitions, so it has to be large.
+    /// Two batches fit into `InboxLimits.packetIDWindow`, beyond which no entry is read.
     var defaultBatch: SinkDefinition.Batch {
-        .init(messages: 10_000, bytes: 8 << 20, delay: Self.batchDelay)
+        .init(messages: 30_000, bytes: 8 << 20, delay: Self.batchDelay)
     }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {
