@@ -264,12 +264,12 @@ extension ConnectionHandler {
             let cause = EventCause("the range of this client id has no majority")
             return services.rejectAtAdmission(.serverUnavailable, cause, session)
         }
-        let settings = services.tenants[session.pointee.tenant].pointee.settings
+        let tenant = services.tenants[session.pointee.tenant]
         let query = InboxQuery.claim(
             ClaimQuery(
                 session: name, principal: session.pointee.principal, address: services.address,
                 connectionToken: session.token,
-                bindsPrincipal: settings.clientIDBoundToPrincipal,
+                bindsPrincipal: tenant.pointee.settings.clientIDBoundToPrincipal,
                 sparesOwner: host.isClustered
                     && session.pointee.cold?.handshake.isTakeover == false))
         // A takeover waits for another connection, which says nothing about the load of the range.

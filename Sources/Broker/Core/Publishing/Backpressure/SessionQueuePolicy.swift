@@ -70,7 +70,7 @@ struct SessionQueuePolicy {
 
     /// The limits that an inbox range applies to a stored queue.
     var storedLimits: QueueLimits { storedTerms.limits }
-    var storedTerms: InsertTerms { InsertTerms(of: tenant.pointee.settings) }
+    var storedTerms: InsertTerms { InsertTerms(of: &tenant.pointee.settings) }
 
     // MARK: Isolation
 
@@ -123,9 +123,9 @@ struct SessionQueuePolicy {
 }
 
 extension InsertTerms {
-    /// The part of the terms that a tenant's settings decide.
+    /// The part of the terms that a tenant's settings decide. `inout` saves a copy of them.
     @inline(__always)
-    init(of settings: borrowing TenantSettings) {
+    init(of settings: inout TenantSettings) {
         let (policy, dropsOldest) = (settings.slowConsumerPolicy, settings.qos0DropOldest)
         let (length, size) = (settings.sessionQueueMessagesMax, settings.sessionQueueBytesMax)
         let (isLengthSet, isSizeSet) = (settings.isQueueLengthSet, settings.isQueueSizeSet)

@@ -22,7 +22,8 @@ package struct FullQueueForecast {
 
     /// Nil if the queue has room. `isStored` is false for the queue of a clean session.
     package func finding(messages: Int, bytes: Int, isStored: Bool) -> Finding? {
-        let terms = InsertTerms(of: settings)
+        var settings = settings
+        let terms = InsertTerms(of: &settings)
         let limits = isStored ? terms.explicitLimits : terms.limits
         guard QueueAdmission.isFull(limits, messages: messages, bytes: bytes, adding: size) else {
             return nil
