@@ -199,11 +199,14 @@ extension DirectLimits {
         return limits
     }
 
-    /// No timer fires during a run, however slow the instruction counter makes it.
+    /// Every message goes directly, and no timer fires during a run.
     fileprivate static var untimed: Self {
         var limits = Self()
         limits.deadline = .seconds(600)
         limits.quickTime = .seconds(60)
+        limits.pauseFactor = 0
+        limits.patientPause = .seconds(600)
+        limits.drainInterval = .zero
         limits.busyTime = .seconds(600)
         limits.refreshInterval = .seconds(600)
         limits.invitationTime = .seconds(600)

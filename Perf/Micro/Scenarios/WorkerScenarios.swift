@@ -56,6 +56,9 @@ enum WorkerScenarios {
             name: "worker-qos1-direct-across", what: "the same to a member on another loop",
             count: 2_000, make: { direct(workers: 2, prefix: "$share/group/") }),
         Scenario(
+            name: "worker-qos1-direct-batch", what: "QoS 1 to a persistent session, 20 per read",
+            count: 4_000, make: { direct(batch: 20) }),
+        Scenario(
             name: "worker-shared-qos1", what: "QoS 1 to one of ten members of a shared group",
             count: 4_000, make: { shared() }),
         Scenario(
@@ -175,12 +178,14 @@ enum WorkerScenarios {
         }
     }
 
-    private static func direct(workers: Int = 1, prefix: String = "") -> (Int) -> UInt64 {
+    private static func direct(
+        batch: Int = 1, workers: Int = 1, prefix: String = ""
+    ) -> (Int) -> UInt64 {
         let run = pair(
-            .v5, .atLeastOnce, batch: 1, workers: workers, expirySeconds: 3_600, prefix: prefix,
+            .v5, .atLeastOnce, batch: batch, workers: workers, expirySeconds: 3_600, prefix: prefix,
             isDirect: true)
         // The first messages are stored.
-        _ = run(200)
+        _ = run(200 * batch)
         return run
     }
 

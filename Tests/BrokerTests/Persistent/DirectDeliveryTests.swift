@@ -8,83 +8,11 @@ import Testing
 
 @Suite("Direct delivery")
 struct DirectDeliveryTests {
-    /// A publisher on the first of three nodes, and a persistent subscriber on the second.
-    private final class Pair {
-        let rig: Rig
-        let publisher: RigClient
-        let subscriber: RigClient
-        private var sentCount = 0
-
-        init(filter: String = "a", change: (inout RigOptions) -> Void = { _ in }) {
-            var options = RigOptions()
-            options.nodes = 3
-            options.workers = 1
-            options.mimicsShell = true
-            options.versions = Array(repeating: .supported, count: 3)
-            change(&options)
-            rig = Rig(seed: 7, options)
-            publisher = RigClient(rig, "publisher")
-            subscriber = RigClient(rig, "subscriber")
-            settle { rig.rigWorkers.allSatisfy { $0.worker.isReady } }
-            wait(.seconds(2))
-            publisher.connect(to: 0)
-            subscriber.connect(to: 1, cleanStart: false, expirySeconds: 600)
-            settle { publisher.isConnected && subscriber.isConnected }
-            let asked = subscriber.subscribe([filter])
-            settle { subscriber.responses[asked] != nil }
-            send(40)
-            wait(.milliseconds(300))
-        }
-
-        /// The commands that the first node has applied.
-        var commands: Int { Int(rig.rigWorkers[0].worker.host.metrics.commands) }
-
-        func metric(_ id: MetricID) -> Int { Int(rig.rigWorkers[0].worker.metrics[id]) }
-
-        func settle(_ condition: () -> Bool) {
-            let isSettled = rig.settle([publisher, subscriber], 40_000, until: condition)
-            #expect(isSettled)
-        }
-
-        func wait(_ span: Duration) {
-            let end = rig.now + span
-            settle { rig.now >= end }
-        }
-
-        @discardableResult
-        func publish(qos: QoS = .atLeastOnce, retain: Bool = false) -> String {
-            sentCount += 1
-            publisher.publish("a", "\(sentCount)", qos: qos, retain: retain)
-            return "\(sentCount)"
-        }
-
-        /// Publishes messages with pauses between them.
-        func send(_ count: Int) {
-            for _ in 0..<count {
-                publish()
-                settle { publisher.sending.isEmpty }
-                wait(.milliseconds(60))
-            }
-        }
-
-        func copies(of payload: String) -> [RigMessage] {
-            subscriber.received.filter { $0.payload == payload }
-        }
-
-        func reconnect(to worker: Int) {
-            subscriber.cut()
-            subscriber.defersAcknowledgements = false
-            subscriber.connect(to: worker, cleanStart: false, expirySeconds: 600)
-            settle { subscriber.isConnected }
-            wait(.seconds(1))
-        }
-    }
-
     private static let filters = ["a", "$share/g/a", "$oshare/g/a"]
 
     @Test("a quick subscriber's messages reach no log", arguments: filters)
     func quick(filter: String) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         let (commands, direct) = (pair.commands, pair.metric(.deliveriesDirect))
         pair.send(20)
         #expect(pair.metric(.deliveriesDirect) - direct == 20)
@@ -94,7 +22,7 @@ struct DirectDeliveryTests {
 
     @Test("with the option off, every message is stored")
     func disabled() {
-        let pair = Pair { $0.direct.isEnabled = false }
+        let pair = DirectPair { $0.direct.isEnabled = false }
         #expect(pair.metric(.deliveriesDirect) == 0)
         #expect(pair.subscriber.received.count == 40)
     }
@@ -103,14 +31,14 @@ struct DirectDeliveryTests {
     func oldVersion() {
         var release = VersionRange.supported
         release.newest = release.oldest
-        let pair = Pair { $0.versions = Array(repeating: release, count: 3) }
+        let pair = DirectPair { $0.versions = Array(repeating: release, count: 3) }
         #expect(pair.metric(.deliveriesDirect) == 0)
         #expect(pair.subscriber.received.count == 40)
     }
 
     @Test("a late PUBACK removes the stored copy, which is not sent again", arguments: filters)
     func late(filter: String) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(200))
@@ -124,7 +52,7 @@ struct DirectDeliveryTests {
 
     @Test("a message without a PUBACK outlives its connection", arguments: filters, [5, 200])
     func unacknowledged(filter: String, milliseconds: Int) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(milliseconds))
@@ -135,7 +63,7 @@ struct DirectDeliveryTests {
 
     @Test("the next connection gets an open message with DUP and the same packet ID")
     func packetID() {
-        let pair = Pair()
+        let pair = DirectPair()
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(5))
@@ -153,7 +81,7 @@ struct DirectDeliveryTests {
 
     @Test("a message is stored if its subscriber's node dies", arguments: filters)
     func nodeLost(filter: String) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(5))
@@ -168,7 +96,7 @@ struct DirectDeliveryTests {
         "a node that was declared dead does not send both a message and its copy",
         arguments: filters)
     func declaredDead(filter: String) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(5))
@@ -184,7 +112,7 @@ struct DirectDeliveryTests {
 
     @Test("a retained message waits for the direct one before it", arguments: filters)
     func order(filter: String) {
-        let pair = Pair(filter: filter)
+        let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payloads = [pair.publish(), pair.publish(retain: true), pair.publish()]
         pair.wait(.milliseconds(300))
@@ -194,7 +122,7 @@ struct DirectDeliveryTests {
 
     @Test("a will follows a direct message that is handed back")
     func will() {
-        let pair = Pair { $0.direct.deadline = .milliseconds(200) }
+        let pair = DirectPair { $0.direct.deadline = .milliseconds(200) }
         pair.publisher.cut()
         pair.publisher.connect(to: 0) {
             $0.will = WillMessage(
@@ -216,7 +144,7 @@ struct DirectDeliveryTests {
 
     @Test("a group outlasts the open message of a last member that unsubscribes and fails")
     func unsubscribe() {
-        let pair = Pair(filter: "$share/g/a") { $0.direct.deadline = .milliseconds(200) }
+        let pair = DirectPair(filter: "$share/g/a") { $0.direct.deadline = .milliseconds(200) }
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
         pair.wait(.milliseconds(4))
@@ -233,7 +161,7 @@ struct DirectDeliveryTests {
 
     @Test("a subscriber that is always slow gets its messages from the queue again")
     func slow() {
-        let pair = Pair()
+        let pair = DirectPair()
         pair.subscriber.defersAcknowledgements = true
         for _ in 0..<30 {
             pair.publish()
@@ -247,7 +175,7 @@ struct DirectDeliveryTests {
 
     @Test("a busy subscriber's input is deferred only while nobody waits for it")
     func deferral() {
-        let pair = Pair()
+        let pair = DirectPair()
         let fleet = (0..<400).map { RigClient(pair.rig, "device\($0)") }
         let port = pair.rig.rigWorkers[1].port
         func wait(_ span: Duration) {
@@ -279,7 +207,7 @@ struct DirectDeliveryTests {
 
     @Test("a publisher that awaits each PUBACK does not wait for a subscriber that often pauses")
     func uneven() {
-        let pair = Pair { $0.direct.deadline = .seconds(1) }
+        let pair = DirectPair { $0.direct.deadline = .seconds(1) }
         var waits = 0
         for number in 0..<200 {
             pair.subscriber.defersAcknowledgements = number % 5 == 4
@@ -295,7 +223,7 @@ struct DirectDeliveryTests {
 
     @Test("a publisher that awaits each PUBACK goes directly too")
     func lockStep() {
-        let pair = Pair()
+        let pair = DirectPair()
         pair.publish(retain: true)
         pair.settle { pair.publisher.sending.isEmpty }
         let before = pair.metric(.deliveriesDirect)
@@ -304,5 +232,46 @@ struct DirectDeliveryTests {
             pair.settle { pair.publisher.sending.isEmpty }
         }
         #expect(pair.metric(.deliveriesDirect) - before >= 80)
+    }
+
+    @Test("a publisher that takes turns among twenty queues goes directly to all of them")
+    func queuesInTurn() {
+        let pair = DirectPair()
+        let readers = (0..<20).map { RigClient(pair.rig, "reader\($0)") }
+        func settle(_ condition: () -> Bool) {
+            #expect(pair.rig.settle(readers + [pair.publisher], 40_000, until: condition))
+        }
+        for (number, reader) in readers.enumerated() {
+            reader.connect(to: 1, cleanStart: false, expirySeconds: 600)
+            settle { reader.isConnected }
+            let asked = reader.subscribe(["b/\(number)"])
+            settle { reader.responses[asked] != nil }
+        }
+        func send(rounds: Int) {
+            for number in 0..<rounds * readers.count {
+                pair.publisher.publish("b/\(number % readers.count)", "x", qos: .atLeastOnce)
+                settle { pair.publisher.sending.isEmpty }
+            }
+        }
+        send(rounds: 25)
+        let before = pair.metric(.deliveriesDirect)
+        send(rounds: 10)
+        #expect(pair.metric(.deliveriesDirect) - before >= 160)
+    }
+
+    @Test(
+        "a subscriber that leaves with its PUBACK does not get the message again",
+        arguments: filters)
+    func leavesWithPuback(filter: String) {
+        let pair = DirectPair(filter: filter)
+        pair.subscriber.defersAcknowledgements = true
+        let payload = pair.publish()
+        pair.wait(.milliseconds(5))
+        pair.subscriber.sendDeferred()
+        pair.subscriber.leave()
+        pair.wait(.milliseconds(200))
+        pair.reconnect(to: 2)
+        #expect(pair.publisher.acknowledged[payload] == .success)
+        #expect(pair.copies(of: payload).count == 1)
     }
 }

@@ -7,10 +7,12 @@ extension DirectLimits {
         var limits = DirectLimits()
         limits.deadline = deadline
         limits.invitationTime = .seconds(2)
-        limits.openMax = 6
+        limits.openMax = (session: 12, group: 6)
         limits.runMax = 10
         limits.pauseFactor = 1
+        limits.patientPause = .milliseconds(10)
         limits.storedBeforeHold = 0
+        limits.drainInterval = .milliseconds(100)
         limits.busyCount = 1
         limits.busyTime = .seconds(2)
         limits.refreshInterval = .milliseconds(200)

@@ -27,18 +27,23 @@ package struct DirectLimits: Sendable {
 
     // MARK: Publishers
 
-    /// A connection with more open publishes is served better by batches of stored messages.
-    package var openMax = 32
-    /// After this many overlapping publishes, a connection waits for their responses. The next
-    /// member of a group then takes its turn.
-    package var runMax = 64
+    /// A connection's open publishes go to one subscriber. With more of them, they are stored. That
+    /// leaves room for other publishers, and lets a group spread a burst over its members.
+    package var openMax = (session: 256, group: 32)
+    /// After this many overlapping publishes, the next member of a group takes its turn. A session
+    /// gets further ones only while that is quicker than storing them.
+    package var runMax: UInt8 = 64
     /// A publisher does not notice a round trip that is this many times shorter than its pause.
-    package var pauseFactor: UInt32 = 10
+    package var pauseFactor: UInt64 = 10
     /// After this pause, a publisher does not notice the round trip of any quick subscriber.
-    var patientPause: Duration { quickTime * pauseFactor }
-    /// A publisher that awaits each PUBACK is never idle for a whole query. After this many stored
+    package var patientPause = Duration.milliseconds(40)
+    /// A publisher that never pauses is never idle for a whole query. After this many stored
     /// messages, its next one therefore waits for a query.
-    package var storedBeforeHold = 16
+    package var storedBeforeHold: UInt8 = 16
+    /// If its publishes overlap, it must wait for their commits too. It does so at most this often,
+    /// and gives up after about `drainTimeMax`.
+    package var drainInterval = Duration.seconds(1)
+    package var drainTimeMax = Duration.milliseconds(20)
 
     // MARK: Shortcuts
 

@@ -3,7 +3,7 @@ import Base
 /// Chooses the subscribers whose PUBACKs may wait for the loop's next wake-up.
 ///
 /// A wake-up costs more than a message, and a direct message would take two. Its PUBACK can share
-/// the wake-up of the next message if that comes soon, and if nobody is waiting for the PUBACK. A
+/// the next wake-up if that comes soon, and if nobody is waiting for the PUBACK. A
 /// subscriber is deferred for one `period` if the last one has shown both.
 ///
 /// Owned by a `DirectDeliverer`. It knows at most `subscribersMax` connections.
@@ -18,12 +18,12 @@ struct DeferredSubscribers {
     }
 
     private static var period: Duration { .milliseconds(50) }
-    /// With fewer messages in a period, the loop would often wake only to poll.
-    private static var messagesMin: Int { 60 }
+    /// With fewer other wake-ups in a period, the loop would often wake only to poll.
+    private static var wakeUpsMin: Int { 60 }
     private static var subscribersMax: Int { 32 }
 
     private var subscribers: [Subscriber] = []
-    private var messageCount = 0
+    private var wakeUpCount = 0
     private var periodEnd = Instant.zero
     private var isAnyDeferred = false
 
@@ -34,7 +34,7 @@ struct DeferredSubscribers {
     /// to wait for the PUBACK.
     mutating func record(_ session: SessionHandle, isUrgent: Bool, _ services: WorkerServices) {
         review(services)
-        messageCount += 1
+        wakeUpCount += 1
         let ref = session.ref
         let index = subscribers.firstIndex { $0.session == ref } ?? subscribers.count
         guard index < Self.subscribersMax else { return }
@@ -48,6 +48,9 @@ struct DeferredSubscribers {
         set(index, deferred: false, session, services)
     }
 
+    /// A message for another worker wakes this one twice: with its PUBLISH and its response.
+    mutating func recordRemoteLeg() { wakeUpCount += 2 }
+
     /// Begins the next period if that is due.
     @inline(__always)
     mutating func review(_ services: WorkerServices) {
@@ -56,7 +59,7 @@ struct DeferredSubscribers {
 
     @inline(never)
     private mutating func beginPeriod(_ services: WorkerServices) {
-        let isBusy = messageCount >= Self.messagesMin && services.now < periodEnd + Self.period
+        let isBusy = wakeUpCount >= Self.wakeUpsMin && services.now < periodEnd + Self.period
         for index in subscribers.indices {
             guard let session = services.find(subscribers[index].session) else {
                 subscribers[index].isDeferred = false
@@ -70,7 +73,7 @@ struct DeferredSubscribers {
         }
         subscribers.removeAll { !$0.isDeferred }
         isAnyDeferred = !subscribers.isEmpty
-        messageCount = 0
+        wakeUpCount = 0
         periodEnd = services.now + Self.period
     }
 

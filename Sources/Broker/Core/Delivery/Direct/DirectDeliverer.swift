@@ -6,8 +6,8 @@ import Policy
 
 /// The subscriber's side of direct delivery; `DirectRouter` draws the whole path.
 ///
-/// It sends a message at once or not at all, and never drops one. It responds to each message once,
-/// in the order of arrival on that connection. When it hands one back, it hands back all open ones
+/// It sends a message at once or not at all, and never drops one. It responds to each frame once,
+/// in the order of arrival on that connection. When it hands a message back, it hands back all open ones
 /// and withdraws the invitation, so that the frames behind them follow.
 ///
 /// Owned by a `Deliverer`. Bounded by the sessions' `DirectFlights`.
@@ -82,26 +82,42 @@ final class DirectDeliverer {
         flights.hasSentSinceTimer ? setTimer(of: flights) : withdrawInvitation(session, .slow)
     }
 
-    /// Hands back every open message of the connection, oldest first.
+    /// Hands back every message of the connection that is not done, oldest first.
     func withdrawInvitation(_ session: SessionHandle, _ cause: HandBackCause) {
         guard let stored = session.pointee.stored, let flights = stored.direct else { return }
+        // A client that leaves just after its PUBACK must not get the message again.
+        finishFlights(flights) { $0.after <= flights.queues[Int($0.queue)].removedThrough }
         let connection = markedConnection(session)
-        while let flight = flights.oldest {
-            let mark = DirectMark(
-                connection: connection, serial: UInt32(truncatingIfNeeded: nextNumber()),
-                packetID: flight.packetID)
-            if !flight.isAcknowledged {
-                let membership = flights.queues[Int(flight.queue)].membership
-                membership?.handedBackCount += 1
-                flights.copies[flight.packetID] = .init(serial: mark.serial, membership: membership)
+        while let first = flights.oldest {
+            var response = DirectResponse(
+                ticket: first.ticket, cause: cause, doneCount: first.position)
+            while let flight = flights.oldest, flight.ticket == first.ticket,
+                flight.sender == first.sender
+            {
+                response.marks.append(handBack(flight, of: flights, connection: connection))
             }
-            flights.removeOldest()
-            respond(DirectResponse(ticket: flight.ticket, cause: cause, mark: mark), flight.sender)
+            respond(response, first.sender)
             CoverageMark.directHandedBack.reach()
         }
         flights.withdrawInvitation()
         services.timers.cancel(exchange(&flights.timer, with: .none))
         removeIfUnused(flights, stored)
+    }
+
+    /// Removes the oldest flight, and returns the mark for its stored copy.
+    private func handBack(
+        _ flight: DirectFlights.Flight, of flights: DirectFlights, connection: UInt64
+    ) -> DirectMark {
+        let mark = DirectMark(
+            connection: connection, serial: UInt32(truncatingIfNeeded: nextNumber()),
+            packetID: flight.packetID)
+        if !flight.isAcknowledged {
+            let membership = flights.queues[Int(flight.queue)].membership
+            membership?.handedBackCount += 1
+            flights.copies[flight.packetID] = .init(serial: mark.serial, membership: membership)
+        }
+        flights.removeOldest()
+        return mark
     }
 
     func markedConnection(_ session: SessionHandle) -> UInt64 {
@@ -118,54 +134,126 @@ final class DirectDeliverer {
 
     func receive(_ body: RawSpan, from sender: WorkerAddress) {
         var reader = ByteReader(body)
-        guard let frame = try? DirectFrame(body, &reader),
-            sender.node == services.address.node
-                || Message.isRecord(body.extracting(reader.offset..<reader.end))
-        else { return services.metrics[.damagedFrames] &+= 1 }
-        body.withUnsafeBytes {
-            let record = UnsafeRawBufferPointer(rebasing: $0[reader.offset...])
-            var message = Message(record: record, tenant: TenantSlot(0))
+        guard let frame = try? DirectFrame(body, &reader) else {
+            return services.metrics[.damagedFrames] &+= 1
+        }
+        let bytes = UnsafeRawBufferPointer(rebasing: body.borrowedBytes[reader.offset...])
+        let isOwn = sender.node == services.address.node
+        if !frame.isBatch, isOwn || Message.isRecord(RawSpan(_unsafeBytes: bytes)) {
+            var message = Message(record: bytes, tenant: TenantSlot(0))
             deliver(&message, frame, from: sender)
+        } else if frame.isBatch,
+            let batch = isOwn ? EncodedPublishBatch(bytes) : EncodedPublishBatch(foreign: bytes),
+            batch.qos == .atLeastOnce
+        {
+            deliver(batch, frame, from: sender)
+        } else {
+            services.metrics[.damagedFrames] &+= 1
         }
     }
 
     func deliver(_ message: inout Message, _ frame: DirectFrame, from sender: WorkerAddress) {
+        guard var arrival = admit(frame, count: 1, from: sender) else { return }
+        message.tenant = arrival.session.pointee.tenant
+        send(&message, &arrival)
+        finish(arrival)
+    }
+
+    func deliver(_ batch: EncodedPublishBatch, _ frame: DirectFrame, from sender: WorkerAddress) {
+        guard var arrival = admit(frame, count: batch.count, from: sender) else { return }
+        batch.forEach(arrival.session.pointee.tenant) { message in
+            if arrival.refusal == nil { send(&message, &arrival) }
+        }
+        finish(arrival)
+    }
+
+    /// A frame with a current invitation, while its messages are being sent.
+    private struct Arrival {
+        let frame: DirectFrame
+        let sender: WorkerAddress
+        let count: Int
+        let session: SessionHandle
+        let stored: StoredState
+        let flights: DirectFlights
+        let queue: UInt8
+        let membership: GroupMembership?
+        var sentCount = 0
+        /// Why the next message cannot be sent.
+        var refusal: HandBackCause?
+    }
+
+    /// Hands the frame back unless its invitation is current.
+    @inline(__always)
+    private func admit(_ frame: DirectFrame, count: Int, from sender: WorkerAddress) -> Arrival? {
         guard let session = services.find(frame.connection), session.pointee.phase == .live,
             let stored = session.pointee.stored
-        else { return respond(DirectResponse(ticket: frame.ticket, cause: .closed), sender) }
-        guard let flights = stored.direct, let queue = flights.queue(invitedBy: frame.invitation)
-        else { return respond(DirectResponse(ticket: frame.ticket, cause: .uninvited), sender) }
-        message.tenant = session.pointee.tenant
-        let membership = flights.queues[queue].membership
-        let isBusy =
-            !hasRoom(stored, session) || membership?.newestPushed ?? stored.cursor < frame.after
-        guard !isBusy, accepts(&message, frame, membership, session) else {
-            let cause: HandBackCause = isBusy ? .busy : .refused
-            withdrawInvitation(session, cause)
-            return respond(DirectResponse(ticket: frame.ticket, cause: cause), sender)
+        else {
+            respond(DirectResponse(ticket: frame.ticket, cause: .closed), sender)
+            return nil
         }
-        let packetID = session.pointee.openLeased(stored)
-        write(&message, packetID, frame, membership, session)
-        flights.append(
+        guard let flights = stored.direct, let queue = flights.queue(invitedBy: frame.invitation)
+        else {
+            respond(DirectResponse(ticket: frame.ticket, cause: .uninvited), sender)
+            return nil
+        }
+        return Arrival(
+            frame: frame, sender: sender, count: count, session: session, stored: stored,
+            flights: flights, queue: UInt8(queue), membership: flights.queues[queue].membership)
+    }
+
+    @inline(__always)
+    private func send(_ message: inout Message, _ arrival: inout Arrival) {
+        let session = arrival.session
+        guard hasRoom(session), arrival.sentCount > 0 || !hasOlderMessages(arrival) else {
+            return arrival.refusal = .busy
+        }
+        guard accepts(&message, arrival.frame, arrival.membership, session) else {
+            return arrival.refusal = .refused
+        }
+        let packetID = session.pointee.openLeased(arrival.stored)
+        write(&message, packetID, arrival.frame, arrival.membership, session)
+        arrival.flights.append(
             DirectFlights.Flight(
-                ticket: frame.ticket, after: frame.after, sentAt: services.now, sender: sender,
-                packetID: packetID, queue: UInt8(queue)))
+                ticket: arrival.frame.ticket, after: arrival.frame.after, sentAt: services.now,
+                sender: arrival.sender, packetID: packetID, queue: arrival.queue,
+                position: UInt16(arrival.sentCount), isLast: arrival.sentCount + 1 == arrival.count)
+        )
+        arrival.sentCount += 1
+    }
+
+    @inline(__always)
+    private func finish(_ arrival: Arrival) {
+        let (session, flights) = (arrival.session, arrival.flights)
+        if let cause = arrival.refusal {
+            // That responds to this frame too if a part of it has been sent.
+            withdrawInvitation(session, cause)
+            guard arrival.sentCount == 0 else { return }
+            return respond(
+                DirectResponse(ticket: arrival.frame.ticket, cause: cause), arrival.sender)
+        }
         flights.hasSentSinceTimer = true
         let isWindowTight =
             session.pointee.windows.openCount * 4 > Int(session.pointee.windows.receiveMaximum)
-        deferred.record(session, isUrgent: !frame.isPatient || isWindowTight, services)
+        deferred.record(session, isUrgent: !arrival.frame.isPatient || isWindowTight, services)
         guard !flights.isListed else { return }
         flights.isListed = true
         busy.append(flights)
         nextDeadline = min(nextDeadline, services.now + limits.deadline)
     }
 
+    /// Whether the connection must get other messages first.
+    @inline(__always)
+    private func hasOlderMessages(_ arrival: Arrival) -> Bool {
+        let stored = arrival.stored
+        return arrival.membership?.newestPushed ?? stored.cursor < arrival.frame.after
+            || !arrival.session.pointee.windows.queue.isEmpty || stored.hasWaiting
+            || stored.isDownloading || stored.awaitsReview || !arrival.flights.copies.isEmpty
+    }
+
     /// The last leased packet ID is left to the groups, which pause when they have taken it.
-    private func hasRoom(_ stored: StoredState, _ session: SessionHandle) -> Bool {
-        session.pointee.windows.hasSendQuota && session.pointee.windows.queue.isEmpty
-            && !stored.hasWaiting && !stored.isDownloading && !stored.awaitsReview
-            && !session.pointee.isOutputFull && session.pointee.freeLeasedIDs > 1
-            && stored.direct?.copies.isEmpty == true
+    private func hasRoom(_ session: SessionHandle) -> Bool {
+        session.pointee.windows.hasSendQuota && !session.pointee.isOutputFull
+            && session.pointee.freeLeasedIDs > 1
     }
 
     /// False for a message that its queue would drop, or give to another member.
@@ -210,6 +298,9 @@ final class DirectDeliverer {
         invariant(isWritten, "a direct message was dropped")
     }
 
+    /// Called for each leg that this worker's publishers send to another worker.
+    func recordRemoteLeg() { deferred.recordRemoteLeg() }
+
     // MARK: Responding
 
     private func respond(_ response: DirectResponse, _ sender: WorkerAddress) {
@@ -248,13 +339,19 @@ final class DirectDeliverer {
         if hasRead { polledAt = services.now }
     }
 
-    private func review(_ flights: DirectFlights, hasRead: Bool, _ session: SessionHandle) {
-        while let flight = flights.oldest, flight.isAcknowledged,
-            hasRemovedEntries(before: flight, flights, session)
-        {
+    /// Removes the oldest flights that are acknowledged, while no older entry can come again.
+    @inline(__always)
+    private func finishFlights(
+        _ flights: DirectFlights, while hasRemovedEntries: (DirectFlights.Flight) -> Bool
+    ) {
+        while let flight = flights.oldest, flight.isAcknowledged, hasRemovedEntries(flight) {
             flights.removeOldest()
-            respond(DirectResponse(ticket: flight.ticket), flight.sender)
+            if flight.isLast { respond(DirectResponse(ticket: flight.ticket), flight.sender) }
         }
+    }
+
+    private func review(_ flights: DirectFlights, hasRead: Bool, _ session: SessionHandle) {
+        finishFlights(flights) { hasRemovedEntries(before: $0, flights, session) }
         guard let oldest = flights.oldest else { return }
         let deadline = oldest.sentAt + limits.deadline
         if hasRead, deadline <= polledAt { return withdrawInvitation(session, .slow) }

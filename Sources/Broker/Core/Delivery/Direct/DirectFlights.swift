@@ -20,6 +20,9 @@ final class DirectFlights {
         let packetID: UInt16
         /// The index in `queues`.
         let queue: UInt8
+        /// Its place among the messages that share the ticket, and whether it is their last.
+        let position: UInt16
+        let isLast: Bool
         var isAcknowledged = false
     }
 

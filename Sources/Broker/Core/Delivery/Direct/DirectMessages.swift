@@ -2,11 +2,12 @@ import Base
 import Inbox
 import NodeAPI
 
-/// The head of `MessageKind.direct`: a message for one connection of a persistent session.
+/// The head of `MessageKind.direct`: a message or a batch for one connection of a persistent
+/// session.
 ///
 /// ```
-///   ticket u64 | connection token u64 | invitation u64 | after u64 | patient u8
-///   | ids u8 | subscription id u32 ... | record
+///   ticket u64 | connection token u64 | invitation u64 | after u64 | patient 1, batch 2 u8
+///   | ids u8 | subscription id u32 ... | record or `EncodedPublishBatch`
 /// ```
 struct DirectFrame {
     /// The sender's name for the message, which the response repeats.
@@ -17,16 +18,17 @@ struct DirectFrame {
     let after: UInt64
     /// Whether the publisher has paused for so long that its PUBACK may take a millisecond more.
     let isPatient: Bool
+    let isBatch: Bool
     /// Empty for a member of a group, which has its own.
     let subscriptionIDs: [UInt32]
 
-    /// The record must follow.
+    /// The record or the batch must follow.
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: ticket)
         writer.append(bigEndian: connection.token)
         writer.append(bigEndian: invitation)
         writer.append(bigEndian: after)
-        writer.append(UInt8(isPatient ? 1 : 0))
+        writer.append(UInt8((isPatient ? 1 : 0) | (isBatch ? 2 : 0)))
         writer.append(UInt8(subscriptionIDs.count))
         for identifier in subscriptionIDs { writer.append(bigEndian: identifier) }
     }
@@ -38,7 +40,9 @@ extension DirectFrame {
         connection = SessionRef(token: try reader.readUInt64(body))
         invitation = try reader.readUInt64(body)
         after = try reader.readUInt64(body)
-        isPatient = try reader.readUInt8(body) != 0
+        let flags = try reader.readUInt8(body)
+        isPatient = flags & 1 != 0
+        isBatch = flags & 2 != 0
         var identifiers: [UInt32] = []
         for _ in 0..<(try reader.readUInt8(body)) {
             identifiers.append(try reader.readUInt32(body))
@@ -76,19 +80,24 @@ enum HandBackCause: UInt8 {
 /// The body of `MessageKind.directResponse`.
 ///
 /// ```
-///   ticket u64 | `HandBackCause` u8, or 0 | `DirectMark` 16 bytes, if the message was sent
+///   ticket u64 | 0 u8
+///   ticket u64 | `HandBackCause` u8 | done u16 | `DirectMark` 16 bytes ...
 /// ```
 struct DirectResponse {
     let ticket: UInt64
-    /// Nil if the subscriber has acknowledged the message.
+    /// Nil if the subscriber has acknowledged every message of the frame.
     var cause: HandBackCause?
-    var mark: DirectMark?
+    /// The first messages of a batch, which are not handed back.
+    var doneCount: UInt16 = 0
+    /// One for each further message that was sent.
+    var marks: [DirectMark] = []
 
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: ticket)
         writer.append(cause?.rawValue ?? 0)
-        guard let mark else { return }
-        for word in mark.words { writer.append(bigEndian: word) }
+        guard cause != nil else { return }
+        writer.append(bigEndian: doneCount)
+        for word in marks.flatMap(\.words) { writer.append(bigEndian: word) }
     }
 }
 
@@ -100,8 +109,13 @@ extension DirectResponse {
         guard code != 0 else { return }
         // An unknown cause must not count as an acknowledgement.
         cause = HandBackCause(rawValue: code) ?? .refused
-        mark = body.extracting(reader.offset..<reader.end).withUnsafeBytes {
-            DirectMark(identifierBytes: $0)
+        doneCount = try reader.readUInt16(body)
+        while reader.offset < reader.end {
+            let words = body.extracting(try reader.take(4 * DirectMark.wordCount).range)
+            guard let mark = words.withUnsafeBytes({ DirectMark(identifierBytes: $0) }) else {
+                throw ByteShortage()
+            }
+            marks.append(mark)
         }
     }
 }

@@ -1,10 +1,11 @@
 import Base
 
-/// One direct message to one queue's connection, which has had no response.
+/// One direct message or batch to one queue's connection, which has had no response.
 struct DirectLeg {
     let tracker: TrackerRef
     let publisher: SessionRef
-    /// The leg owns one reference.
+    /// A record, or an `EncodedPublishBatch` if the tracker is that of a batch. The leg owns one
+    /// reference.
     let record: SharedBlock
     let shortcut: Shortcut
     let way: Shortcut.Way
@@ -49,12 +50,18 @@ struct DirectPublisher {
     var storedAtQuery = UInt64.max
     /// When its last publish completed; see `LatencyMetrics.stamp`.
     var idleSince: UInt32 = 0
+    /// When it last waited for its stored publishes, in the same units.
+    var drainedAt: UInt32 = 0
     /// Its incomplete publishes of which no leg has been handed back.
-    var openCount: UInt8 = 0
-    /// Its direct publishes since it last had none open.
+    var openCount: UInt16 = 0
+    /// Its direct publishes and batches since it last had none open, up to `DirectLimits.runMax`.
+    /// While it has none open, a value above 1 says that its last publishes overlapped.
     var runLength: UInt8 = 0
-    /// Its publishes in a row that were stored only because no query was new enough.
+    /// Its publishes that were stored only because no query was new enough. It is `max` while the
+    /// connection waits for queries instead, until one of its publishes is stored nevertheless.
     var staleCount: UInt8 = 0
+    /// Its publishes behind a stored one, since its last pause or look at the shortcuts.
+    var overlapCount: UInt8 = 0
 
     var hasLegs: Bool { newestLeg >= 0 }
 }
@@ -77,7 +84,9 @@ struct DirectLegs: ~Copyable {
 
     // MARK: Publishers
 
-    /// Nil until a stored publish of the connection has completed.
+    var hasPublishers: Bool { !publishers.isEmpty }
+
+    /// Nil until the connection has been added.
     subscript(publisher: SessionRef) -> DirectPublisher? {
         let index = Int(publisher.index)
         guard index < publishers.count, publishers[index].generation == publisher.generation else {

@@ -12,7 +12,7 @@ struct DirectRate {
     /// Whether the last period and the current one have had no message.
     var isZero: Bool { count == 0 && value == 0 }
 
-    mutating func add() { count += 1 }
+    mutating func add(_ messages: Int) { count += UInt64(messages) }
 
     /// Ends the current period if it has lasted for `span`.
     mutating func measure(over span: Duration, now: Instant) {

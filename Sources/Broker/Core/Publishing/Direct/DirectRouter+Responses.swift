@@ -54,32 +54,52 @@ extension DirectRouter {
         leg.way.openLegs -= 1
         leg.way.progressAt = services.now
         let publisher = router.publisher(of: leg.tracker)
+        let count = router.origin(of: leg.tracker).publishCount
         if let cause = response.cause {
-            services.metrics[cause.metric] &+= 1
+            let doneCount = min(Int(response.doneCount), count)
+            services.metrics[cause.metric] &+= UInt64(count - doneCount)
+            recordDone(doneCount, of: leg)
             if leg.way.isCurrent { shortcuts.close(leg.shortcut) }
-            store(leg, cause == .nodeLost ? leg.way.lostMark : response.mark)
+            let marks =
+                cause == .nodeLost
+                ? Array(repeating: leg.way.lostMark, count: count) : response.marks
+            store(leg, count: count, doneCount: doneCount, marks)
         } else {
-            recordDone(leg)
+            recordDone(count, of: leg)
+            if let sentAt = leg.sentAt {
+                leg.shortcut.pace.recordRoundTrip(LatencyMetrics.stamp(services.now) &- sentAt)
+            }
+            router.directLegDone(leg.tracker)
         }
         if let publisher, !hasLegs(of: leg.publisher) { router.resumeLine(of: publisher) }
     }
 
-    private func recordDone(_ leg: borrowing DirectLeg) {
-        services.metrics[.deliveriesDirect] &+= 1
-        services.recordDelivered(leg.shortcut.tenant, 1)
-        leg.shortcut.rate.add()
-        if let sentAt = leg.sentAt {
-            leg.shortcut.pace.recordRoundTrip(LatencyMetrics.stamp(services.now) &- sentAt)
-        }
-        router.directLegDone(leg.tracker)
+    private func recordDone(_ count: Int, of leg: borrowing DirectLeg) {
+        services.metrics[.deliveriesDirect] &+= UInt64(count)
+        for _ in 0..<count { services.recordDelivered(leg.shortcut.tenant, 1) }
+        leg.shortcut.rate.add(count)
     }
 
-    /// Replaces the leg with an insert into its queue.
-    private func store(_ leg: borrowing DirectLeg, _ mark: DirectMark?) {
-        if router.endDirect(leg.tracker) { legs.change(leg.publisher) { $0.openCount -= 1 } }
-        var message = Message(
-            record: leg.record.bytes, tenant: leg.shortcut.tenant, block: leg.record)
-        router.storeHandedBack(&message, for: leg.place, mark: mark, of: leg.tracker)
+    /// Replaces the leg with inserts into its queue. `marks` begins behind the messages that are
+    /// done, and ends with the last one that was sent.
+    private func store(_ leg: DirectLeg, count: Int, doneCount: Int, _ marks: [DirectMark]) {
+        if router.endDirect(leg.tracker) {
+            legs.change(leg.publisher) { $0.openCount -= UInt16(count) }
+        }
+        let tenant = leg.shortcut.tenant
+        guard case .batch = router.origin(of: leg.tracker) else {
+            var message = Message(record: leg.record.bytes, tenant: tenant, block: leg.record)
+            return router.storeHandedBack(
+                &message, for: leg.place, mark: marks.first, of: leg.tracker)
+        }
+        var trackers = router.splitBatch(leg.tracker)[...]
+        var marks = marks[...]
+        EncodedPublishBatch(leg.record.bytes).forEach(tenant) { message in
+            let isDone = trackers.startIndex < doneCount
+            let tracker = trackers.removeFirst()
+            if isDone { return router.directLegDone(tracker) }
+            router.storeHandedBack(&message, for: leg.place, mark: marks.popFirst(), of: tracker)
+        }
     }
 
     func findLeftovers(_ findings: inout Findings) {

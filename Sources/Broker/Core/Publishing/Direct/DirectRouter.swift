@@ -28,6 +28,8 @@ import Policy
 /// - Open messages to one queue take one way. Any other message for a queue waits in its
 ///   `PublishLine` until they have their responses, and so does the connection's departure.
 ///
+/// The packets that follow a direct message to one session in the same read travel as one batch.
+///
 /// Owned by a `PublishRouter`. Bounded by its parts.
 final class DirectRouter {
     enum Verdict {
@@ -59,8 +61,9 @@ final class DirectRouter {
     /// From `choose` to `send`.
     private var choices: [Choice] = []
     private var isPatient = false
-    /// `DirectLimits.patientPause` in the units of `LatencyMetrics.stamp`.
+    /// Times of `DirectLimits` in the units of `LatencyMetrics.stamp`.
     private let patientPause: UInt32
+    private let drain: (interval: UInt32, timeMax: UInt32)
 
     init(_ services: WorkerServices, _ deliverer: DirectDeliverer) {
         self.services = services
@@ -68,11 +71,18 @@ final class DirectRouter {
         sendBuffer = services.sendBuffer
         limits = services.options.direct
         patientPause = LatencyMetrics.stamp(.zero + limits.patientPause)
+        drain = (
+            LatencyMetrics.stamp(.zero + limits.drainInterval),
+            LatencyMetrics.stamp(.zero + limits.drainTimeMax)
+        )
         shortcuts = ShortcutTable(services)
         legs = DirectLegs(seed: services.hash.hash(services.epoch.rawValue))
     }
 
     func hasLegs(of publisher: SessionRef) -> Bool { legs[publisher]?.hasLegs == true }
+
+    /// Whether `recordOutcome` must be called.
+    var awaitsOutcomes: Bool { shortcuts.queryCount > 0 || legs.hasPublishers }
 
     // MARK: Choosing
 
@@ -89,8 +99,8 @@ final class DirectRouter {
         else { return otherwise }
         let earlier = session.pointee.windows.inbound.position(of: serial)
         guard earlier == Int(known?.openCount ?? 0) else {
-            legs.change(ref) { $0.staleCount = 0 }
-            return otherwise
+            return known?.hasLegs == true || drains(&message, plan, ref, behind: earlier)
+                ? .wait : .store
         }
         guard findShortcuts(&message, plan), let publisher = known else { return otherwise }
         let pause = LatencyMetrics.stamp(services.now) &- publisher.idleSince
@@ -99,19 +109,64 @@ final class DirectRouter {
         guard
             choices.allSatisfy({
                 $0.shortcut.pace.suits(pause: pause, storeTime: storeTime, limits)
-            })
+            }) || publisher.runLength > 1 && suitsOverlapping
         else { return otherwise }
         guard let stale = staleShortcut(for: publisher) else {
             return areResponsive() ? .direct : otherwise
         }
         guard publisher.staleCount < limits.storedBeforeHold || publisher.storedAtQuery == .max
         else {
+            legs.change(ref) { $0.staleCount = .max }
             shortcuts.hold(line: message.publisherHash, for: stale)
             return .wait
         }
-        legs.change(ref) { $0.staleCount &+= 1 }
+        legs.change(ref) { $0.staleCount = min($0.staleCount, .max - 2) + 1 }
         for choice in choices { shortcuts.refreshSoon(choice.shortcut) }
         return otherwise
+    }
+
+    /// How many publishes may follow the connection's open direct ones as a batch. `message` has
+    /// their common fields. Unless that is 0, the caller may call `send` with the batch.
+    func chooseForBatch(
+        _ message: inout Message, _ plan: RoutePlan, _ ref: SessionRef, serial: UInt32
+    ) -> Int {
+        guard choose(&message, plan, ref, serial: serial) == .direct, let publisher = legs[ref]
+        else { return 0 }
+        return limits.openMax.session - Int(publisher.openCount)
+    }
+
+    /// A connection that always has a stored publish open would never go directly. Now and then,
+    /// its next message therefore waits for those commits and a query. Returns whether it does.
+    private func drains(
+        _ message: inout Message, _ plan: RoutePlan, _ ref: SessionRef, behind openCount: Int
+    ) -> Bool {
+        let now = LatencyMetrics.stamp(services.now)
+        var (isDue, isUnderWay) = (false, false)
+        legs.add(ref)
+        legs.change(ref) {
+            $0.staleCount = 0
+            let isBusy = now &- $0.idleSince < patientPause && now &- $0.drainedAt >= drain.interval
+            isDue = isBusy && $0.overlapCount >= limits.storedBeforeHold
+            isUnderWay = now &- $0.drainedAt < drain.timeMax
+            $0.overlapCount = isBusy && !isDue ? $0.overlapCount + 1 : 0
+        }
+        guard isDue || isUnderWay, openCount < limits.openMax.session,
+            findShortcuts(&message, plan), choices.count == 1, suitsOverlapping
+        else { return false }
+        legs.change(ref) {
+            if isDue { $0.drainedAt = now }
+            $0.runLength = limits.runMax
+        }
+        let span = min(LatencyMetrics.span(ofStamps: storeTime.value), limits.drainTimeMax)
+        shortcuts.hold(line: message.publisherHash, for: choices[0].shortcut, after: span)
+        return true
+    }
+
+    /// A group's members would work on stored messages at the same time.
+    private var suitsOverlapping: Bool {
+        choices.allSatisfy {
+            !$0.shortcut.isOfGroup && $0.shortcut.pace.suitsOverlapping(storeTime: storeTime)
+        }
     }
 
     /// False if a check or a limit applies on the way into a queue.
@@ -177,13 +232,15 @@ final class DirectRouter {
 
     /// Chooses the ways for a publisher with open direct messages. Returns false if there are none.
     private func continueRun(of publisher: DirectPublisher, _ ref: SessionRef) -> Bool {
-        guard publisher.openCount < limits.openMax else {
+        let hasGroup = choices.contains { $0.shortcut.isOfGroup }
+        guard publisher.openCount < (hasGroup ? limits.openMax.group : limits.openMax.session)
+        else {
             legs.change(ref) { $0.storedAtQuery = .max }
             return false
         }
-        guard publisher.runLength < limits.runMax, staleShortcut(for: publisher) == nil else {
-            return false
-        }
+        guard publisher.runLength < limits.runMax || suitsOverlapping,
+            staleShortcut(for: publisher) == nil
+        else { return false }
         for index in choices.indices {
             guard let way = legs.way(of: publisher, through: choices[index].shortcut) else {
                 continue
@@ -207,25 +264,30 @@ final class DirectRouter {
 
     // MARK: Sending
 
-    /// Starts the legs of the message for which `choose` has just returned `direct`.
+    /// Starts the legs of the message for which `choose` has just returned `direct`. For an
+    /// `EncodedPublishBatch`, `message` has the common fields.
     @inline(never)
-    func send(_ message: inout Message, from ref: SessionRef, _ progress: inout FanOutProgress) {
+    func send(
+        _ message: inout Message, batch: SharedBlock? = nil, from ref: SessionRef,
+        _ progress: inout FanOutProgress
+    ) {
+        let count = progress.origin.publishCount
         let tracker = router.trackDirect(&progress, choices.count)
         legs.change(ref) {
-            $0.runLength = $0.openCount == 0 ? 1 : $0.runLength + 1
-            $0.openCount += 1
-            $0.staleCount = 0
+            $0.runLength = $0.openCount == 0 ? 1 : min($0.runLength + 1, limits.runMax)
+            $0.openCount += UInt16(count)
         }
-        // Each leg counts like a stored copy towards the connection's share of the turn.
-        services.metrics.storedOut &+= UInt64(choices.count)
+        // Each message counts like a stored copy towards the connection's share of the turn.
+        services.metrics.storedOut &+= UInt64(choices.count * count)
         if let plan = progress.source?.plan, plan.ownTokens.isEmpty, plan.addresses.isEmpty {
             services.input.wakeUps.recordBypass()
         }
-        for choice in choices { send(&message, choice, from: ref, tracker) }
+        for choice in choices { send(&message, batch, count: count, choice, from: ref, tracker) }
     }
 
     private func send(
-        _ message: inout Message, _ choice: Choice, from ref: SessionRef, _ tracker: TrackerRef
+        _ message: inout Message, _ batch: SharedBlock?, count: Int, _ choice: Choice,
+        from ref: SessionRef, _ tracker: TrackerRef
     ) {
         let (shortcut, way) = (choice.shortcut, choice.way)
         shortcut.endTurn(of: way)
@@ -233,19 +295,23 @@ final class DirectRouter {
         shortcut.openLegs += 1
         if way.openLegs == 0 { way.progressAt = services.now }
         way.openLegs += 1
-        let record = message.record()
+        let record = batch ?? message.record()
         record.retain()
         let leg = DirectLeg(
             tracker: tracker, publisher: ref, record: record, shortcut: shortcut, way: way,
             place: choice.place, sentAt: isPatient ? nil : LatencyMetrics.stamp(services.now),
-            charge: router.chargeStored(1, to: message.tenant))
+            charge: router.chargeStored(1 + count / 4, to: message.tenant))
         let frame = DirectFrame(
             ticket: legs.open(leg), connection: SessionRef(token: way.connection.token),
             invitation: way.invitation, after: way.connection.after, isPatient: isPatient,
-            subscriptionIDs: choice.subscriptionIDs)
+            isBatch: batch != nil, subscriptionIDs: choice.subscriptionIDs)
         guard way.connection.address != services.address else {
-            return deliverer.deliver(&message, frame, from: services.address)
+            return frame.isBatch
+                ? deliverer.deliver(
+                    EncodedPublishBatch(record.bytes), frame, from: services.address)
+                : deliverer.deliver(&message, frame, from: services.address)
         }
+        deliverer.recordRemoteLeg()
         sendBuffer.send(.direct, to: way.connection.address) {
             frame.encode(into: &$0)
             $0.append(record.bytes)
@@ -254,7 +320,7 @@ final class DirectRouter {
 
     // MARK: Outcomes
 
-    /// Called for each publish that completes after the first query, before its PUBACK.
+    /// Called for each publish or batch that completes, before its PUBACK.
     @inline(never)
     func recordOutcome(of publish: borrowing PublishTracker) {
         guard let ref = publish.origin.connection else { return }
@@ -267,9 +333,12 @@ final class DirectRouter {
                 storeTime.add(stamp &- readAt)
             }
         }
+        let count = publish.origin.publishCount
         legs.change(ref) {
             $0.idleSince = stamp
-            if isDirect { $0.openCount -= 1 } else { $0.storedAtQuery = shortcuts.queryCount }
+            if isDirect { return $0.openCount -= UInt16(count) }
+            $0.storedAtQuery = shortcuts.queryCount
+            if $0.staleCount == .max { $0.staleCount = 0 }
         }
     }
 }

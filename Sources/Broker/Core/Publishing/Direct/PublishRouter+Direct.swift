@@ -22,6 +22,8 @@ extension PublishRouter {
         fanOutLegDone(tracker)
     }
 
+    func origin(of tracker: TrackerRef) -> PublishOrigin { trackers[tracker].pointee.origin }
+
     /// The key of the publish's line.
     func publisher(of tracker: TrackerRef) -> UInt64? {
         trackers[tracker].pointee.source?.publisher

@@ -17,6 +17,12 @@ struct AverageTime {
         sum = sum == 0 ? UInt64(sample) * Self.samples : sum - sum / Self.samples + UInt64(sample)
     }
 
+    /// Follows a lower sample at once, and so stays near the best recent one.
+    mutating func add(preferringLow sample: UInt32) {
+        add(sample)
+        sum = min(sum, UInt64(sample) * Self.samples + 1)
+    }
+
     mutating func halve() { sum -= sum / 2 }
 }
 
@@ -27,6 +33,7 @@ struct ShortcutPace {
     /// When the shortcut got its first message since it was last closed.
     private var usedSince: Instant?
     private var roundTrip = AverageTime.least
+    private var bestRoundTrip = AverageTime.least
     /// Whether a message has gone directly since the last `review`.
     private var isUsed = false
 
@@ -34,17 +41,26 @@ struct ShortcutPace {
 
     mutating func recordRoundTrip(_ time: UInt32) {
         roundTrip.add(time)
+        bestRoundTrip.add(preferringLow: time)
         isUsed = true
     }
 
     /// Called at intervals. A subscriber that no publisher has waited for gets another chance.
-    mutating func review() { if !exchange(&isUsed, with: false) { roundTrip.halve() } }
+    mutating func review() {
+        if exchange(&isUsed, with: false) { return }
+        roundTrip.halve()
+        bestRoundTrip.halve()
+    }
 
     /// Whether a publisher loses nothing, because it has paused for long or because storing would
     /// take no less time.
     func suits(pause: UInt32, storeTime: AverageTime, _ limits: DirectLimits) -> Bool {
-        roundTrip.value <= max(pause / limits.pauseFactor, storeTime.value)
+        roundTrip.value <= storeTime.value || UInt64(roundTrip.value) * limits.pauseFactor <= pause
     }
+
+    /// The same for a publisher with several messages open. Those wait for each other and for the
+    /// CPU, of which storing takes more. Only the best round trip shows a distant or slow subscriber.
+    func suitsOverlapping(storeTime: AverageTime) -> Bool { bestRoundTrip.value <= storeTime.value }
 
     /// Returns the wait for the next query.
     mutating func recordFailure(at now: Instant, _ limits: DirectLimits) -> Duration {

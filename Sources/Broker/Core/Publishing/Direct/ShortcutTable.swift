@@ -104,6 +104,14 @@ final class ShortcutTable {
         if !shortcut.isQuerying { query(shortcut) }
     }
 
+    /// Like `hold`, with a query that is sent only after `span`.
+    func hold(line: UInt64, for shortcut: Shortcut, after span: Duration) {
+        shortcut.heldLines.append(line)
+        guard shortcut.heldLines.count == 1, !shortcut.isQuerying else { return }
+        shortcut.isRefreshDue = true
+        setTimer(of: shortcut, in: span)
+    }
+
     var hasFreedLines: Bool { !freedLines.isEmpty }
 
     func takeFreedLines() -> [UInt64] { exchange(&freedLines, with: []) }

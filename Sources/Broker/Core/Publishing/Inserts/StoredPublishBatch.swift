@@ -28,11 +28,7 @@ struct StoredPublishBatch {
         packets = UnsafeRawBufferPointer(rebasing: packets[header.totalSize...])
         count -= 1
         return Message(
-            topic: UnsafeRawBufferPointer(rebasing: body[..<topicEnd]), forwarded: common.forwarded,
-            payload: UnsafeRawBufferPointer(rebasing: body[(topicEnd + gap)...]), qos: common.qos,
-            retain: false, tenant: common.tenant, publisherHash: common.publisherHash,
-            publishedAt: common.publishedAt, wallOffset: common.wallOffset, expirySeconds: nil,
-            tenantName: common.tenantName,
-            publisher: common.publisher)
+            topic: UnsafeRawBufferPointer(rebasing: body[..<topicEnd]),
+            payload: UnsafeRawBufferPointer(rebasing: body[(topicEnd + gap)...]), like: common)
     }
 }

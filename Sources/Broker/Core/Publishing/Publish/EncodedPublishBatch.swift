@@ -3,8 +3,8 @@ import MQTT
 import Policy
 
 /// A batch of PUBLISH packets and their common fields, encoded in one contiguous buffer. It is used
-/// to send them to another worker, and to keep them until a shared-group member has sent its
-/// PUBACKs.
+/// to send them to another worker, and to keep them until a member of a shared group or a direct
+/// subscriber has sent its PUBACKs.
 ///
 /// ```
 ///   | record size 4 | packet size 4 | count 2 | version 1 | QoS 1 |
@@ -133,13 +133,18 @@ struct EncodedPublishBatch {
 
     /// Calls `body` with each packet as a message, in order.
     func forEach(_ tenant: TenantSlot, _ body: (inout Message) -> Void) {
+        let common = Message(record: record, tenant: tenant)
+        let variant = FrameCache.variant(version, qos, retain: false)
         var start = 0
         while let packet = packet(at: start) {
+            var message = Message(
+                topic: UnsafeRawBufferPointer(rebasing: packets[packet.topic]),
+                payload: UnsafeRawBufferPointer(rebasing: packets[packet.payload..<packet.end]),
+                like: common)
+            message.original = OriginalFrame(
+                bytes: UnsafeRawBufferPointer(rebasing: packets[start..<packet.end]),
+                variant: variant, packetIDOffset: packet.topic.upperBound - start)
             start = packet.end
-            var message = Message(record: record, tenant: tenant)
-            message.topic = UnsafeRawBufferPointer(rebasing: packets[packet.topic])
-            message.payload = UnsafeRawBufferPointer(
-                rebasing: packets[packet.payload..<packet.end])
             body(&message)
         }
     }

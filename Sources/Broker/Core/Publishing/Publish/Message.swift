@@ -151,6 +151,20 @@ extension Message {
         (try? MessageRecordView.decode(bytes)) != nil
     }
 
+    /// A message of a batch, whose other fields are those of `common`.
+    @inline(__always)
+    init(
+        topic: UnsafeRawBufferPointer, payload: UnsafeRawBufferPointer,
+        like common: borrowing Message
+    ) {
+        self.init(
+            topic: topic, forwarded: common.forwarded, payload: payload, qos: common.qos,
+            retain: common.retain, tenant: common.tenant, publisherHash: common.publisherHash,
+            publishedAt: common.publishedAt, wallOffset: common.wallOffset,
+            expirySeconds: common.expirySeconds, tenantName: common.tenantName,
+            publisher: common.publisher)
+    }
+
     /// Creates a message from a record that this process has written or validated. `block` is the
     /// shared block that holds exactly these bytes, if there is one.
     init(record bytes: UnsafeRawBufferPointer, tenant: TenantSlot, block: SharedBlock? = nil) {

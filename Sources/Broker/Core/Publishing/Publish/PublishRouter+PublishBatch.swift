@@ -38,9 +38,10 @@ extension PublishRouter {
         if plan.isPlain, plan.addresses.isEmpty || areKeepingUp(plan.addresses) {
             return copyBatch(start, bytes, plan, session)
         }
-        guard !direct.hasLegs(of: session.ref) else { return nil }
         if plan.stored.count == 1 { return storeBatch(start, bytes, plan, session) }
-        guard plan.isSingleLocalGroup, !fanOuts.stored.hasGroupFanOuts else { return nil }
+        guard plan.isSingleLocalGroup, !fanOuts.stored.hasGroupFanOuts,
+            !direct.hasLegs(of: session.ref)
+        else { return nil }
         let turn = plan.groups[0].turn
         if let end = shareBatch(start, bytes, plan, session) { return end }
         // Restore the group's rotation: packets that are processed one by one advance it
@@ -294,6 +295,23 @@ extension PublishRouter {
             message.payload = UnsafeRawBufferPointer(start: nil, count: 0)
             body(&message)
         }
+    }
+
+    /// Copies the packets into an `EncodedPublishBatch`, for a receiver that may hand them back.
+    func block(
+        of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
+        _ session: SessionHandle
+    ) -> SharedBlock {
+        let version = session.pointee.windows.version
+        var block: SharedBlock?
+        withCommonMessage(bytes, session) { message in
+            let whole = SharedBlock.allocate(count: EncodedPublishBatch.size(message, packets))
+            EncodedPublishBatch.write(
+                packets, batch, message, version,
+                to: whole.mutableBytes.baseAddress.unsafelyUnwrapped)
+            block = whole
+        }
+        return block.unsafelyUnwrapped
     }
 
     /// Handles a batch from another worker: copies it as a whole if possible, otherwise delivers

@@ -67,22 +67,4 @@ extension PublishRouter {
         }
         return max(run.portion, plan.groups[0].turn.room + 1)
     }
-
-    /// Copies the packets into a block, so that they can be returned to the group if the member's
-    /// connection ends before it acknowledges them.
-    private func block(
-        of packets: UnsafeRawBufferPointer, _ batch: PublishBatch, _ bytes: RawSpan,
-        _ session: SessionHandle
-    ) -> SharedBlock {
-        let version = session.pointee.windows.version
-        var block: SharedBlock?
-        withCommonMessage(bytes, session) { message in
-            let whole = SharedBlock.allocate(count: EncodedPublishBatch.size(message, packets))
-            EncodedPublishBatch.write(
-                packets, batch, message, version,
-                to: whole.mutableBytes.baseAddress.unsafelyUnwrapped)
-            block = whole
-        }
-        return block.unsafelyUnwrapped
-    }
 }

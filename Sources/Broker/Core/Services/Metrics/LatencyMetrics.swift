@@ -30,6 +30,9 @@ struct LatencyMetrics: Sendable {
         UInt32(truncatingIfNeeded: now.nanoseconds &>> 10)
     }
 
+    /// The time between two stamps that differ by `count`.
+    static func span(ofStamps count: UInt32) -> Duration { .nanoseconds(Int64(count) << 10) }
+
     /// Counts publishes that are acknowledged in the turn that read them.
     @inline(__always)
     mutating func countImmediateAcknowledgements(_ count: Int) {

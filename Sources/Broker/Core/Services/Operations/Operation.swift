@@ -92,6 +92,10 @@ enum PublishOrigin {
         }
     }
 
+    var publishCount: Int {
+        if case .batch(_, _, let count) = self { Int(count) } else { 1 }
+    }
+
     /// Identifies an outbox message, so that receivers can drop a repeat of it.
     var outboxSource: OutboxSource? {
         if case .outbox(let task) = self { task.source } else { nil }
