@@ -46,11 +46,13 @@ struct SimulationTests {
         #expect(owed.percent(of: workload) >= percentMin, "\(owed)")
     }
 
-    @Test("a good part of the workload `direct` bypasses its queues")
-    func bypassing() throws {
+    @Test(
+        "a good part of the workload `direct` bypasses its queues",
+        arguments: ["direct", "gatewayWindow"])
+    func bypassing(word: String) throws {
         var owed = OwedShares()
         for seed: UInt64 in 1...12 {
-            let words = ["direct", "directDeadline"]
+            let words = [word, "directDeadline"]
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: words)).run().owed)
         }
         #expect(owed.percent(of: "bypassing") >= 15, "\(owed)")

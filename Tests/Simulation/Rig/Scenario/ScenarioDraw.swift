@@ -63,6 +63,7 @@ package struct ScenarioDraw {
         }
         draw(.directDeadline, [2, 5, 25, 25, 400], percent: 65)
         if !scenario.has(.directDeadline) { draw(.directDelivery, [1], percent: 70) }
+        if scenario.workloads.contains(.direct) { draw(.gatewayWindow, [4, 10, 20], percent: 60) }
         scenario.faults.sort { $0.start < $1.start }
     }
 

@@ -61,6 +61,8 @@ enum Setting: Int, CaseIterable {
     /// For `direct`, which also takes `memberWindow` and `membersUnsubscribe`: how often a
     /// subscriber is not quick for a while, and how often a client reconnects, each for one step.
     case slowPerMille, reconnectPerMille
+    /// For `direct`: the open messages of a further publisher, which sends batches to one session.
+    case gatewayWindow
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,

@@ -7,6 +7,9 @@ private let tenant = WorkloadKind.direct.tenant
 /// that messages change between direct delivery and their queues.
 final class DirectWorkload: Workload {
     private static let topics = ["own/one", "own/both", "jobs", "jobs", "ordered"]
+    /// Only one session reads these, so the messages of one step form a batch.
+    private static let gatewayTopics = ["own/one", "own/one", "own/two"]
+    private static let gatewayNumber = 3
     /// Such a message is too large to go directly.
     private static let largeBytes = 20_000
     /// The times within which a publish is acknowledged, whatever its subscribers do. The second
@@ -23,7 +26,8 @@ final class DirectWorkload: Workload {
 
     init(_ world: World) {
         self.world = world
-        publishers = [ProtocolVersion.v5, .v311, .v5].enumerated().map {
+        let gateway: [ProtocolVersion] = world.scenario.has(.gatewayWindow) ? [.v5] : []
+        publishers = ([.v5, .v311, .v5] + gateway).enumerated().map {
             SteadyClient(
                 world.rig, in: tenant, "sender-\($0)", .publisher, isStored: true, version: $1)
         }
@@ -62,8 +66,10 @@ final class DirectWorkload: Workload {
             publisher.act(&random, &journal)
             checkProgress(of: number, &journal)
             guard world.isLoaded, publisher.canPublish else { continue }
-            // Nothing goes directly behind a message that is being stored.
-            if random.below(1_000) < (publisher.client.sending.isEmpty ? 50 : 4) {
+            if number == Self.gatewayNumber {
+                if random.chance(percent: 10) { publishBatch(publisher, &random, &journal) }
+            } else if random.below(1_000) < (publisher.client.sending.isEmpty ? 50 : 4) {
+                // Most bursts follow a pause, because that lets them go directly.
                 publishBurst(publisher.actor, &random, &journal)
             }
             guard random.below(1_000) < world.scenario[.reconnectPerMille] else { continue }
@@ -84,6 +90,16 @@ final class DirectWorkload: Workload {
             actor.publish(
                 topic, kind == 1 ? .exactlyOnce : .atLeastOnce, retain: kind == 2, world.now,
                 &journal)
+        }
+    }
+
+    private func publishBatch(
+        _ gateway: SteadyClient, _ random: inout SeededRandom, _ journal: inout Journal
+    ) {
+        let room = max(world.scenario[.gatewayWindow] - gateway.client.sending.count, 0)
+        for _ in 0..<min(room, 1 + random.below(8)) {
+            gateway.actor.publish(
+                random.pick(Self.gatewayTopics), .atLeastOnce, retain: false, world.now, &journal)
         }
     }
 
