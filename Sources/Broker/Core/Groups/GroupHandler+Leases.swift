@@ -114,9 +114,7 @@ extension GroupHandler {
             record: entry.record.withUnsafeBytes {
                 self.services.share($0, session.pointee.tenant).block
             })
-        if published == .exactlyOnce, share.memberships.count + share.leaving.count > 1 {
-            share.orderedLeases.append(lease)
-        }
+        if mustTake || published == .exactlyOnce { share.orderedLeases.append(lease) }
         if mustTake {
             membership.openTakes += 1
             take(lease)

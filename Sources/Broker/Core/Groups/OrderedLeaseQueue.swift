@@ -1,8 +1,8 @@
-/// The QoS 2 leases of a client that is in several shared groups, in arrival order.
+/// A client's leases that are published with QoS 2 or must be taken, in arrival order.
 ///
-/// Their take commands are committed in different ranges and may complete in any order, but the
-/// messages are sent in arrival order. Owned by one worker; bounded by the credit of the client's
-/// memberships.
+/// Their take commands may complete in any order, because a response can be lost and the groups can
+/// be in different ranges. The messages are sent in arrival order. Owned by one worker; bounded by
+/// the credit of the client's memberships.
 final class OrderedLeaseQueue {
     private var leases: ArraySlice<GroupLease> = []
 
