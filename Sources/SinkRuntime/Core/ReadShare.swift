@@ -8,8 +8,9 @@ package struct ReadShare {
     /// Whatever the share, one batch is read while another is sent.
     private static let assuredBatches = 2
     private static let assuredBytes = 4 << 20
-    /// `SinkLimits.creditBatches` of the largest batch that a definition can ask for.
-    private static let assuredMessages = 40_000
+    /// `SinkLimits.creditBatches` of the largest batch that a definition can ask for. A partition
+    /// may read that many ahead even if its batches have few bytes, as far as its share allows.
+    private static let usualMessagesMax = 40_000
 
     private let bytes: Int
 
@@ -31,7 +32,8 @@ package struct ReadShare {
     package func messages(limit: Int, batchBytes: Int) -> (batch: Int, window: Int) {
         let wanted = max(limit * SinkLimits.creditBatches, SinkLimits.creditMessagesMin)
         let fitting = window(batchBytes: batchBytes) / SinkLimits.bytesPerMessage
-        let window = min(wanted, max(fitting, Self.assuredMessages))
+        let affordable = max(bytes, Self.assuredBytes) / SinkLimits.bytesPerMessage
+        let window = min(wanted, max(fitting, min(affordable, Self.usualMessagesMax)))
         return (min(limit, window / Self.assuredBatches), window)
     }
 

@@ -22,13 +22,21 @@ struct ReadShareTests {
     @Test(
         "a window has at least two batches of small messages, and grows only with the memory",
         arguments: [
-            (256, 30_000, 20_000, 40_000), (16_384, 30_000, 30_000, 65_536),
-            (256, 10_000, 10_000, 40_000), (16_384, 1_000, 1_000, 8_192),
+            (256, 30_000, 8_192, 16_384), (16_384, 30_000, 30_000, 65_536),
+            (1_024, 10_000, 10_000, 40_000), (16_384, 1_000, 1_000, 8_192),
         ])
     func messageCounts(memoryMiB: Int, limit: Int, batch: Int, window: Int) {
         let share = ReadShare(memoryLimit: memoryMiB << 20, partitions: 1)
         let bytes = share.copiedBatchBytes(limit: 8 << 20)
         #expect(share.messages(limit: limit, batchBytes: bytes) == (batch, window))
+    }
+
+    @Test("the small messages that eight partitions read ahead take an eighth of 256 MiB")
+    func smallMessages() {
+        let share = ReadShare(memoryLimit: 256 << 20, partitions: 8)
+        let bytes = share.copiedBatchBytes(limit: 8 << 20)
+        let window = share.messages(limit: 30_000, batchBytes: bytes).window
+        #expect(8 * window * 512 <= (256 << 20) / 8)
     }
 
     @Test("six Kafka sinks that start one after another take less than a seventh of 256 MiB")
