@@ -239,7 +239,8 @@ struct DirectDeliveryTests {
         let pair = DirectPair()
         let readers = (0..<20).map { RigClient(pair.rig, "reader\($0)") }
         func settle(_ condition: () -> Bool) {
-            #expect(pair.rig.settle(readers + [pair.publisher], 40_000, until: condition))
+            let isSettled = pair.rig.settle(readers + [pair.publisher], 40_000, until: condition)
+            #expect(isSettled)
         }
         for (number, reader) in readers.enumerated() {
             reader.connect(to: 1, cleanStart: false, expirySeconds: 600)
@@ -266,7 +267,7 @@ struct DirectDeliveryTests {
         let pair = DirectPair(filter: filter)
         pair.subscriber.defersAcknowledgements = true
         let payload = pair.publish()
-        pair.wait(.milliseconds(5))
+        pair.settle { !pair.subscriber.deferredPacketIDs.isEmpty }
         pair.subscriber.sendDeferred()
         pair.subscriber.leave()
         pair.wait(.milliseconds(200))

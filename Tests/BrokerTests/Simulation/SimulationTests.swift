@@ -53,7 +53,12 @@ struct SimulationTests {
         var owed = OwedShares()
         for seed: UInt64 in 1...12 {
             let words = [word, "directDeadline"]
-            owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: words)).run().owed)
+            let drawn = try #require(ScenarioDraw.scenario(seed: seed, with: words))
+            // The gateway's messages are judged apart from those of the other publishers.
+            let lines = drawn.description.split(separator: "\n").filter {
+                word == "gatewayWindow" || !$0.hasPrefix("gatewayWindow")
+            }
+            owed.merge(try SimulatedScenario(parsing: lines.joined(separator: "\n")).run().owed)
         }
         #expect(owed.percent(of: "bypassing") >= 15, "\(owed)")
     }

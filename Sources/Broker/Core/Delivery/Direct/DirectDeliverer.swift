@@ -7,8 +7,8 @@ import Policy
 /// The subscriber's side of direct delivery; `DirectRouter` draws the whole path.
 ///
 /// It sends a message at once or not at all, and never drops one. It responds to each frame once,
-/// in the order of arrival on that connection. When it hands a message back, it hands back all open ones
-/// and withdraws the invitation, so that the frames behind them follow.
+/// in the order of arrival on that connection. When it hands a message back, it hands back all open
+/// ones and withdraws the invitation, so that the frames behind them follow.
 ///
 /// Owned by a `Deliverer`. Bounded by the sessions' `DirectFlights`.
 final class DirectDeliverer {
@@ -86,7 +86,7 @@ final class DirectDeliverer {
     func withdrawInvitation(_ session: SessionHandle, _ cause: HandBackCause) {
         guard let stored = session.pointee.stored, let flights = stored.direct else { return }
         // A client that leaves just after its PUBACK must not get the message again.
-        finishFlights(flights) { $0.after <= flights.queues[Int($0.queue)].removedThrough }
+        finishFlights(flights, session)
         let connection = markedConnection(session)
         while let first = flights.oldest {
             var response = DirectResponse(
@@ -340,18 +340,17 @@ final class DirectDeliverer {
     }
 
     /// Removes the oldest flights that are acknowledged, while no older entry can come again.
-    @inline(__always)
-    private func finishFlights(
-        _ flights: DirectFlights, while hasRemovedEntries: (DirectFlights.Flight) -> Bool
-    ) {
-        while let flight = flights.oldest, flight.isAcknowledged, hasRemovedEntries(flight) {
+    private func finishFlights(_ flights: DirectFlights, _ session: SessionHandle) {
+        while let flight = flights.oldest, flight.isAcknowledged,
+            hasRemovedEntries(before: flight, flights, session)
+        {
             flights.removeOldest()
             if flight.isLast { respond(DirectResponse(ticket: flight.ticket), flight.sender) }
         }
     }
 
     private func review(_ flights: DirectFlights, hasRead: Bool, _ session: SessionHandle) {
-        finishFlights(flights) { hasRemovedEntries(before: $0, flights, session) }
+        finishFlights(flights, session)
         guard let oldest = flights.oldest else { return }
         let deadline = oldest.sentAt + limits.deadline
         if hasRead, deadline <= polledAt { return withdrawInvitation(session, .slow) }

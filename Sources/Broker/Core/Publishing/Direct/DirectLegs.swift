@@ -18,6 +18,8 @@ struct DirectLeg {
     /// The neighbours among the legs of the same publisher, or -1.
     fileprivate var older: Int32 = -1
     fileprivate var newer: Int32 = -1
+    /// Whether its publisher had another leg open when it was sent.
+    fileprivate(set) var isOverlapping = false
 
     init(
         tracker: TrackerRef, publisher: SessionRef, record: SharedBlock, shortcut: Shortcut,
@@ -126,6 +128,7 @@ struct DirectLegs: ~Copyable {
         let publisher = Int(leg.publisher.index)
         let older = publishers[publisher].newestLeg
         leg.older = older
+        leg.isOverlapping = older >= 0
         let index = legs.insert(leg)
         if older >= 0 { legs[pointer: older].pointee.newer = index }
         publishers[publisher].newestLeg = index

@@ -67,7 +67,8 @@ extension DirectRouter {
         } else {
             recordDone(count, of: leg)
             if let sentAt = leg.sentAt {
-                leg.shortcut.pace.recordRoundTrip(LatencyMetrics.stamp(services.now) &- sentAt)
+                leg.shortcut.pace.recordRoundTrip(
+                    LatencyMetrics.stamp(services.now) &- sentAt, isOverlapping: leg.isOverlapping)
             }
             router.directLegDone(leg.tracker)
         }

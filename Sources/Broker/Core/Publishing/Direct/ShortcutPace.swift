@@ -33,15 +33,16 @@ struct ShortcutPace {
     /// When the shortcut got its first message since it was last closed.
     private var usedSince: Instant?
     private var roundTrip = AverageTime.least
+    /// Of overlapping messages. The first of a burst does not show how long the others take.
     private var bestRoundTrip = AverageTime.least
     /// Whether a message has gone directly since the last `review`.
     private var isUsed = false
 
     mutating func recordSent(at now: Instant) { if usedSince == nil { usedSince = now } }
 
-    mutating func recordRoundTrip(_ time: UInt32) {
+    mutating func recordRoundTrip(_ time: UInt32, isOverlapping: Bool) {
         roundTrip.add(time)
-        bestRoundTrip.add(preferringLow: time)
+        if isOverlapping { bestRoundTrip.add(preferringLow: time) }
         isUsed = true
     }
 
@@ -59,7 +60,7 @@ struct ShortcutPace {
     }
 
     /// The same for a publisher with several messages open. Those wait for each other and for the
-    /// CPU, of which storing takes more. Only the best round trip shows a distant or slow subscriber.
+    /// CPU, of which storing takes more. Only the best round trip shows a slow subscriber.
     func suitsOverlapping(storeTime: AverageTime) -> Bool { bestRoundTrip.value <= storeTime.value }
 
     /// Returns the wait for the next query.

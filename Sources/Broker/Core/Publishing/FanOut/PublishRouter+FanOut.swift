@@ -9,24 +9,7 @@ import Policy
 /// subscriber: local sessions get the message directly, each other worker gets one frame in this
 /// turn's mail, and persistent sessions get one command per range.
 extension PublishRouter {
-    @inline(__always)
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
-        plan.isEmpty ? finishUnmatched(&message, plan, origin) : startLegs(&message, plan, origin)
-    }
-
-    private func finishUnmatched(
-        _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
-    ) {
-        services.recordDisted(&message, plan)
-        if !ReservedTopics.isBrokerStatistic(message.topicName) {
-            services.metrics[.unmatched] &+= 1
-        }
-        if case .none = origin { return }
-        finish(origin, .noMatchingSubscribers)
-        if case .outbox(let task) = origin { outboxFannedOut(task) }
-    }
-
-    private func startLegs(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         var directPublisher: SessionRef?
         if mayStore, case .session(let ref, let serial) = origin {
@@ -37,6 +20,15 @@ extension PublishRouter {
             }
         }
         services.recordDisted(&message, plan)
+        guard !plan.isEmpty else {
+            if !ReservedTopics.isBrokerStatistic(message.topicName) {
+                services.metrics[.unmatched] &+= 1
+            }
+            if case .none = origin { return }
+            finish(origin, .noMatchingSubscribers)
+            if case .outbox(let task) = origin { outboxFannedOut(task) }
+            return
+        }
         var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
         if case .outbox = origin { progress.waits = true }
         progress.source = PublishSource(

@@ -10,6 +10,8 @@ final class DirectWorkload: Workload {
     /// Only one session reads these, so the messages of one step form a batch.
     private static let gatewayTopics = ["own/one", "own/one", "own/two"]
     private static let gatewayNumber = 3
+    /// A reader with a tiny Receive Maximum could not finish a longer backlog within the run.
+    private static let gatewayLeadMax = 100
     /// Such a message is too large to go directly.
     private static let largeBytes = 20_000
     /// The times within which a publish is acknowledged, whatever its subscribers do. The second
@@ -23,6 +25,7 @@ final class DirectWorkload: Workload {
     private let groups: [[FickleSubscriber]]
     /// When each publisher last had nothing open, or got an acknowledgement, and their number.
     private var progress: [(time: Int, count: Int)]
+    private var gatewayCount = 0
 
     init(_ world: World) {
         self.world = world
@@ -96,8 +99,10 @@ final class DirectWorkload: Workload {
     private func publishBatch(
         _ gateway: SteadyClient, _ random: inout SeededRandom, _ journal: inout Journal
     ) {
+        guard gatewayCount < readers[0].client.received.count + Self.gatewayLeadMax else { return }
         let room = max(world.scenario[.gatewayWindow] - gateway.client.sending.count, 0)
         for _ in 0..<min(room, 1 + random.below(8)) {
+            gatewayCount += 1
             gateway.actor.publish(
                 random.pick(Self.gatewayTopics), .atLeastOnce, retain: false, world.now, &journal)
         }
