@@ -130,8 +130,22 @@ class BenchTargetsTests(unittest.TestCase):
     def test_the_readme_names_its_commit_and_has_no_column_for_a_broker_without_results(self) -> None:
         self.expect("--only stored-1n", 0)
         page = (self.root / ".build/bench/README.md").read_text()
-        self.assertIn("| Apus |\n", page)
+        self.assertIn("| Apus | Row |\n", page)
+        self.assertIn("| `stored-1n` |", page)
         self.assertIn("Measured with commit abc on ", page)
+
+    def test_the_readme_names_the_version_of_each_peer(self) -> None:
+        self.write(".build/bench/results.json", json.dumps({
+            "conditions": {"Commit": "abc", "Processor": "one", "mosquitto": "mosquitto version 2.0.11"},
+            "runs": {"G": {"Apus": [{"bytes": 1}], "mosquitto": [{"bytes": 2}]}}, "origin": {}}))
+        self.expect("--no-run", 0)
+        self.assertIn("| Apus | mosquitto 2.0.11 |", self.page("README.md"))
+
+    def test_a_busy_program_is_stopped_and_continued_and_keeps_its_status(self) -> None:
+        program = "import signal, sys\nsignal.signal(signal.SIGCONT, lambda *_: sys.exit(3))\nwhile True: pass"
+        done = subprocess.run([sys.executable, "-B", str(ROOT / "Perf/Suite/throttle.py"), "0.01", sys.executable, "-c",
+                               program], capture_output=True, text=True, timeout=300)
+        self.assertEqual(done.returncode, 3, done.stderr)
 
     def test_no_table_or_chart_is_on_two_pages(self) -> None:
         names = [name for page in PAGES for name in re.findall(r"<!-- results: (\S+)", (ROOT / page).read_text())]

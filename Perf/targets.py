@@ -117,15 +117,16 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
 
 def comparison(row: rows.Row, options: argparse.Namespace, specifications: Sequence[str]) -> list[str]:
     """The start of the command that compares these brokers. Pinned programs get a script in the output folder."""
-    def placed(name: str, path: str, processor: int) -> str:
+    def placed(name: str, path: str, is_broker: bool) -> str:
         script = options.out.absolute() / f"pinned-{name}"
-        return str(capacity.pinned(path, processor, script)) if row.is_pinned else path
+        return str(capacity.pinned(path, is_broker, script)) if row.is_pinned else path
 
-    words = [placed("generator", str(options.build.absolute() / "apus-perf"), 1), "compare", *["--tls"] * row.uses_tls]
+    generator = placed("generator", str(options.build.absolute() / "apus-perf"), is_broker=False)
+    words = [generator, "compare", *["--tls"] * row.uses_tls]
     for specification in specifications:
         kind, equals, rest = specification.partition("=")
         path, comma, settings = rest.partition(",")
-        words += ["--broker", kind + equals + placed(kind.split(":")[0], path, 0) + comma + settings]
+        words += ["--broker", kind + equals + placed(kind.split(":")[0], path, is_broker=True) + comma + settings]
     return words
 
 

@@ -1,14 +1,16 @@
-"""Finds the rate that one core of each broker holds for a minute.
+"""Finds the rate that each broker holds for a minute on half a core.
 
 Short runs of `apus-perf run --capacity` find the highest rate that any broker holds. From there, every broker descends
 the same ladder of rates until it holds one for a minute, because only a long run includes checkpoints and compaction.
-A broker has the first processor to itself, and the generator the second.
+A broker has half of the first processor, and the generator all of the second. The generator makes as many system calls
+as a broker, so with equal shares it would be the limit.
 """
 
 import dataclasses
 import os
 import pathlib
 import shlex
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -16,6 +18,8 @@ from .results import Line, Run, finished_runs, metrics
 from .rows import SCENARIOS, Row
 
 SCENARIO = SCENARIOS / "capacity.yaml"
+THROTTLE = pathlib.Path(__file__).with_name("throttle.py")
+BROKER_SHARE = 0.5
 SEARCH_SECONDS = 3
 # After a failed minute, the rate falls by this factor.
 STEP = 0.9
@@ -26,10 +30,11 @@ RUNGS = 23
 Compare = Callable[[str, Sequence[str], Mapping[str, str]], str]
 
 
-def pinned(program: str, processor: int, path: pathlib.Path) -> pathlib.Path:
-    """Writes a script that becomes `program` on one of the processors that this process may use."""
-    allowed = sorted(os.sched_getaffinity(0))
-    path.write_text(f'#!/bin/sh\nexec taskset -c {allowed[processor % len(allowed)]} {shlex.quote(program)} "$@"\n')
+def pinned(program: str, is_broker: bool, path: pathlib.Path) -> pathlib.Path:
+    """Writes a script that becomes `program` on its share of the processors that this process may use."""
+    first, second = (sorted(os.sched_getaffinity(0)) * 2)[:2]
+    placement = [first, sys.executable, "-B", THROTTLE, BROKER_SHARE] if is_broker else [second]
+    path.write_text(f'#!/bin/sh\nexec taskset -c {shlex.join(map(str, [*placement, program]))} "$@"\n')
     path.chmod(0o755)
     return path
 

@@ -51,7 +51,7 @@ class Row:
     warmup: float = 1.2
     seconds: float = 2
     uses_tls: bool = False
-    # Whether the broker has one core for all its threads, and the generator another.
+    # Whether the broker has half a core for all its threads, and the generator another core.
     is_pinned: bool = False
     # For a scenario file.
     devices: int = 0
@@ -120,12 +120,16 @@ LASTING = "lasting"
 COMMANDS = "commands"
 
 ROWS = [
-    Row(CAPACITY, CAPACITY, "One core, p99 below 50 ms", "", (BASELINE, *PEERS), seconds=60, uses_tls=True,
-        is_pinned=True, devices=6000, rate=16_000),
-    Row("saturated-core", CAPACITY, "One core, saturated: each device awaits its PUBACK",
+    Row(CAPACITY, CAPACITY, "Half a core, p99 below 50 ms", "", (BASELINE, *PEERS), seconds=60, uses_tls=True,
+        is_pinned=True, devices=6000, rate=8_000),
+    Row("saturated-core", CAPACITY, "Half a core, saturated: each device awaits its PUBACK",
         f"{REAL} --publishers 6000 -F 1", (BASELINE, *PEERS), (NO_COSTLIER,), rounds=1,
         seconds=HEADLINE_SECONDS, uses_tls=True, is_pinned=True),
     real(1, 3000, (BASELINE, *PEERS), NO_COSTLIER),
+    dataclasses.replace(
+        real(1, 3000, (BASELINE, *PEERS), NO_COSTLIER), name="slow-backend",
+        title="One node, 3,000/s, a backend that takes 20 ms",
+        scenario=f"{REAL} --publishers 3000 --rate 3000 --round-trip 20ms"),
     Row(COMMANDS, "real", "One node, 3,000 commands/s from six backends to random devices",
         shlex.join(["run", str(SCENARIOS / "commands.yaml")]), (BASELINE, *PEERS), (NO_COSTLIER,), rounds=2,
         seconds=HEADLINE_SECONDS, uses_tls=True, devices=3000, rate=3000),
@@ -155,7 +159,7 @@ ROWS = [
     burst("burst-qos1", "10 pairs, QoS 1, 64 B"),
     burst("burst-fan-out", "Fan-out 1 to 100, QoS 0, 64 B"),
     Row("idle", "memory", "Idle connection, clean session", f"idle -c 15000 {SOURCES}", rounds=1, seconds=0.5),
-    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", (MOSQUITTO,),
+    Row("idle-tls", "memory", "Idle TLS connection, clean session", "idle -c 5000", PEERS,
         (Target("bytes", 2500),), rounds=1, seconds=5, uses_tls=True),
     Row("idle-not-compact", "memory", "The same, with `compact: false`", "idle -c 5000",
         options=",listeners.tls.compact=false", rounds=1, seconds=5, uses_tls=True),

@@ -28,12 +28,15 @@ COLUMNS = {
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
-# README.md shows only rows that have Apus's default settings, and that all of `PEERS` run too.
+# README.md shows only rows that have Apus's default settings.
 HEADLINE = [
-    (CAPACITY, "rate", "**Capacity of one core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
-    ("real-1n-3000", "cpu", "**CPU** per message: 3,000 TLS devices, 3,000/s"),
+    (CAPACITY, "rate", "**Capacity of half a core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
+    ("real-1n-3000", "cpu", "**CPU** per message: 3,000 TLS devices, 3,000/s, a quick backend"),
     ("real-1n-3000", "p50", "**Latency,** median, of those messages"),
-    ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers"),
+    ("slow-backend", "cpu", "**CPU** per message, with a backend that takes 20 ms"),
+    ("real-3n-3000", "cpu", "**CPU** per message on three nodes, with a quick backend"),
+    ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers without TLS"),
+    ("idle-tls", "bytes", "**Memory:** bytes for an idle TLS connection with a clean session"),
     ("G", "bytes", "**Memory:** bytes for an idle connection without TLS"),
 ]
 MISSING = "–"
@@ -101,17 +104,23 @@ def headline(results: Results) -> str:
         is_lower_bound = metric == "rate" and bool(results.median(row, broker, "generator_bound"))
         return quantity(metric, results.median(row, broker, metric)) + " †" * is_lower_bound
 
+    def heading(broker: str) -> str:
+        version = re.search(r"\d+(\.\d+)+", results.conditions.get(broker, ""))
+        return f"{broker} {version[0]}" if version and broker != APUS else broker
+
     shown = [(row, metric, title) for row, metric, title in HEADLINE if row in results.runs]
     brokers = [one for one in (APUS, *PEERS) if any(results.runs[row].get(one) for row, _, _ in shown)]
-    text = markdown(["QoS 1, 256 B, persistent sessions", *brokers],
-                    ([title, *(figure(row, one, metric) for one in brokers)] for row, metric, title in shown))
+    text = markdown(
+        ["QoS 1, 256 B, persistent sessions", *map(heading, brokers), "Row"],
+        ([title, *(figure(row, one, metric) for one in brokers), f"`{row}`"] for row, metric, title in shown))
     if "†" in text:
         text += LOWER_BOUND_NOTE
     if shown and (loops := results.conditions.get(DEFAULT_LOOPS)):
         text += (f"\nApus has its default number of event loops ({loops}), and FlashMQ as many threads. "
-                 "On one core, each has one.\n")
+                 "On half a core, each has one.\n")
     if shown:
-        text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
+        text += (f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}. "
+                 '`make bench-targets ARGS="--only ROW"` repeats a row.\n')
     return text
 
 
