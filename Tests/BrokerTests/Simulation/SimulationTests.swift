@@ -38,8 +38,8 @@ struct SimulationTests {
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()
-        // A few runs have most deliveries of `sessions`, so a small sample moves by ten points.
-        let count: UInt64 = workload == "sessions" ? 48 : 12
+        // A few runs have most deliveries of these, so a small sample moves by several points.
+        let count: UInt64 = ["sessions", "sinks"].contains(workload) ? 48 : 12
         for seed in 1...count {
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: [workload])).run().owed)
         }
