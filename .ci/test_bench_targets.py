@@ -107,10 +107,8 @@ class BenchTargetsTests(unittest.TestCase):
         self.assertIn("Default loops of Apus | 4 |", self.page())
         self.assertIn("default number of event loops (4)", self.page("README.md"))
 
-    def test_only_the_row_that_says_so_does_not_sync(self) -> None:
-        unsynced = [line.split(":")[0] for line in self.commands() if "fsync" in line]
-        self.assertEqual(unsynced, ["real-1n-3000-false-unsynced"])
-        self.assertIn("`fsync.inbox: false` |", self.render({unsynced[0]: {"Apus": [{"p50": 300}]}}))
+    def test_no_row_turns_syncing_off(self) -> None:
+        self.assertEqual([line for line in self.commands() if "fsync" in line], [])
 
     def test_only_one_memory_row_sets_compact(self) -> None:
         changed = [line for line in self.commands() if "compact=" in line]

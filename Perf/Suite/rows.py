@@ -102,13 +102,10 @@ def bifromq(preset: str, nodes: int, voters: int) -> Row:
         options=f",nodes={nodes},cluster.voters={voters}" if nodes > 1 else "", rounds=1)
 
 
-def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target, gather: str = "",
-         is_synced: bool = True) -> Row:
+def real(nodes: int, rate: int, others: tuple[str, ...], *targets: Target, gather: str = "") -> Row:
     title = f"{'One node' if nodes == 1 else 'Three nodes'}, {rate:,}/s" + f", `gatherEvents: {gather}`" * bool(gather)
     options = f",nodes={nodes}" * (nodes > 1) + f",gatherEvents={gather}" * bool(gather)
     name = f"real-{nodes}n-{rate}" + f"-{gather}" * bool(gather)
-    if not is_synced:
-        name, title, options = f"{name}-unsynced", f"{title}, `fsync.inbox: false`", f"{options},fsync.inbox=false"
     return Row(
         name, "real", title, f"{REAL} --publishers 3000 --rate {rate}",
         others, targets, options, rounds=2, warmup=3000 / rate + 0.2, seconds=HEADLINE_SECONDS, uses_tls=True)
@@ -134,9 +131,6 @@ ROWS = [
         shlex.join(["run", str(SCENARIOS / "commands.yaml")]), (BASELINE, *PEERS), (NO_COSTLIER,), rounds=2,
         seconds=HEADLINE_SECONDS, uses_tls=True, devices=3000, rate=3000),
     real(1, 3000, (MOSQUITTO,), Target("cpu", 1, (MOSQUITTO,)), PROMPT, gather="2ms"),
-    # Beside the default, these two show how much of the latency is gathering, and how much is the sync.
-    real(1, 3000, (), gather="false"),
-    real(1, 3000, (), gather="false", is_synced=False),
     real(3, 500, (BASELINE,), NO_COSTLIER),
     real(3, 3000, (BASELINE,), NO_COSTLIER),
     real(3, 3000, (MOSQUITTO,), Target("cpu", 2.3, (MOSQUITTO,)), PROMPT, gather="2ms"),
