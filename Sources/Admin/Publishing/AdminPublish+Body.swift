@@ -7,10 +7,16 @@ import Policy
 extension AdminPublish {
     /// Validates `body`, and that the caller of `request` may publish in its tenant.
     package init(_ body: PublishBody, _ request: AdminRequest) throws(Problem) {
+        try self.init(body, in: try request.tenant(named: body.tenant), request)
+    }
+
+    /// Validates `body` for a tenant in which the caller may publish.
+    package init(_ body: PublishBody, in tenant: TenantName, _ request: AdminRequest)
+        throws(Problem)
+    {
         guard body.timeoutSeconds == nil else {
             throw .member("timeoutSeconds", "absent in a publish")
         }
-        let tenant = try request.tenant(named: body.tenant)
         guard let topic = body.topic else { throw .missing("topic") }
         var message = AdminMessage(topic: Array(topic.utf8))
         guard (1...0xFFFF).contains(message.topic.count) else { throw Problem(.topicInvalid) }

@@ -62,14 +62,13 @@ enum RetainedTransfer {
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 guard item.tenant == nil else { throw .member("tenant", "in the query") }
-                var message = try AdminPublish(item, request).message
-                guard !message.payload.isEmpty else { throw .missing("payload") }
-                guard topics.insert(message.topic).inserted else {
+                var publish = try AdminPublish(item, in: tenant, request)
+                guard !publish.message.payload.isEmpty else { throw .missing("payload") }
+                guard topics.insert(publish.message.topic).inserted else {
                     throw .member("topic", "unique")
                 }
-                message.retain = true
-                message.publisher = RetainOnlyPublisher.clientID
-                var publish = AdminPublish(tenant: tenant, message: message)
+                publish.message.retain = true
+                publish.message.publisher = RetainOnlyPublisher.clientID
                 // Any other key could claim that a message is from a user of its choice.
                 publish.keepsStamps = request.caller.role == .admin && request.caller.tenant == nil
                 publishes.append(publish)

@@ -44,6 +44,9 @@ class MessageTests(harness.ClusterTest):
         message = {"tenant": "lossy", "topic": "a"}
         harness.wait_until(lambda: self.node.api("POST", "/publish", message | {"qos": 1}).status == 422)
         self.assertEqual(self.node.api("POST", "/publish", message).status, 200)
+        retained = {"retained": [{"topic": "a", "payload": "b"}]}
+        self.assertEqual(self.node.api("POST", "/import/retained?tenant=lossy", retained).status, 200)
+        self.assertEqual(self.node.api("GET", "/retained/a?tenant=lossy").json["qos"], 0)
 
     def test_a_reload_changes_the_settings_of_a_connected_client(self):
         client = self.connect(self.node, user="acme/alice")
