@@ -46,6 +46,17 @@ struct BanTarget {
                 + "tenants do: \(Self.list(others.sorted())); give --tenant NAME or --all-tenants")
     }
 
+    /// A warning if other tenants have clients at the address, which a ban in `tenant` spares.
+    func sparedTenants(beside tenant: String) -> [String] {
+        guard kind == .address || kind == .network, client.seesWholeCluster,
+            let others = holders(in: nil)?.subtracting([tenant]), !others.isEmpty
+        else { return [] }
+        return [
+            "warning: the ban spares the clients of these tenants: \(Self.list(others.sorted())); "
+                + "--all-tenants bans them too"
+        ]
+    }
+
     /// A sentence about the clients that a new ban disconnects. Nil stands for all tenants.
     func connectedClients(in tenant: String?) -> String? {
         guard let sessions = sessions(in: tenant, online: "true") else { return nil }

@@ -61,11 +61,14 @@ struct BansCommand: ParsableCommand {
             guard duration?.count != 0 else {
                 throw CtlError(.usage, "--for must be at least 1s; omit it for a permanent ban")
             }
-            let warnings = try client.warnings(ifUnknown: scope.tenant)
+            var warnings = try client.warnings(ifUnknown: scope.tenant)
             let name = try bannedName(client)
             let target = BanTarget(kind: kind, name: name, client: client)
             let tenant = try scope.tenant(of: target)
-            if let tenant, !scope.isGiven { try target.requireNoMixUp(in: tenant) }
+            if let tenant, !scope.isGiven {
+                try target.requireNoMixUp(in: tenant)
+                warnings += target.sparedTenants(beside: tenant)
+            }
             let connected = target.connectedClients(in: tenant)
             let body = JSONValue.body(
                 BanRequestBody.self,

@@ -69,6 +69,13 @@ class BanScopeTests(StoredUserTest):
         self.assertIn("tenant 'default'", self.ctl("bans add client unknown"))
         self.ctl("bans add client meter --tenant north --all-tenants", code=64)
 
+    def test_a_ban_of_an_address_names_the_tenants_that_it_spares(self):
+        self.device("ours", source="127.0.0.9")
+        theirs = self.device("theirs", "acme", source="127.0.0.9")
+        self.assertIn("spares the clients of these tenants: acme;", self.ctl("bans add address 127.0.0.9"))
+        self.assertTrue(theirs.is_connected())
+        self.assertNotIn("spares", self.ctl("bans add address 127.0.0.9 --tenant default"))
+
     def test_a_prefix_names_the_tenant_of_a_user(self):
         device = self.device("ann", "west")
         self.assertIn("banned in tenant 'west'.\nDisconnected: ann.", self.ctl("bans add user west/ann"))
