@@ -46,4 +46,28 @@ struct MarkTests {
         #expect(
             publish(1, to: host) == [.duplicate] && publish(1, to: host.rebuilt()) == [.duplicate])
     }
+
+    @Test(
+        "after a recovery, only a member of a group accepts a group's entry number again",
+        arguments: ["$share/g/a", "$oshare/g/a", "a"])
+    func recovery(filter: String) throws {
+        var anna = TestClient("anna")
+        try anna.connect(host)
+        host.apply(
+            .subscribe(
+                SubscribeCommand(
+                    session: anna.session, ownerEpoch: anna.epoch,
+                    subscriptions: [.init(filter: Array(filter.utf8), options: 2)])))
+        func insert(_ replica: InboxHarness) -> [InsertOutcome] {
+            [1, 2].flatMap { number in
+                let source = OutboxSource(identity: number, origin: 9, sequence: number)
+                return replica.insert("m", to: [anna.receiver(qos: 2)], source: source)
+            }
+        }
+        #expect(insert(host) == [.stored, .stored])
+        host.apply(.audit(AuditCommand(.afterRestore)))
+        #expect(insert(host) == [.duplicate, .duplicate])
+        host.apply(.audit(AuditCommand(.afterRecovery)))
+        #expect(insert(host.rebuilt()) == [filter == "a" ? .duplicate : .stored, .duplicate])
+    }
 }

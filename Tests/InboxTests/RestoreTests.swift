@@ -138,6 +138,36 @@ struct RestoreTests {
         #expect(restored.takeDrops().map(\.count) == [1])
     }
 
+    /// Moves an entry of the group into a member's queue, as the member's worker does with QoS 2.
+    private func transfer(
+        _ sequence: UInt64, to member: TestClient, _ replica: InboxHarness
+    ) throws -> [InsertOutcome] {
+        var reader = InboxRowReader()
+        let key = InboxKeys.sessionPrefix(group) + [1]
+        _ = reader.read(key: key, value: try #require(replica.store[key]))
+        let source = OutboxSource(
+            identity: PendingSources.identity(ofEntry: sequence, inGroup: group.clientID),
+            origin: try #require(reader.record).incarnation, sequence: 1)
+        return replica.insert("m", to: [member.receiver(qos: 2)], source: source)
+    }
+
+    @Test("a member that was copied after its group accepts the entry numbers that are used again")
+    func reusedNumbers() throws {
+        let member = try offline("member")
+        join(name(of: member))
+        #expect(insertIntoGroup("taken", host) == [.stored])
+        host.apply(
+            .groupTake(GroupTakeCommand(group: group, member: name(of: member), sequences: [1])))
+        let outbox = OutboxSource(identity: 7, origin: 7, sequence: 1)
+        #expect(host.insert("m", to: [member.receiver(qos: 2)], source: outbox) == [.stored])
+        #expect(try [1, 2].flatMap { try transfer($0, to: member, host) } == [.stored, .stored])
+
+        let restored = try restore(ranges: 1, members: [member])[0]
+        #expect(try transfer(1, to: member, restored) == [.duplicate])
+        #expect(try transfer(2, to: member, restored) == [.stored])
+        #expect(restored.insert("m", to: [member.receiver(qos: 2)], source: outbox) == [.duplicate])
+    }
+
     @Test("a truncated row and a row of an unknown kind are malformed")
     func malformed() throws {
         let prefix = InboxKeys.sessionPrefix(try offline("client").session)

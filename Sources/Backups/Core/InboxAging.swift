@@ -24,7 +24,8 @@ struct InboxAging {
             return nil
         case .streamMessage: return expiry.age(recordAt: Self.streamRecordOffset, in: &value)
         case .message(let body, let offset): return age(entry: &value, body, contentAt: offset)
-        case .obsolete, .meta, .subscription, .member, .taken, .intent, .delayedMessage, .other:
+        case .obsolete, .meta, .subscription, .member, .taken, .mark, .intent, .delayedMessage,
+            .other:
             return nil
         }
     }

@@ -35,7 +35,7 @@ struct BackupCensus {
             guard let index = streamIndices[record.name] else { return }
             contents.streams[index].messages += 1
         case .delayedMessage: contents.delayedMessages += 1
-        case .obsolete, .body, .member, .taken, .intent, .other: break
+        case .obsolete, .body, .member, .taken, .mark, .intent, .other: break
         }
     }
 

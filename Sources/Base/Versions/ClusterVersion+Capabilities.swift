@@ -16,6 +16,8 @@ extension ClusterVersion {
     @inlinable package var ordersRetainedFanOut: Bool { self >= .purges }
     /// A member that unsubscribes keeps its leases until it acknowledges them or leaves.
     @inlinable package var keepsLeasesOfLeavers: Bool { self >= .purges }
+    /// The repair after a recovery forgets which messages of its groups a member has had.
+    @inlinable package var forgetsGroupMarks: Bool { self >= .purges }
     /// A new connection of the same user with the same will cancels a postponed will.
     @inlinable package var cancelsWillsByUser: Bool { self >= .purges }
     /// A restore may leave sinks, sources and webhooks paused.

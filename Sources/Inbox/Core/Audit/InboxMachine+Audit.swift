@@ -49,6 +49,7 @@ extension InboxMachine {
                 guard page.next.mode == .afterRecovery else { continue }
                 cost += Int(sessions[index].pointee.subscriptionCount) * Self.auditedItemCost
                 renewRoutes(of: index, output)
+                forgetGroupMarks(of: index, output)
             }
             // The order within a bucket differs between replicas, and the result must not.
             page.queues += queues.sorted {

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import RangeAPI
 
 /// Adapts the inbox rows of a backup to the ranges of a new node. It is given all rows twice: first
@@ -9,6 +10,8 @@ import RangeAPI
 ///   memberships and intents, exactly as if the nodes had died.
 /// - A group's persistent members are made to match the sessions' subscriptions, because a group
 ///   and its members may have been exported at different times.
+/// - A member keeps only the marks of the group's entries that are taken. The group may use the
+///   numbers of the others again, and the member would discard those messages as duplicates.
 ///
 /// Its memory grows with the shared bodies and the group members, as that of the node does.
 package struct InboxRestore {
@@ -32,6 +35,9 @@ package struct InboxRestore {
     private var bodyRanges: [InboxRowReader.SharedBody: UInt64] = [:]
     private var groups: [SessionName: Group] = [:]
     private var oldNodes: Set<NodeID> = []
+    /// The origins and the identities under which groups move entries into their members' queues.
+    private var groupOrigins: Set<UInt64> = []
+    private var takenIdentities: Set<UInt64> = []
 
     /// `ranges` are the bounds of the new ranges in key order, at most 64.
     package init(ranges: [KeyBounds]) {
@@ -44,10 +50,15 @@ package struct InboxRestore {
     package mutating func survey(_ row: InboxRowReader.Row, of record: InboxRowReader.Record?) {
         guard let record else { return }
         switch row {
-        case .meta: if let node = record.node { oldNodes.insert(node) }
+        case .meta:
+            if let node = record.node { oldNodes.insert(node) }
+            if QueueRole(record.name.clientID) == .group { groupOrigins.insert(record.incarnation) }
+        case .taken(let sequence, _):
+            takenIdentities.insert(
+                PendingSources.identity(ofEntry: sequence, inGroup: record.name.clientID))
         case .message(let body?, _): bodyRanges[body, default: 0] |= 1 << range(of: record.bucket)
         case .intent(let carrier): if carrier != .home { oldNodes.insert(carrier.node) }
-        case .obsolete, .subscription, .message, .body, .member, .taken, .streamMessage,
+        case .obsolete, .subscription, .message, .body, .member, .mark, .streamMessage,
             .delayedMessage, .other:
             break
         }
@@ -77,7 +88,9 @@ package struct InboxRestore {
             let bucket = max(body.bucket, starts[range(of: record.bucket)])
             value.replaceSubrange(offset..<offset + 2, with: InboxKeys.bucketStart(bucket))
         case .member(let name): key = key.dropLast(name.count) + member(name, of: record.name)
-        case .taken(let name): value = value.dropLast(name.count) + member(name, of: record.name)
+        case .taken(_, let name): value = value.dropLast(name.count) + member(name, of: record.name)
+        case .mark(let identity, let origin):
+            if groupOrigins.contains(origin), !takenIdentities.contains(identity) { return [] }
         case .meta, .subscription, .message, .body, .intent, .streamMessage, .delayedMessage,
             .other:
             break

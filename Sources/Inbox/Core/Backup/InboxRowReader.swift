@@ -18,7 +18,9 @@ package struct InboxRowReader {
         /// A member of a group. Its name ends the key.
         case member([UInt8])
         /// An entry that a member of a group has taken. The member's name ends the value.
-        case taken(by: [UInt8])
+        case taken(sequence: UInt64, by: [UInt8])
+        /// The mark with which a queue recognizes the repeated messages of an `OutboxSource`.
+        case mark(identity: UInt64, origin: UInt64)
         case intent(IntentCarrier)
         /// A message of a stream's partition that has been neither trimmed nor purged.
         case streamMessage
@@ -93,7 +95,9 @@ package struct InboxRowReader {
         case .entry: return discarded.contains(key.u64()) ? .obsolete : readEntry(&value)
         case .inFlight:
             _ = value.u8()
-            return value.remaining > 0 ? .taken(by: [UInt8](value.slice(value.remaining))) : .other
+            guard value.remaining > 0 else { return .other }
+            return .taken(sequence: key.u64(), by: [UInt8](value.slice(value.remaining)))
+        case .source: return .mark(identity: key.u64(), origin: key.u64())
         case .member: return .member([UInt8](key.slice(key.remaining)))
         case .intent:
             _ = (value.flag(), value.u64(), StoredSubscription(&value))
@@ -112,8 +116,8 @@ package struct InboxRowReader {
             let isErased = ErasedTopic.decodeRow(value.slice(value.remaining)) != nil
             return key.u64() >= firstOffset && !isErased ? .streamMessage : .other
         case .delayed: return .delayedMessage
-        case .outbox, .source, .will, .idempotency, .streamSegment, .streamSlot, .replay,
-            .declaration, .formerGroups:
+        case .outbox, .will, .idempotency, .streamSegment, .streamSlot, .replay, .declaration,
+            .formerGroups:
             return .other
         }
     }

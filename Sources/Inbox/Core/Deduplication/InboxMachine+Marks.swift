@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import RangeAPI
 
 /// Deduplicates the messages of outboxes. A mark lasts until its outbox entries are done.
@@ -66,6 +67,18 @@ extension InboxMachine {
             delete(output)
         }
         extras.sources = SourceMarks()
+    }
+
+    /// A recovered group may use the numbers of its entries again. Its members would discard those
+    /// messages as duplicates, so they forget each mark that may be of such an entry.
+    func forgetGroupMarks(of index: Int32, _ output: MachineOutput) {
+        guard version.forgetsGroupMarks, let marks = sessions[index].pointee.extras?.sources,
+            marks.count > 0,
+            subscriptionPage(index, skip: 0, bytesMax: .max).subscriptions.contains(where: {
+                TopicPrefix(of: $0.filter)?.isShared == true
+            })
+        else { return }
+        for mark in marks.all where mark.entries.highest == 1 { remove(mark, of: index, output) }
     }
 
     private func remove(_ mark: SourceMark, of index: Int32, _ output: MachineOutput) {
