@@ -59,7 +59,7 @@ struct MarkTests {
                     session: anna.session, ownerEpoch: anna.epoch,
                     subscriptions: [.init(filter: Array(filter.utf8), options: 2)])))
         func insert(_ replica: InboxHarness) -> [InsertOutcome] {
-            [1, 2].flatMap { number in
+            [UInt64(1), 2].flatMap { number in
                 let source = OutboxSource(identity: number, origin: 9, sequence: number)
                 return replica.insert("m", to: [anna.receiver(qos: 2)], source: source)
             }
