@@ -70,6 +70,18 @@ struct BrokenLinkTests {
         #expect(events == ways.map { .linkRestored(from: $0, to: $1) })
     }
 
+    @Test("an excluded node is fenced even if it reaches the leader of system", arguments: 0..<3)
+    func fence(third: Int) {
+        let cluster = Cluster(3)
+        let (one, other) = ((third + 1) % 3, (third + 2) % 3)
+        cluster.rig.severed = [
+            Rig.Direction(from: one, to: other), Rig.Direction(from: other, to: one),
+        ]
+        cluster.pass(seconds: 6)
+        let host = cluster.worker(third).host
+        #expect(host.clusterView.excluded.count == 1 && host.nodeRegistry.alive.count == 2)
+    }
+
     @Test("the majority serves although it reaches two voters and the leader only over detours")
     func detours() {
         let cluster = Cluster(5)

@@ -122,6 +122,27 @@ struct DowntimeTests {
         #expect(!names.contains(where: cluster.hasSession) && cluster.hasSession("long"))
     }
 
+    @Test("the ranges wait for the clock that decides on a night")
+    func lateVoter() throws {
+        let cluster = try Cluster()
+        let rig = cluster.rig
+        cluster.nodes.forEach(rig.synchronizeClock)
+        cluster.delay("night", 6 * 3_600)
+        for node in cluster.nodes { rig.kill(node, losesPower: true) }
+        for (node, hours) in [999, 12, 12].enumerated() {
+            rig.setClock(of: node, byMilliseconds: Int64(hours) * Self.hour)
+            rig.reboot(node)
+        }
+        (0..<2).forEach(rig.revive)
+        cluster.pass(seconds: 7)
+        for node in 0..<2 {
+            #expect(!rig.rigWorkers[node].worker.host.isLeading(.inbox, at: [0, 0]))
+        }
+        rig.revive(2)
+        cluster.awaitService()
+        #expect(cluster.received(within: 4) == ["night"])
+    }
+
     @Test("the expiry of clients that a stop closed begins at the next start", arguments: [1, 3])
     func orderlyStop(count: Int) throws {
         let cluster = try Cluster(count)

@@ -70,8 +70,10 @@ struct RangeOutageTests {
         #expect(try #require(time).milliseconds + 200 > rig.wallTime.milliseconds)
     }
 
-    @Test("a group's member ignores the late push of a former leader")
-    func formerLeader() throws {
+    @Test(
+        "a group's member ignores the late push of a former leader",
+        arguments: [QoS.atMostOnce, .atLeastOnce])
+    func formerLeader(qos: QoS) throws {
         let stage = try RigStage(workers: 2) {
             ($0.hasDisk, $0.rangesPerStore, $0.versions) = (true, 1, [.supported])
             // The push must stay in transit for a step, so that the test can copy it.
@@ -84,7 +86,7 @@ struct RangeOutageTests {
         let member = stage.client("member", to: 1 - home, expiry: 60)
         let publisher = stage.client("publisher")
         _ = stage.subscribe(member, "$share/g/a")
-        publisher.publish("a", "1", qos: .atLeastOnce)
+        publisher.publish("a", "1", qos: qos)
         stage.settle([]) { !stage.frames(.groupPush, to: 1 - home).isEmpty }
         let late = stage.frames(.groupPush, to: 1 - home)
         stage.pass([member], for: .milliseconds(500))
