@@ -38,6 +38,12 @@ class BuildReleaseTests(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertEqual(Path(result.stdout.strip()).read_text(), "no packages")
 
+    def test_a_version_selects_an_earlier_release(self) -> None:
+        sections = [f"## {name} (date)\n\nCommit: `{self.release(name)}`\n" for name in ("0.11.0", "0.10.0")]
+        (self.root / "CHANGELOG.md").write_text("".join(sections))
+        result = subprocess.run([self.root / SCRIPT, "0.10.0"], capture_output=True, text=True, check=True)
+        self.assertEqual(Path(result.stdout.strip()).read_text(), "0.10.0")
+
     def test_a_release_that_needs_packages_is_refused_with_a_remedy(self) -> None:
         result = self.build(self.with_packages)
         self.assertEqual((result.returncode, result.stdout), (1, ""))

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Prints the path of the last release's broker. The first call builds it from the git history.
-# The last release is the first one whose commit CHANGELOG.md names.
+# Prints the path of a release's broker. The first call builds it from the git history.
+# Without a version as the argument, that is the first release whose commit CHANGELOG.md names.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-commit=$(sed -nE '/^Commit: /{s/[^ ]* .([0-9a-f]{40}).*/\1/p;q}' CHANGELOG.md)
+commit=$(sed -nE "/^${1:+## $1 }/,\$ {/^Commit: /{s/[^ ]* .([0-9a-f]{40}).*/\1/p;q}}" CHANGELOG.md)
 : "${commit:?CHANGELOG.md names no release commit}"
 folder=$PWD/.build-released/$commit
 
