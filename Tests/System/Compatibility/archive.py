@@ -20,6 +20,7 @@ import format5  # noqa: E402
 import format6  # noqa: E402
 import format7  # noqa: E402
 import format8  # noqa: E402
+import format9  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -73,6 +74,7 @@ def fill(cluster):
     format6.create(node)
     format7.create(node)
     format8.create(node)
+    format9.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()
@@ -83,6 +85,7 @@ def fill(cluster):
     node.change("POST", "/cluster/presplit", {"store": "inbox", "count": count + 1})
     publish(node, range(25, 50))
     format8.finish(node)
+    format9.finish(node)
     configure(node)
     cluster.kill()
 
