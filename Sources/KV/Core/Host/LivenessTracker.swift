@@ -29,7 +29,7 @@ struct LivenessTracker: ~Copyable {
     private var leadingSince = Instant.zero
     private var heardAt: [NodeID: Instant] = [:]
     private var proposedAt: [NodeID: Instant] = [:]
-    /// The last heartbeat of each node's live epoch, and an estimate for the nodes without one.
+    /// The last heartbeat of each node's live epoch, and when this host last followed a leader.
     private var aliveAt: [NodeID: Instant] = [:]
     private var followedAt = Instant.zero
     /// For how long this host has run without a heartbeat from each node, as of `checkedAt`.
@@ -49,19 +49,11 @@ struct LivenessTracker: ~Copyable {
     /// Starts liveness tracking when this host becomes the leader of `system`.
     mutating func beginLeading(at now: Instant, after lease: HeldLease) {
         aliveAt = [:]
-        // The estimate must not be late: a dead node's clients may have published elsewhere since.
-        // The previous leader may have granted the lease just before it would have fenced a node.
-        // That takes longest if the node has restarted, and its new process cannot register.
-        var (end, span) = (lease.until, RangeLimits.leaseTime + RangeLimits.workerStallMax)
-        if lease.until == .zero {
-            // This host has just started, and its peers may have served through several elections.
-            (end, span) = (now, view == nil ? .zero : RangeLimits.workerStallMax)
-        } else if lease.until <= now, let grantor = lease.grantor {
+        followedAt = lease.until == .zero ? now : min(lease.until, now)
+        if lease.until != .zero, lease.until <= now, let grantor = lease.grantor {
             // The lost leader itself was alive when it granted the lease.
             aliveAt[grantor] = lease.until + (.zero - RangeLimits.leaseTime)
         }
-        followedAt = Instant(
-            nanoseconds: end.nanoseconds - min(UInt64(span.nanoseconds), end.nanoseconds))
         leadingSince = now
         checkedAt = now
         silences = [:]
@@ -149,9 +141,16 @@ struct LivenessTracker: ~Copyable {
         return changes
     }
 
+    /// For how long a node may have been dead under earlier leaders. Several of them in a row can
+    /// fall before they fence it. The estimate must not be late, because the node's clients may
+    /// have published elsewhere since.
+    private static var unfencedTimeMax: Duration { .seconds(30) }
+
     /// The range time at which a node's live epoch was last known to run. `time` is that of `now`.
     func lastHeard(_ node: NodeID, at now: Instant, _ time: WallTime) -> WallTime {
-        let silence = UInt64(now.nanoseconds(since: aliveAt[node] ?? followedAt)) / 1_000_000
+        let margin = aliveAt[node] == nil && view != nil ? Self.unfencedTimeMax : .zero
+        let silence =
+            UInt64((now + margin).nanoseconds(since: aliveAt[node] ?? followedAt)) / 1_000_000
         return WallTime(milliseconds: time.milliseconds - min(silence, time.milliseconds))
     }
 
