@@ -147,6 +147,17 @@ struct GroupTests {
         #expect(leased().isEmpty && host.takeDrops().isEmpty)
     }
 
+    @Test(
+        "a former leader reports the drops of its own entries, and of no others", arguments: [1, 2])
+    func lateDrop(term: UInt64) throws {
+        _ = insert("1", try #require(join("anna")))
+        host.isLeader = false
+        host.machine.leadershipChanged(nil, output: host.output)
+        host.term = term
+        #expect(leave("anna") == 0)
+        #expect(host.takeDrops().map(\.count) == (term == 1 ? [1] : []))
+    }
+
     @Test("a refused message waits for an offline member, and is dropped when that member leaves")
     func unreadable() throws {
         let incarnation = try #require(join("anna"))

@@ -252,6 +252,29 @@ struct SlowDiskTests {
         #expect(rig.host.metrics.installs == 1 && rig.machine.usageReturns == 1)
     }
 
+    /// The snapshot may hold the node's own fence, and then no lease follows that would send it.
+    @Test("an installed node registry is sent to the loops at once")
+    func installedRegistry() throws {
+        let rig = Rig()
+        let loop = WorkerAddress(node: NodeID(1), worker: WorkerIndex(1))
+        rig.host.makeMachine = { _ in NodeRegistryMachine(loops: [loop]) }
+        rig.hear(.snapshotReady) {
+            CoveredEntries(range: rig.range, index: 99, term: 1).encode(into: &$0)
+        }
+        _ = rig.turns()
+        rig.host.completeCheckpoint()
+        _ = rig.turns()
+        var state = AppliedState(try #require(rig.host.ranges.first))
+        state.logIndex = 99
+        rig.host.completeInstall(rig.range, state)
+        rig.host.completeLoad(StateRows(bytes: [], count: 0, next: nil))
+        var kinds: [MessageKind] = []
+        for block in rig.sendBuffer.blocks where block.address == loop {
+            _ = SendBuffer.forEachFrame(in: block.bytes.bytes) { kind, _ in kinds.append(kind) }
+        }
+        #expect(kinds == [.nodeRegistry])
+    }
+
     @Test("a snapshot that arrives during the old replica's removal is installed afterwards")
     func replacesBehindARemoval() {
         let rig = Rig()
