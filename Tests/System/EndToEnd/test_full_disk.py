@@ -220,7 +220,13 @@ class FullDiskTests(unittest.TestCase):
         self.node.kill()
         self.leave_free(0)
         self.node.launch()
-        wait_until(lambda: self.node.is_listening() and self.metric("apus_disk_full"))
+        wait_until(self.node.is_listening, "the node listens")
+
+        def is_full() -> float:
+            # The start also deletes unfinished files of the killed node, which can end the shortage.
+            self.leave_free(min(shutil.disk_usage(self.disk).free, 200 << 20))
+            return self.metric("apus_disk_full")
+        wait_until(is_full, "the disk is full")
         backup = self.disk.parent / "backup"
         self.assertEqual(self.node.ctl("backup", "create", backup).returncode, 0)
         self.assertGreater(sum(file.stat().st_size for file in backup.iterdir()), 600 * 500_000)
